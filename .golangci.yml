@@ -152,12 +152,13 @@ linters:
           files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,verify,desired,rolloutstatus}/*.go"]
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/planset$, desc: "imports point down"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/tasklease$, desc: "imports point down"}
         group-journal:
-          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,verify,desired,rolloutstatus,planset}/*.go"]
+          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,verify,desired,rolloutstatus,planset,tasklease}/*.go"]
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/journal$, desc: "imports point down"}
         group-registry:
-          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,verify,desired,rolloutstatus,planset,journal}/*.go"]
+          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,verify,desired,rolloutstatus,planset,tasklease,journal}/*.go"]
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/registry$, desc: "imports point down"}
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/member$, desc: "imports point down"}

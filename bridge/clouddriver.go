@@ -15,6 +15,7 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 		SecretFile:    b.cfg.Plugin.SecretFile,
 		RemoteAuth:    b.pluginRemoteAuth(),
 		Accounts:      b.groups.Directory,
+		TaskLeases:    b.groups.Supervisor.TaskLeases,
 		Polling:       b.pluginPolling(),
 		CacheProber:   b.cacheProber,
 		Runner:        b.groupRunner(),

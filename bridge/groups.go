@@ -58,6 +58,7 @@ func (b *Bridge) newGroups() *group.Groups {
 				return b.sessionService.KindStatus(account)
 			}},
 		Journal:        b.store,
+		TaskLeases:     b.store,
 		History:        b.store,
 		Operations:     b.store,
 		DesiredState:   b.store,

@@ -77,6 +77,8 @@ type suite struct {
 	orca     *orca.Client
 	admin    adminv1connect.AdminServiceClient
 	clusters []cluster
+	// clouddriver is the replica that Orca calls.
+	clouddriver *testenv.REST
 }
 
 type cluster struct {
@@ -88,14 +90,19 @@ type cluster struct {
 
 func newSuite(t *testing.T) *suite {
 	t.Helper()
-	env := sharedEnv.Get(t)
+	return newSuiteFor(t, sharedEnv.Get(t))
+}
+
+func newSuiteFor(t *testing.T, env *testenv.Env) *suite {
+	t.Helper()
 	if env.Orca == nil || len(env.Clusters) != 3 || env.Clusters[0].StockAccount == "" ||
 		env.ClusterKind != testenv.EmbeddedCluster && env.ClusterKind != testenv.FullCluster {
 		t.Fatalf("start the environment in %s with --orca --stock --clusters 3 --cluster embedded", env.Dir())
 	}
 	admin, err := env.Bridges[0].AdminClient()
 	must.NoError(t, err)
-	s := &suite{env: env, orca: &orca.Client{REST: testenv.REST{URL: env.Orca.URL}}, admin: admin}
+	s := &suite{env: env, orca: &orca.Client{REST: testenv.REST{URL: env.Orca.URL}}, admin: admin,
+		clouddriver: env.REST()}
 	for n, info := range env.Clusters {
 		kube, err := env.Kube(n)
 		must.NoError(t, err)

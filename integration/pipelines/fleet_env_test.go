@@ -50,7 +50,7 @@ func (c *testCase) useOwnGroup(settings object) {
 	must.NoError(c.t, c.setOwnGroup(settings))
 	c.account = c.namespace
 	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
-		accounts, err := c.env.REST().Accounts(ctx)
+		accounts, err := c.clouddriver.Accounts(ctx)
 		if err == nil && !slices.Contains(accounts, c.account) {
 			err = fmt.Errorf("group %s is not among Clouddriver's accounts: %v", c.account, accounts)
 		}
@@ -127,4 +127,11 @@ func (c *testCase) expectMatches(what, text string, patterns ...string) {
 			c.t.Errorf("%s does not match %q:\n%s", what, pattern, text)
 		}
 	}
+}
+
+func (s *suite) openDatabase(t *testing.T) *sql.DB {
+	db, err := testenv.OpenDatabase(s.env.MySQL.DSN)
+	must.NoError(t, err)
+	t.Cleanup(func() { must.NoError(t, db.Close()) })
+	return db
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
-	"github.com/fairlead/fairlead/testenv"
 )
 
 // expectRejected runs a stage with a valid first manifest. It asserts that the stage fails with an error that matches
@@ -70,10 +69,7 @@ func previousStateHasExpired(c *testCase) {
 	c.runToSuccess(c.deploy(c.deployment("web:3")))
 	before := c.snapshot(c.members...)
 	// The bridge deletes these rows after seven days.
-	db, err := testenv.OpenDatabase(c.env.MySQL.DSN)
-	must.NoError(c.t, err)
-	defer func() { must.NoError(c.t, db.Close()) }()
-	_, err = db.ExecContext(c.ctx, "DELETE FROM fairlead_group_previous WHERE grp = ?", c.account)
+	_, err := c.openDatabase(c.t).ExecContext(c.ctx, "DELETE FROM fairlead_group_previous WHERE grp = ?", c.account)
 	must.NoError(c.t, err)
 	c.expectMatches("the error", c.runCLI(1, "group", "rollback", c.account, "--yes"), "expired", "nothing was changed")
 	c.expectUntouched(before)

@@ -8,7 +8,7 @@
 //	supervise, check, capture   stop a rollout from outside, wait for health, and record previous states
 //	verify                      runs the verification Jobs in one member
 //	desired, rolloutstatus      the last deployed manifests, and the status that users see
-//	planset                     the plans of one change, with each member's values
+//	planset, tasklease          the plans of one change, and the Clouddriver process that makes them
 //	journal                     records, the lease and previous states
 //	registry, member, job       definitions and membership, the client for members, and background work
 //	admission                   the queue in which rollouts share the capacity of a bridge

@@ -166,6 +166,7 @@ func (b *fakeBridge) groupsWithMetrics(metrics *prometheus.Registry) *Groups {
 		DesiredState: b,
 		Operations:   b,
 		Encrypter:    noopEncrypter{},
+		TaskLeases:   fakeTaskLeases{},
 		DescribeFreeze: func(name string) (freeze string) {
 			b.withLock(func() { freeze = b.frozen[name] })
 			return freeze

@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
+	"github.com/fairlead/fairlead/bridge/internal/group/tasklease"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
@@ -34,6 +35,7 @@ type Options struct {
 	// DescribeFreeze is the value for Guard.DescribeFreeze.
 	DescribeFreeze func(name string) string
 	Journal        journal.Store
+	TaskLeases     tasklease.Store
 	DesiredState   desired.Store
 	History        rolloutstatus.HistoryStore
 	Operations     syncer.OperationStore
@@ -75,7 +77,9 @@ func New(opts Options) *Groups {
 	desiredState := &desired.State{Store: opts.DesiredState, Encrypter: opts.Encrypter,
 		Directory: g.Directory, Journal: g.journal, Log: opts.Log}
 	g.Supervisor = &supervise.Supervisor{Directory: g.Directory, Journal: g.journal, DesiredState: desiredState,
-		Log: opts.Log, Outcomes: supervise.NewOutcomeCounter(opts.Metrics)}
+		Log: opts.Log, Outcomes: supervise.NewOutcomeCounter(opts.Metrics),
+		TaskLeases: &tasklease.Leases{Store: opts.TaskLeases, Journal: g.journal, Encrypter: opts.Encrypter,
+			Log: opts.Log}}
 	g.Statuses = &rolloutstatus.Reader{Directory: g.Directory, Journal: g.journal, History: opts.History}
 	g.Reader = &query.Reader{Directory: g.Directory, Pool: g.pool, Journal: g.journal, Supervisor: g.Supervisor,
 		Checker: checker, HealthPolicy: opts.HealthPolicy, Cache: opts.Cache}

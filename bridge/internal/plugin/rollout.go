@@ -99,11 +99,8 @@ func (s *Server) planningRead(ctx context.Context, m *clouddriverv1.ExecuteReque
 // ReportTaskPolls records that Orca has polled the given Clouddriver tasks.
 func (s *Server) ReportTaskPolls(ctx context.Context, request *connect.Request[clouddriverv1.ReportTaskPollsRequest],
 ) (*connect.Response[clouddriverv1.ReportTaskPollsResponse], error) {
-	for _, task := range request.Msg.GetTasks() {
-		if task == "" || len(task) > maxTaskIDLength {
-			return nil, connect.NewError(connect.CodeInvalidArgument,
-				fmt.Errorf("tasks: an ID must have 1 to %d characters", maxTaskIDLength))
-		}
+	if err := validateIDs("tasks", maxTaskIDLength, request.Msg.GetTasks()...); err != nil {
+		return nil, err
 	}
 	if err := s.opts.Groups.MarkTasksPolled(ctx, request.Msg.GetTasks()); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)

@@ -62,6 +62,7 @@ type Options struct {
 	Runner        call.Runner
 	Groups        GroupRunner
 	HealthChecker HealthChecker
+	TaskLeases    TaskLeases
 	// IsGroup reports whether an account is a group.
 	IsGroup func(account string) bool
 	// Polling is nil unless the bridge runs in polling mode.

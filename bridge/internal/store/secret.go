@@ -54,6 +54,9 @@ func (s *Store) ForEachEncryptedValue(ctx context.Context, visit func(name strin
 	if err := s.eachEncryptedPreviousState(ctx, visit); err != nil {
 		return err
 	}
+	if err := s.eachEncryptedCheckpoint(ctx, visit); err != nil {
+		return err
+	}
 	return s.eachEncryptedRolloutValue(ctx, visit)
 }
 
@@ -70,6 +73,10 @@ func (s *Store) EncryptedSecrets(ctx context.Context) (map[string][]byte, error)
 
 // ReplaceSecret stores a re-encrypted secret if the stored value still equals previous, and reports whether it did.
 func (s *Store) ReplaceSecret(ctx context.Context, name string, previous, encrypted []byte) (replaced bool, err error) {
+	if task, ok := strings.CutPrefix(name, CheckpointSecretPrefix); ok {
+		n, err := execRowsAffected(ctx, s.db, replaceCheckpointStmt.text, encrypted, task, previous)
+		return n > 0, err
+	}
 	if id, ok := strings.CutPrefix(name, RolloutSecretPrefix); ok {
 		return s.replaceRolloutValue(ctx, id, previous, encrypted)
 	}

@@ -41,9 +41,12 @@ func (s *Supervisor) RunCleanup(ctx context.Context) error {
 	}
 }
 
-// mayBePlanning reports whether a rollout may lack a heartbeat only because no bridge runs it while the plugin computes
-// plans. Such a rollout is between two batches of members, and Orca still polls its task.
-func (s *Supervisor) mayBePlanning(ctx context.Context, row store.Rollout) (bool, error) {
+// waitsForPlugin reports whether a rollout lacks a heartbeat only until Clouddriver resumes its task or has computed
+// new plans. In the second case, the rollout is between two batches of members, and Orca still polls its task.
+func (s *Supervisor) waitsForPlugin(ctx context.Context, row store.Rollout) (bool, error) {
+	if mayResume, err := s.TaskLeases.MayResume(ctx, row); mayResume || err != nil {
+		return mayResume, err
+	}
 	if row.HeartbeatAge > planningTimeout || row.StopReason != "" || !isBetweenBatches(row) {
 		return false, nil
 	}
@@ -76,11 +79,14 @@ func (s *Supervisor) CleanUpJournal(ctx context.Context) error {
 			}
 			continue
 		}
-		switch planning, err := s.mayBePlanning(ctx, c); {
+		switch waits, err := s.waitsForPlugin(ctx, c); {
 		case err != nil:
 			return err
-		case planning:
+		case waits:
 			continue
+		}
+		if err := s.TaskLeases.EnsureLease(ctx, c); err != nil {
+			return err
 		}
 		switch err := s.Journal.NewLease(c).TakeOver(ctx, c.Owner, journal.StateInterrupted); {
 		case errors.Is(err, journal.ErrTakenOver): // Another bridge has found the same rollout, and reports it.
@@ -103,7 +109,8 @@ func (s *Supervisor) CleanUpJournal(ctx context.Context) error {
 	if err := s.Journal.PruneRollouts(ctx, journal.TTL, maxCleanupRows); err != nil {
 		return err
 	}
-	return s.Journal.PrunePreviousStates(ctx, journal.MinPreviousStateTTL, journal.TTL, journal.MaxPreviousStateBytes)
+	return errors.Join(s.TaskLeases.Prune(ctx),
+		s.Journal.PrunePreviousStates(ctx, journal.MinPreviousStateTTL, journal.TTL, journal.MaxPreviousStateBytes))
 }
 
 // EndAbandonedRollout marks a rollout without an owner as stopped, so that it cannot be resumed after its rollback.

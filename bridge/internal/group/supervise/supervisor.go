@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/tasklease"
 )
 
 // Supervisor stops and cleans up rollouts from outside, including those that no bridge runs.
@@ -16,6 +17,7 @@ type Supervisor struct {
 	Directory    *registry.Directory
 	Journal      *journal.Journal
 	DesiredState *desired.State
+	TaskLeases   *tasklease.Leases
 	Log          *slog.Logger
 	// Outcomes is the result of NewOutcomeCounter.
 	Outcomes *prometheus.CounterVec

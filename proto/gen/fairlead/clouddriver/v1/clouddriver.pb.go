@@ -1087,6 +1087,381 @@ func (*RolloutResponse_Plan) isRolloutResponse_End() {}
 
 func (*RolloutResponse_Result_) isRolloutResponse_End() {}
 
+type SaveTaskRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Task  string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	// The ID of the Clouddriver process, at most 64 characters.
+	Holder string `protobuf:"bytes,2,opt,name=holder,proto3" json:"holder,omitempty"`
+	// RolloutRequest.id.
+	Rollout string `protobuf:"bytes,3,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	// As in RolloutRequest.
+	AgeMs uint64 `protobuf:"varint,4,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	// The task belongs to a stage.
+	FromOrca bool `protobuf:"varint,5,opt,name=from_orca,json=fromOrca,proto3" json:"from_orca,omitempty"`
+	// Opaque to the bridge. If it is empty or exceeds 4 MiB, the task cannot be resumed.
+	Checkpoint    []byte `protobuf:"bytes,6,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SaveTaskRequest) Reset() {
+	*x = SaveTaskRequest{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SaveTaskRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SaveTaskRequest) ProtoMessage() {}
+
+func (x *SaveTaskRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SaveTaskRequest.ProtoReflect.Descriptor instead.
+func (*SaveTaskRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *SaveTaskRequest) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
+func (x *SaveTaskRequest) GetHolder() string {
+	if x != nil {
+		return x.Holder
+	}
+	return ""
+}
+
+func (x *SaveTaskRequest) GetRollout() string {
+	if x != nil {
+		return x.Rollout
+	}
+	return ""
+}
+
+func (x *SaveTaskRequest) GetAgeMs() uint64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *SaveTaskRequest) GetFromOrca() bool {
+	if x != nil {
+		return x.FromOrca
+	}
+	return false
+}
+
+func (x *SaveTaskRequest) GetCheckpoint() []byte {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return nil
+}
+
+type SaveTaskResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// False if another process has the lease, in which case nothing was stored.
+	Held bool `protobuf:"varint,1,opt,name=held,proto3" json:"held,omitempty"`
+	// The checkpoint was accepted.
+	Resumable     bool `protobuf:"varint,2,opt,name=resumable,proto3" json:"resumable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SaveTaskResponse) Reset() {
+	*x = SaveTaskResponse{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SaveTaskResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SaveTaskResponse) ProtoMessage() {}
+
+func (x *SaveTaskResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SaveTaskResponse.ProtoReflect.Descriptor instead.
+func (*SaveTaskResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *SaveTaskResponse) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
+func (x *SaveTaskResponse) GetResumable() bool {
+	if x != nil {
+		return x.Resumable
+	}
+	return false
+}
+
+type SyncTasksRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in SaveTaskRequest.
+	Holder string `protobuf:"bytes,1,opt,name=holder,proto3" json:"holder,omitempty"`
+	// The tasks whose leases to renew.
+	Running []string `protobuf:"bytes,2,rep,name=running,proto3" json:"running,omitempty"`
+	// The tasks that another process may claim immediately.
+	Released []string `protobuf:"bytes,3,rep,name=released,proto3" json:"released,omitempty"`
+	// The tasks that have ended.
+	Finished []string `protobuf:"bytes,4,rep,name=finished,proto3" json:"finished,omitempty"`
+	// The process accepts more tasks.
+	Claim         bool `protobuf:"varint,5,opt,name=claim,proto3" json:"claim,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyncTasksRequest) Reset() {
+	*x = SyncTasksRequest{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyncTasksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyncTasksRequest) ProtoMessage() {}
+
+func (x *SyncTasksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyncTasksRequest.ProtoReflect.Descriptor instead.
+func (*SyncTasksRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *SyncTasksRequest) GetHolder() string {
+	if x != nil {
+		return x.Holder
+	}
+	return ""
+}
+
+func (x *SyncTasksRequest) GetRunning() []string {
+	if x != nil {
+		return x.Running
+	}
+	return nil
+}
+
+func (x *SyncTasksRequest) GetReleased() []string {
+	if x != nil {
+		return x.Released
+	}
+	return nil
+}
+
+func (x *SyncTasksRequest) GetFinished() []string {
+	if x != nil {
+		return x.Finished
+	}
+	return nil
+}
+
+func (x *SyncTasksRequest) GetClaim() bool {
+	if x != nil {
+		return x.Claim
+	}
+	return false
+}
+
+type SyncTasksResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The running tasks whose leases the process still holds.
+	Renewed       []string                   `protobuf:"bytes,1,rep,name=renewed,proto3" json:"renewed,omitempty"`
+	Claimed       []*SyncTasksResponse_Claim `protobuf:"bytes,2,rep,name=claimed,proto3" json:"claimed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyncTasksResponse) Reset() {
+	*x = SyncTasksResponse{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyncTasksResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyncTasksResponse) ProtoMessage() {}
+
+func (x *SyncTasksResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyncTasksResponse.ProtoReflect.Descriptor instead.
+func (*SyncTasksResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *SyncTasksResponse) GetRenewed() []string {
+	if x != nil {
+		return x.Renewed
+	}
+	return nil
+}
+
+func (x *SyncTasksResponse) GetClaimed() []*SyncTasksResponse_Claim {
+	if x != nil {
+		return x.Claimed
+	}
+	return nil
+}
+
+type AbandonRolloutRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Rollout string                 `protobuf:"bytes,1,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	// Why the task cannot continue. It is stored without encryption.
+	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbandonRolloutRequest) Reset() {
+	*x = AbandonRolloutRequest{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbandonRolloutRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbandonRolloutRequest) ProtoMessage() {}
+
+func (x *AbandonRolloutRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbandonRolloutRequest.ProtoReflect.Descriptor instead.
+func (*AbandonRolloutRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *AbandonRolloutRequest) GetRollout() string {
+	if x != nil {
+		return x.Rollout
+	}
+	return ""
+}
+
+func (x *AbandonRolloutRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+type AbandonRolloutResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The error for the stage, with the state of the fleet.
+	Error         string `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbandonRolloutResponse) Reset() {
+	*x = AbandonRolloutResponse{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbandonRolloutResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbandonRolloutResponse) ProtoMessage() {}
+
+func (x *AbandonRolloutResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbandonRolloutResponse.ProtoReflect.Descriptor instead.
+func (*AbandonRolloutResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *AbandonRolloutResponse) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 type ReportTaskPollsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// IDs of Clouddriver tasks.
@@ -1097,7 +1472,7 @@ type ReportTaskPollsRequest struct {
 
 func (x *ReportTaskPollsRequest) Reset() {
 	*x = ReportTaskPollsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1484,7 @@ func (x *ReportTaskPollsRequest) String() string {
 func (*ReportTaskPollsRequest) ProtoMessage() {}
 
 func (x *ReportTaskPollsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1497,7 @@ func (x *ReportTaskPollsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportTaskPollsRequest.ProtoReflect.Descriptor instead.
 func (*ReportTaskPollsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReportTaskPollsRequest) GetTasks() []string {
@@ -1140,7 +1515,7 @@ type ReportTaskPollsResponse struct {
 
 func (x *ReportTaskPollsResponse) Reset() {
 	*x = ReportTaskPollsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1152,7 +1527,7 @@ func (x *ReportTaskPollsResponse) String() string {
 func (*ReportTaskPollsResponse) ProtoMessage() {}
 
 func (x *ReportTaskPollsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1165,7 +1540,7 @@ func (x *ReportTaskPollsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportTaskPollsResponse.ProtoReflect.Descriptor instead.
 func (*ReportTaskPollsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{18}
 }
 
 type ListOverdueStagesRequest struct {
@@ -1176,7 +1551,7 @@ type ListOverdueStagesRequest struct {
 
 func (x *ListOverdueStagesRequest) Reset() {
 	*x = ListOverdueStagesRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1188,7 +1563,7 @@ func (x *ListOverdueStagesRequest) String() string {
 func (*ListOverdueStagesRequest) ProtoMessage() {}
 
 func (x *ListOverdueStagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1201,7 +1576,7 @@ func (x *ListOverdueStagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOverdueStagesRequest.ProtoReflect.Descriptor instead.
 func (*ListOverdueStagesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{13}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{19}
 }
 
 type ListOverdueStagesResponse struct {
@@ -1215,7 +1590,7 @@ type ListOverdueStagesResponse struct {
 
 func (x *ListOverdueStagesResponse) Reset() {
 	*x = ListOverdueStagesResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1227,7 +1602,7 @@ func (x *ListOverdueStagesResponse) String() string {
 func (*ListOverdueStagesResponse) ProtoMessage() {}
 
 func (x *ListOverdueStagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1240,7 +1615,7 @@ func (x *ListOverdueStagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOverdueStagesResponse.ProtoReflect.Descriptor instead.
 func (*ListOverdueStagesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListOverdueStagesResponse) GetStages() []*ListOverdueStagesResponse_Stage {
@@ -1279,7 +1654,7 @@ type ReportStageRequest struct {
 
 func (x *ReportStageRequest) Reset() {
 	*x = ReportStageRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1291,7 +1666,7 @@ func (x *ReportStageRequest) String() string {
 func (*ReportStageRequest) ProtoMessage() {}
 
 func (x *ReportStageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1304,7 +1679,7 @@ func (x *ReportStageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStageRequest.ProtoReflect.Descriptor instead.
 func (*ReportStageRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReportStageRequest) GetRolloutId() string {
@@ -1378,7 +1753,7 @@ type ReportStageResponse struct {
 
 func (x *ReportStageResponse) Reset() {
 	*x = ReportStageResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1390,7 +1765,7 @@ func (x *ReportStageResponse) String() string {
 func (*ReportStageResponse) ProtoMessage() {}
 
 func (x *ReportStageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1403,7 +1778,7 @@ func (x *ReportStageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStageResponse.ProtoReflect.Descriptor instead.
 func (*ReportStageResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{22}
 }
 
 type WatchAccountsRequest struct {
@@ -1419,7 +1794,7 @@ type WatchAccountsRequest struct {
 
 func (x *WatchAccountsRequest) Reset() {
 	*x = WatchAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1431,7 +1806,7 @@ func (x *WatchAccountsRequest) String() string {
 func (*WatchAccountsRequest) ProtoMessage() {}
 
 func (x *WatchAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1444,7 +1819,7 @@ func (x *WatchAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAccountsRequest.ProtoReflect.Descriptor instead.
 func (*WatchAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{17}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *WatchAccountsRequest) GetUnchanged() bool {
@@ -1481,7 +1856,7 @@ type WatchAccountsResponse struct {
 
 func (x *WatchAccountsResponse) Reset() {
 	*x = WatchAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1868,7 @@ func (x *WatchAccountsResponse) String() string {
 func (*WatchAccountsResponse) ProtoMessage() {}
 
 func (x *WatchAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1881,7 @@ func (x *WatchAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAccountsResponse.ProtoReflect.Descriptor instead.
 func (*WatchAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{18}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *WatchAccountsResponse) GetRevision() string {
@@ -1568,7 +1943,7 @@ type Capture struct {
 
 func (x *Capture) Reset() {
 	*x = Capture{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1580,7 +1955,7 @@ func (x *Capture) String() string {
 func (*Capture) ProtoMessage() {}
 
 func (x *Capture) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1593,7 +1968,7 @@ func (x *Capture) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Capture.ProtoReflect.Descriptor instead.
 func (*Capture) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{19}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Capture) GetStored() []string {
@@ -1649,7 +2024,7 @@ type NoticeAccountRequest struct {
 
 func (x *NoticeAccountRequest) Reset() {
 	*x = NoticeAccountRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +2036,7 @@ func (x *NoticeAccountRequest) String() string {
 func (*NoticeAccountRequest) ProtoMessage() {}
 
 func (x *NoticeAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +2049,7 @@ func (x *NoticeAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeAccountRequest.ProtoReflect.Descriptor instead.
 func (*NoticeAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{20}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NoticeAccountRequest) GetName() string {
@@ -1703,7 +2078,7 @@ type NoticeAccountResponse struct {
 
 func (x *NoticeAccountResponse) Reset() {
 	*x = NoticeAccountResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1715,7 +2090,7 @@ func (x *NoticeAccountResponse) String() string {
 func (*NoticeAccountResponse) ProtoMessage() {}
 
 func (x *NoticeAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1728,7 +2103,7 @@ func (x *NoticeAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeAccountResponse.ProtoReflect.Descriptor instead.
 func (*NoticeAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{21}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NoticeAccountResponse) GetTaken() bool {
@@ -1760,7 +2135,7 @@ type ReportAccountsRequest struct {
 
 func (x *ReportAccountsRequest) Reset() {
 	*x = ReportAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1772,7 +2147,7 @@ func (x *ReportAccountsRequest) String() string {
 func (*ReportAccountsRequest) ProtoMessage() {}
 
 func (x *ReportAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1785,7 +2160,7 @@ func (x *ReportAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ReportAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{22}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReportAccountsRequest) GetAccounts() []*structpb.Struct {
@@ -1826,7 +2201,7 @@ type Credentials struct {
 
 func (x *Credentials) Reset() {
 	*x = Credentials{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +2213,7 @@ func (x *Credentials) String() string {
 func (*Credentials) ProtoMessage() {}
 
 func (x *Credentials) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +2226,7 @@ func (x *Credentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credentials.ProtoReflect.Descriptor instead.
 func (*Credentials) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{23}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Credentials) GetAccount() string {
@@ -1900,7 +2275,7 @@ type ReportAccountsResponse struct {
 
 func (x *ReportAccountsResponse) Reset() {
 	*x = ReportAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1912,7 +2287,7 @@ func (x *ReportAccountsResponse) String() string {
 func (*ReportAccountsResponse) ProtoMessage() {}
 
 func (x *ReportAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1925,7 +2300,7 @@ func (x *ReportAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ReportAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{24}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReportAccountsResponse) GetMissing() []*MissingFiles {
@@ -1945,7 +2320,7 @@ type MissingFiles struct {
 
 func (x *MissingFiles) Reset() {
 	*x = MissingFiles{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2332,7 @@ func (x *MissingFiles) String() string {
 func (*MissingFiles) ProtoMessage() {}
 
 func (x *MissingFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2345,7 @@ func (x *MissingFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingFiles.ProtoReflect.Descriptor instead.
 func (*MissingFiles) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MissingFiles) GetAccount() string {
@@ -2001,7 +2376,7 @@ type ReportBuiltInAccountsRequest struct {
 
 func (x *ReportBuiltInAccountsRequest) Reset() {
 	*x = ReportBuiltInAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2013,7 +2388,7 @@ func (x *ReportBuiltInAccountsRequest) String() string {
 func (*ReportBuiltInAccountsRequest) ProtoMessage() {}
 
 func (x *ReportBuiltInAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2026,7 +2401,7 @@ func (x *ReportBuiltInAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBuiltInAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ReportBuiltInAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReportBuiltInAccountsRequest) GetReplica() string {
@@ -2064,7 +2439,7 @@ type BuiltInAccount struct {
 
 func (x *BuiltInAccount) Reset() {
 	*x = BuiltInAccount{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2076,7 +2451,7 @@ func (x *BuiltInAccount) String() string {
 func (*BuiltInAccount) ProtoMessage() {}
 
 func (x *BuiltInAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2089,7 +2464,7 @@ func (x *BuiltInAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltInAccount.ProtoReflect.Descriptor instead.
 func (*BuiltInAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{27}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *BuiltInAccount) GetName() string {
@@ -2121,7 +2496,7 @@ type ReportBuiltInAccountsResponse struct {
 
 func (x *ReportBuiltInAccountsResponse) Reset() {
 	*x = ReportBuiltInAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2133,7 +2508,7 @@ func (x *ReportBuiltInAccountsResponse) String() string {
 func (*ReportBuiltInAccountsResponse) ProtoMessage() {}
 
 func (x *ReportBuiltInAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2146,7 +2521,7 @@ func (x *ReportBuiltInAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBuiltInAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ReportBuiltInAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{34}
 }
 
 type HoldNewAccountsRequest struct {
@@ -2157,7 +2532,7 @@ type HoldNewAccountsRequest struct {
 
 func (x *HoldNewAccountsRequest) Reset() {
 	*x = HoldNewAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2169,7 +2544,7 @@ func (x *HoldNewAccountsRequest) String() string {
 func (*HoldNewAccountsRequest) ProtoMessage() {}
 
 func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2182,7 +2557,7 @@ func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsRequest.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{35}
 }
 
 type HoldNewAccountsResponse struct {
@@ -2195,7 +2570,7 @@ type HoldNewAccountsResponse struct {
 
 func (x *HoldNewAccountsResponse) Reset() {
 	*x = HoldNewAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2207,7 +2582,7 @@ func (x *HoldNewAccountsResponse) String() string {
 func (*HoldNewAccountsResponse) ProtoMessage() {}
 
 func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2220,7 +2595,7 @@ func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsResponse.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *HoldNewAccountsResponse) GetComplete() bool {
@@ -2263,7 +2638,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2275,7 +2650,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2288,7 +2663,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Account) GetName() string {
@@ -2352,7 +2727,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2364,7 +2739,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2377,7 +2752,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetStatusRequest) GetSelfCheck() *SelfCheck {
@@ -2408,7 +2783,7 @@ type CacheProbe struct {
 
 func (x *CacheProbe) Reset() {
 	*x = CacheProbe{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2420,7 +2795,7 @@ func (x *CacheProbe) String() string {
 func (*CacheProbe) ProtoMessage() {}
 
 func (x *CacheProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2433,7 +2808,7 @@ func (x *CacheProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbe.ProtoReflect.Descriptor instead.
 func (*CacheProbe) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CacheProbe) GetId() string {
@@ -2468,7 +2843,7 @@ type CacheProbeResult struct {
 
 func (x *CacheProbeResult) Reset() {
 	*x = CacheProbeResult{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2480,7 +2855,7 @@ func (x *CacheProbeResult) String() string {
 func (*CacheProbeResult) ProtoMessage() {}
 
 func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2493,7 +2868,7 @@ func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbeResult.ProtoReflect.Descriptor instead.
 func (*CacheProbeResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CacheProbeResult) GetProbeId() string {
@@ -2533,7 +2908,7 @@ type SelfCheck struct {
 
 func (x *SelfCheck) Reset() {
 	*x = SelfCheck{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2545,7 +2920,7 @@ func (x *SelfCheck) String() string {
 func (*SelfCheck) ProtoMessage() {}
 
 func (x *SelfCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2558,7 +2933,7 @@ func (x *SelfCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck.ProtoReflect.Descriptor instead.
 func (*SelfCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SelfCheck) GetCommandsVerified() bool {
@@ -2626,7 +3001,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2638,7 +3013,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2651,7 +3026,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetStatusResponse) GetVersion() string {
@@ -2707,7 +3082,7 @@ type RolloutRequest_Command struct {
 
 func (x *RolloutRequest_Command) Reset() {
 	*x = RolloutRequest_Command{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2719,7 +3094,7 @@ func (x *RolloutRequest_Command) String() string {
 func (*RolloutRequest_Command) ProtoMessage() {}
 
 func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2765,7 +3140,7 @@ type RolloutRequest_Plan struct {
 
 func (x *RolloutRequest_Plan) Reset() {
 	*x = RolloutRequest_Plan{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2777,7 +3152,7 @@ func (x *RolloutRequest_Plan) String() string {
 func (*RolloutRequest_Plan) ProtoMessage() {}
 
 func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2833,7 +3208,7 @@ type RolloutResponse_PlanRequest struct {
 
 func (x *RolloutResponse_PlanRequest) Reset() {
 	*x = RolloutResponse_PlanRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2845,7 +3220,7 @@ func (x *RolloutResponse_PlanRequest) String() string {
 func (*RolloutResponse_PlanRequest) ProtoMessage() {}
 
 func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2889,7 +3264,7 @@ type RolloutResponse_Result struct {
 
 func (x *RolloutResponse_Result) Reset() {
 	*x = RolloutResponse_Result{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2901,7 +3276,7 @@ func (x *RolloutResponse_Result) String() string {
 func (*RolloutResponse_Result) ProtoMessage() {}
 
 func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2950,7 +3325,7 @@ type RolloutResponse_Output struct {
 
 func (x *RolloutResponse_Output) Reset() {
 	*x = RolloutResponse_Output{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2962,7 +3337,7 @@ func (x *RolloutResponse_Output) String() string {
 func (*RolloutResponse_Output) ProtoMessage() {}
 
 func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2999,6 +3374,93 @@ func (x *RolloutResponse_Output) GetCode() int32 {
 	return 0
 }
 
+// Claim is a task that the process must now continue or fail.
+type SyncTasksResponse_Claim struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Task  string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	// The values for RolloutRequest.id, age_ms and recorded.
+	Rollout    string `protobuf:"bytes,2,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	AgeMs      uint64 `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	Recorded   bool   `protobuf:"varint,4,opt,name=recorded,proto3" json:"recorded,omitempty"`
+	Checkpoint []byte `protobuf:"bytes,5,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	// Why the task cannot continue. If it is set, there is no checkpoint.
+	Problem       string `protobuf:"bytes,6,opt,name=problem,proto3" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyncTasksResponse_Claim) Reset() {
+	*x = SyncTasksResponse_Claim{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyncTasksResponse_Claim) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyncTasksResponse_Claim) ProtoMessage() {}
+
+func (x *SyncTasksResponse_Claim) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyncTasksResponse_Claim.ProtoReflect.Descriptor instead.
+func (*SyncTasksResponse_Claim) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{14, 0}
+}
+
+func (x *SyncTasksResponse_Claim) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
+func (x *SyncTasksResponse_Claim) GetRollout() string {
+	if x != nil {
+		return x.Rollout
+	}
+	return ""
+}
+
+func (x *SyncTasksResponse_Claim) GetAgeMs() uint64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *SyncTasksResponse_Claim) GetRecorded() bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return false
+}
+
+func (x *SyncTasksResponse_Claim) GetCheckpoint() []byte {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return nil
+}
+
+func (x *SyncTasksResponse_Claim) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 type ListOverdueStagesResponse_Stage struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	RolloutId string                 `protobuf:"bytes,1,opt,name=rollout_id,json=rolloutId,proto3" json:"rollout_id,omitempty"`
@@ -3015,7 +3477,7 @@ type ListOverdueStagesResponse_Stage struct {
 
 func (x *ListOverdueStagesResponse_Stage) Reset() {
 	*x = ListOverdueStagesResponse_Stage{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3027,7 +3489,7 @@ func (x *ListOverdueStagesResponse_Stage) String() string {
 func (*ListOverdueStagesResponse_Stage) ProtoMessage() {}
 
 func (x *ListOverdueStagesResponse_Stage) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3040,7 +3502,7 @@ func (x *ListOverdueStagesResponse_Stage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOverdueStagesResponse_Stage.ProtoReflect.Descriptor instead.
 func (*ListOverdueStagesResponse_Stage) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{14, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{20, 0}
 }
 
 func (x *ListOverdueStagesResponse_Stage) GetRolloutId() string {
@@ -3180,7 +3642,42 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x06stdout\x18\x01 \x01(\fR\x06stdout\x12\x16\n" +
 	"\x06stderr\x18\x02 \x01(\fR\x06stderr\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\x05R\x04codeB\x05\n" +
-	"\x03end\".\n" +
+	"\x03end\"\xab\x01\n" +
+	"\x0fSaveTaskRequest\x12\x12\n" +
+	"\x04task\x18\x01 \x01(\tR\x04task\x12\x16\n" +
+	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x18\n" +
+	"\arollout\x18\x03 \x01(\tR\arollout\x12\x15\n" +
+	"\x06age_ms\x18\x04 \x01(\x04R\x05ageMs\x12\x1b\n" +
+	"\tfrom_orca\x18\x05 \x01(\bR\bfromOrca\x12\x1e\n" +
+	"\n" +
+	"checkpoint\x18\x06 \x01(\fR\n" +
+	"checkpoint\"D\n" +
+	"\x10SaveTaskResponse\x12\x12\n" +
+	"\x04held\x18\x01 \x01(\bR\x04held\x12\x1c\n" +
+	"\tresumable\x18\x02 \x01(\bR\tresumable\"\x92\x01\n" +
+	"\x10SyncTasksRequest\x12\x16\n" +
+	"\x06holder\x18\x01 \x01(\tR\x06holder\x12\x18\n" +
+	"\arunning\x18\x02 \x03(\tR\arunning\x12\x1a\n" +
+	"\breleased\x18\x03 \x03(\tR\breleased\x12\x1a\n" +
+	"\bfinished\x18\x04 \x03(\tR\bfinished\x12\x14\n" +
+	"\x05claim\x18\x05 \x01(\bR\x05claim\"\x9e\x02\n" +
+	"\x11SyncTasksResponse\x12\x18\n" +
+	"\arenewed\x18\x01 \x03(\tR\arenewed\x12J\n" +
+	"\aclaimed\x18\x02 \x03(\v20.fairlead.clouddriver.v1.SyncTasksResponse.ClaimR\aclaimed\x1a\xa2\x01\n" +
+	"\x05Claim\x12\x12\n" +
+	"\x04task\x18\x01 \x01(\tR\x04task\x12\x18\n" +
+	"\arollout\x18\x02 \x01(\tR\arollout\x12\x15\n" +
+	"\x06age_ms\x18\x03 \x01(\x04R\x05ageMs\x12\x1a\n" +
+	"\brecorded\x18\x04 \x01(\bR\brecorded\x12\x1e\n" +
+	"\n" +
+	"checkpoint\x18\x05 \x01(\fR\n" +
+	"checkpoint\x12\x18\n" +
+	"\aproblem\x18\x06 \x01(\tR\aproblem\"I\n" +
+	"\x15AbandonRolloutRequest\x12\x18\n" +
+	"\arollout\x18\x01 \x01(\tR\arollout\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\".\n" +
+	"\x16AbandonRolloutResponse\x12\x14\n" +
+	"\x05error\x18\x01 \x01(\tR\x05error\".\n" +
 	"\x16ReportTaskPollsRequest\x12\x14\n" +
 	"\x05tasks\x18\x01 \x03(\tR\x05tasks\"\x19\n" +
 	"\x17ReportTaskPollsResponse\"\x1a\n" +
@@ -3308,11 +3805,13 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x12accounts_connected\x18\x04 \x01(\rR\x11accountsConnected\x12\x1a\n" +
 	"\bproblems\x18\x05 \x03(\tR\bproblems\x12D\n" +
 	"\vcache_probe\x18\x06 \x01(\v2#.fairlead.clouddriver.v1.CacheProbeR\n" +
-	"cacheProbe2\xe6\n" +
-	"\n" +
+	"cacheProbe2\x9e\r\n" +
 	"\x12ClouddriverService\x12^\n" +
 	"\aExecute\x12'.fairlead.clouddriver.v1.ExecuteRequest\x1a(.fairlead.clouddriver.v1.ExecuteResponse0\x01\x12^\n" +
-	"\aRollout\x12'.fairlead.clouddriver.v1.RolloutRequest\x1a(.fairlead.clouddriver.v1.RolloutResponse0\x01\x12z\n" +
+	"\aRollout\x12'.fairlead.clouddriver.v1.RolloutRequest\x1a(.fairlead.clouddriver.v1.RolloutResponse0\x01\x12_\n" +
+	"\bSaveTask\x12(.fairlead.clouddriver.v1.SaveTaskRequest\x1a).fairlead.clouddriver.v1.SaveTaskResponse\x12b\n" +
+	"\tSyncTasks\x12).fairlead.clouddriver.v1.SyncTasksRequest\x1a*.fairlead.clouddriver.v1.SyncTasksResponse\x12q\n" +
+	"\x0eAbandonRollout\x12..fairlead.clouddriver.v1.AbandonRolloutRequest\x1a/.fairlead.clouddriver.v1.AbandonRolloutResponse\x12z\n" +
 	"\x11ValidateManifests\x121.fairlead.clouddriver.v1.ValidateManifestsRequest\x1a2.fairlead.clouddriver.v1.ValidateManifestsResponse\x12t\n" +
 	"\x0fReportTaskPolls\x12/.fairlead.clouddriver.v1.ReportTaskPollsRequest\x1a0.fairlead.clouddriver.v1.ReportTaskPollsResponse\x12z\n" +
 	"\x11ListOverdueStages\x121.fairlead.clouddriver.v1.ListOverdueStagesRequest\x1a2.fairlead.clouddriver.v1.ListOverdueStagesResponse\x12h\n" +
@@ -3337,7 +3836,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(UserAccess_Source)(0),                  // 0: fairlead.clouddriver.v1.UserAccess.Source
 	(Health_State)(0),                       // 1: fairlead.clouddriver.v1.Health.State
@@ -3352,40 +3851,47 @@ var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(*Exit)(nil),                            // 10: fairlead.clouddriver.v1.Exit
 	(*RolloutRequest)(nil),                  // 11: fairlead.clouddriver.v1.RolloutRequest
 	(*RolloutResponse)(nil),                 // 12: fairlead.clouddriver.v1.RolloutResponse
-	(*ReportTaskPollsRequest)(nil),          // 13: fairlead.clouddriver.v1.ReportTaskPollsRequest
-	(*ReportTaskPollsResponse)(nil),         // 14: fairlead.clouddriver.v1.ReportTaskPollsResponse
-	(*ListOverdueStagesRequest)(nil),        // 15: fairlead.clouddriver.v1.ListOverdueStagesRequest
-	(*ListOverdueStagesResponse)(nil),       // 16: fairlead.clouddriver.v1.ListOverdueStagesResponse
-	(*ReportStageRequest)(nil),              // 17: fairlead.clouddriver.v1.ReportStageRequest
-	(*ReportStageResponse)(nil),             // 18: fairlead.clouddriver.v1.ReportStageResponse
-	(*WatchAccountsRequest)(nil),            // 19: fairlead.clouddriver.v1.WatchAccountsRequest
-	(*WatchAccountsResponse)(nil),           // 20: fairlead.clouddriver.v1.WatchAccountsResponse
-	(*Capture)(nil),                         // 21: fairlead.clouddriver.v1.Capture
-	(*NoticeAccountRequest)(nil),            // 22: fairlead.clouddriver.v1.NoticeAccountRequest
-	(*NoticeAccountResponse)(nil),           // 23: fairlead.clouddriver.v1.NoticeAccountResponse
-	(*ReportAccountsRequest)(nil),           // 24: fairlead.clouddriver.v1.ReportAccountsRequest
-	(*Credentials)(nil),                     // 25: fairlead.clouddriver.v1.Credentials
-	(*ReportAccountsResponse)(nil),          // 26: fairlead.clouddriver.v1.ReportAccountsResponse
-	(*MissingFiles)(nil),                    // 27: fairlead.clouddriver.v1.MissingFiles
-	(*ReportBuiltInAccountsRequest)(nil),    // 28: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	(*BuiltInAccount)(nil),                  // 29: fairlead.clouddriver.v1.BuiltInAccount
-	(*ReportBuiltInAccountsResponse)(nil),   // 30: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	(*HoldNewAccountsRequest)(nil),          // 31: fairlead.clouddriver.v1.HoldNewAccountsRequest
-	(*HoldNewAccountsResponse)(nil),         // 32: fairlead.clouddriver.v1.HoldNewAccountsResponse
-	(*Account)(nil),                         // 33: fairlead.clouddriver.v1.Account
-	(*GetStatusRequest)(nil),                // 34: fairlead.clouddriver.v1.GetStatusRequest
-	(*CacheProbe)(nil),                      // 35: fairlead.clouddriver.v1.CacheProbe
-	(*CacheProbeResult)(nil),                // 36: fairlead.clouddriver.v1.CacheProbeResult
-	(*SelfCheck)(nil),                       // 37: fairlead.clouddriver.v1.SelfCheck
-	(*GetStatusResponse)(nil),               // 38: fairlead.clouddriver.v1.GetStatusResponse
-	(*RolloutRequest_Command)(nil),          // 39: fairlead.clouddriver.v1.RolloutRequest.Command
-	(*RolloutRequest_Plan)(nil),             // 40: fairlead.clouddriver.v1.RolloutRequest.Plan
-	(*RolloutResponse_PlanRequest)(nil),     // 41: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	(*RolloutResponse_Result)(nil),          // 42: fairlead.clouddriver.v1.RolloutResponse.Result
-	(*RolloutResponse_Output)(nil),          // 43: fairlead.clouddriver.v1.RolloutResponse.Output
-	(*ListOverdueStagesResponse_Stage)(nil), // 44: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	nil,                                     // 45: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*structpb.Struct)(nil),                 // 46: google.protobuf.Struct
+	(*SaveTaskRequest)(nil),                 // 13: fairlead.clouddriver.v1.SaveTaskRequest
+	(*SaveTaskResponse)(nil),                // 14: fairlead.clouddriver.v1.SaveTaskResponse
+	(*SyncTasksRequest)(nil),                // 15: fairlead.clouddriver.v1.SyncTasksRequest
+	(*SyncTasksResponse)(nil),               // 16: fairlead.clouddriver.v1.SyncTasksResponse
+	(*AbandonRolloutRequest)(nil),           // 17: fairlead.clouddriver.v1.AbandonRolloutRequest
+	(*AbandonRolloutResponse)(nil),          // 18: fairlead.clouddriver.v1.AbandonRolloutResponse
+	(*ReportTaskPollsRequest)(nil),          // 19: fairlead.clouddriver.v1.ReportTaskPollsRequest
+	(*ReportTaskPollsResponse)(nil),         // 20: fairlead.clouddriver.v1.ReportTaskPollsResponse
+	(*ListOverdueStagesRequest)(nil),        // 21: fairlead.clouddriver.v1.ListOverdueStagesRequest
+	(*ListOverdueStagesResponse)(nil),       // 22: fairlead.clouddriver.v1.ListOverdueStagesResponse
+	(*ReportStageRequest)(nil),              // 23: fairlead.clouddriver.v1.ReportStageRequest
+	(*ReportStageResponse)(nil),             // 24: fairlead.clouddriver.v1.ReportStageResponse
+	(*WatchAccountsRequest)(nil),            // 25: fairlead.clouddriver.v1.WatchAccountsRequest
+	(*WatchAccountsResponse)(nil),           // 26: fairlead.clouddriver.v1.WatchAccountsResponse
+	(*Capture)(nil),                         // 27: fairlead.clouddriver.v1.Capture
+	(*NoticeAccountRequest)(nil),            // 28: fairlead.clouddriver.v1.NoticeAccountRequest
+	(*NoticeAccountResponse)(nil),           // 29: fairlead.clouddriver.v1.NoticeAccountResponse
+	(*ReportAccountsRequest)(nil),           // 30: fairlead.clouddriver.v1.ReportAccountsRequest
+	(*Credentials)(nil),                     // 31: fairlead.clouddriver.v1.Credentials
+	(*ReportAccountsResponse)(nil),          // 32: fairlead.clouddriver.v1.ReportAccountsResponse
+	(*MissingFiles)(nil),                    // 33: fairlead.clouddriver.v1.MissingFiles
+	(*ReportBuiltInAccountsRequest)(nil),    // 34: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	(*BuiltInAccount)(nil),                  // 35: fairlead.clouddriver.v1.BuiltInAccount
+	(*ReportBuiltInAccountsResponse)(nil),   // 36: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	(*HoldNewAccountsRequest)(nil),          // 37: fairlead.clouddriver.v1.HoldNewAccountsRequest
+	(*HoldNewAccountsResponse)(nil),         // 38: fairlead.clouddriver.v1.HoldNewAccountsResponse
+	(*Account)(nil),                         // 39: fairlead.clouddriver.v1.Account
+	(*GetStatusRequest)(nil),                // 40: fairlead.clouddriver.v1.GetStatusRequest
+	(*CacheProbe)(nil),                      // 41: fairlead.clouddriver.v1.CacheProbe
+	(*CacheProbeResult)(nil),                // 42: fairlead.clouddriver.v1.CacheProbeResult
+	(*SelfCheck)(nil),                       // 43: fairlead.clouddriver.v1.SelfCheck
+	(*GetStatusResponse)(nil),               // 44: fairlead.clouddriver.v1.GetStatusResponse
+	(*RolloutRequest_Command)(nil),          // 45: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),             // 46: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil),     // 47: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Result)(nil),          // 48: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Output)(nil),          // 49: fairlead.clouddriver.v1.RolloutResponse.Output
+	(*SyncTasksResponse_Claim)(nil),         // 50: fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	(*ListOverdueStagesResponse_Stage)(nil), // 51: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	nil,                                     // 52: fairlead.clouddriver.v1.Credentials.FilesEntry
+	(*structpb.Struct)(nil),                 // 53: google.protobuf.Struct
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
 	8,  // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
@@ -3393,58 +3899,65 @@ var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
 	3,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
 	0,  // 3: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
 	1,  // 4: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
-	46, // 5: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
+	53, // 5: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
 	10, // 6: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
 	5,  // 7: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
-	39, // 8: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
-	40, // 9: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	45, // 8: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	46, // 9: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
 	3,  // 10: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	41, // 11: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	42, // 12: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
-	44, // 13: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	33, // 14: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	21, // 15: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	46, // 16: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
-	25, // 17: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	45, // 18: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
-	27, // 19: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
-	29, // 20: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
-	46, // 21: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
-	33, // 22: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	46, // 23: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
-	37, // 24: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
-	36, // 25: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
-	35, // 26: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
-	43, // 27: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
-	2,  // 28: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	11, // 29: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
-	6,  // 30: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
-	13, // 31: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
-	15, // 32: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
-	17, // 33: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
-	19, // 34: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	31, // 35: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	22, // 36: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	24, // 37: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	28, // 38: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	34, // 39: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	9,  // 40: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	12, // 41: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
-	7,  // 42: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
-	14, // 43: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
-	16, // 44: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
-	18, // 45: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
-	20, // 46: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	32, // 47: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	23, // 48: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	26, // 49: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	30, // 50: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	38, // 51: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	40, // [40:52] is the sub-list for method output_type
-	28, // [28:40] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	47, // 11: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	48, // 12: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	50, // 13: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	51, // 14: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	39, // 15: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	27, // 16: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
+	53, // 17: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	31, // 18: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
+	52, // 19: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	33, // 20: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
+	35, // 21: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
+	53, // 22: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
+	39, // 23: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	53, // 24: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	43, // 25: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
+	42, // 26: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
+	41, // 27: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
+	49, // 28: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	2,  // 29: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	11, // 30: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	13, // 31: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
+	15, // 32: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
+	17, // 33: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
+	6,  // 34: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
+	19, // 35: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	21, // 36: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
+	23, // 37: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
+	25, // 38: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	37, // 39: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	28, // 40: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	30, // 41: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	34, // 42: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	40, // 43: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	9,  // 44: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	12, // 45: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	14, // 46: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
+	16, // 47: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
+	18, // 48: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
+	7,  // 49: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
+	20, // 50: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	22, // 51: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
+	24, // 52: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
+	26, // 53: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	38, // 54: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	29, // 55: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	32, // 56: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	36, // 57: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	44, // 58: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	44, // [44:59] is the sub-list for method output_type
+	29, // [29:44] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -3461,14 +3974,14 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 		(*RolloutResponse_Plan)(nil),
 		(*RolloutResponse_Result_)(nil),
 	}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   44,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

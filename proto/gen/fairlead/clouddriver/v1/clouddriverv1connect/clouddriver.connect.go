@@ -48,6 +48,15 @@ const (
 	// ClouddriverServiceRolloutProcedure is the fully-qualified name of the ClouddriverService's
 	// Rollout RPC.
 	ClouddriverServiceRolloutProcedure = "/fairlead.clouddriver.v1.ClouddriverService/Rollout"
+	// ClouddriverServiceSaveTaskProcedure is the fully-qualified name of the ClouddriverService's
+	// SaveTask RPC.
+	ClouddriverServiceSaveTaskProcedure = "/fairlead.clouddriver.v1.ClouddriverService/SaveTask"
+	// ClouddriverServiceSyncTasksProcedure is the fully-qualified name of the ClouddriverService's
+	// SyncTasks RPC.
+	ClouddriverServiceSyncTasksProcedure = "/fairlead.clouddriver.v1.ClouddriverService/SyncTasks"
+	// ClouddriverServiceAbandonRolloutProcedure is the fully-qualified name of the ClouddriverService's
+	// AbandonRollout RPC.
+	ClouddriverServiceAbandonRolloutProcedure = "/fairlead.clouddriver.v1.ClouddriverService/AbandonRollout"
 	// ClouddriverServiceValidateManifestsProcedure is the fully-qualified name of the
 	// ClouddriverService's ValidateManifests RPC.
 	ClouddriverServiceValidateManifestsProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ValidateManifests"
@@ -91,6 +100,13 @@ type ClouddriverServiceClient interface {
 	// frame immediately and at least every 10 s, and it ends with a plan request or a result. After a plan request or a
 	// broken stream, the plugin calls again with the same id, on any bridge.
 	Rollout(context.Context, *connect.Request[v1.RolloutRequest]) (*connect.ServerStreamForClient[v1.RolloutResponse], error)
+	// SaveTask acquires the lease on the Clouddriver task of a rollout, and stores a checkpoint from which another
+	// process can continue the task. The plugin calls it before it plans, and before it sends new plans.
+	SaveTask(context.Context, *connect.Request[v1.SaveTaskRequest]) (*connect.Response[v1.SaveTaskResponse], error)
+	// SyncTasks renews the leases of a Clouddriver process, and claims expired leases. The plugin calls it every 2 s.
+	SyncTasks(context.Context, *connect.Request[v1.SyncTasksRequest]) (*connect.Response[v1.SyncTasksResponse], error)
+	// AbandonRollout stops the rollout of a claimed task that cannot continue.
+	AbandonRollout(context.Context, *connect.Request[v1.AbandonRolloutRequest]) (*connect.Response[v1.AbandonRolloutResponse], error)
 	// ValidateManifests validates the fairlead.io annotations of all manifests of an operation before the first one is
 	// deployed.
 	ValidateManifests(context.Context, *connect.Request[v1.ValidateManifestsRequest]) (*connect.Response[v1.ValidateManifestsResponse], error)
@@ -143,6 +159,24 @@ func NewClouddriverServiceClient(httpClient connect.HTTPClient, baseURL string, 
 			httpClient,
 			baseURL+ClouddriverServiceRolloutProcedure,
 			connect.WithSchema(clouddriverServiceMethods.ByName("Rollout")),
+			connect.WithClientOptions(opts...),
+		),
+		saveTask: connect.NewClient[v1.SaveTaskRequest, v1.SaveTaskResponse](
+			httpClient,
+			baseURL+ClouddriverServiceSaveTaskProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("SaveTask")),
+			connect.WithClientOptions(opts...),
+		),
+		syncTasks: connect.NewClient[v1.SyncTasksRequest, v1.SyncTasksResponse](
+			httpClient,
+			baseURL+ClouddriverServiceSyncTasksProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("SyncTasks")),
+			connect.WithClientOptions(opts...),
+		),
+		abandonRollout: connect.NewClient[v1.AbandonRolloutRequest, v1.AbandonRolloutResponse](
+			httpClient,
+			baseURL+ClouddriverServiceAbandonRolloutProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("AbandonRollout")),
 			connect.WithClientOptions(opts...),
 		),
 		validateManifests: connect.NewClient[v1.ValidateManifestsRequest, v1.ValidateManifestsResponse](
@@ -212,6 +246,9 @@ func NewClouddriverServiceClient(httpClient connect.HTTPClient, baseURL string, 
 type clouddriverServiceClient struct {
 	execute               *connect.Client[v1.ExecuteRequest, v1.ExecuteResponse]
 	rollout               *connect.Client[v1.RolloutRequest, v1.RolloutResponse]
+	saveTask              *connect.Client[v1.SaveTaskRequest, v1.SaveTaskResponse]
+	syncTasks             *connect.Client[v1.SyncTasksRequest, v1.SyncTasksResponse]
+	abandonRollout        *connect.Client[v1.AbandonRolloutRequest, v1.AbandonRolloutResponse]
 	validateManifests     *connect.Client[v1.ValidateManifestsRequest, v1.ValidateManifestsResponse]
 	reportTaskPolls       *connect.Client[v1.ReportTaskPollsRequest, v1.ReportTaskPollsResponse]
 	listOverdueStages     *connect.Client[v1.ListOverdueStagesRequest, v1.ListOverdueStagesResponse]
@@ -232,6 +269,21 @@ func (c *clouddriverServiceClient) Execute(ctx context.Context, req *connect.Req
 // Rollout calls fairlead.clouddriver.v1.ClouddriverService.Rollout.
 func (c *clouddriverServiceClient) Rollout(ctx context.Context, req *connect.Request[v1.RolloutRequest]) (*connect.ServerStreamForClient[v1.RolloutResponse], error) {
 	return c.rollout.CallServerStream(ctx, req)
+}
+
+// SaveTask calls fairlead.clouddriver.v1.ClouddriverService.SaveTask.
+func (c *clouddriverServiceClient) SaveTask(ctx context.Context, req *connect.Request[v1.SaveTaskRequest]) (*connect.Response[v1.SaveTaskResponse], error) {
+	return c.saveTask.CallUnary(ctx, req)
+}
+
+// SyncTasks calls fairlead.clouddriver.v1.ClouddriverService.SyncTasks.
+func (c *clouddriverServiceClient) SyncTasks(ctx context.Context, req *connect.Request[v1.SyncTasksRequest]) (*connect.Response[v1.SyncTasksResponse], error) {
+	return c.syncTasks.CallUnary(ctx, req)
+}
+
+// AbandonRollout calls fairlead.clouddriver.v1.ClouddriverService.AbandonRollout.
+func (c *clouddriverServiceClient) AbandonRollout(ctx context.Context, req *connect.Request[v1.AbandonRolloutRequest]) (*connect.Response[v1.AbandonRolloutResponse], error) {
+	return c.abandonRollout.CallUnary(ctx, req)
 }
 
 // ValidateManifests calls fairlead.clouddriver.v1.ClouddriverService.ValidateManifests.
@@ -296,6 +348,13 @@ type ClouddriverServiceHandler interface {
 	// frame immediately and at least every 10 s, and it ends with a plan request or a result. After a plan request or a
 	// broken stream, the plugin calls again with the same id, on any bridge.
 	Rollout(context.Context, *connect.Request[v1.RolloutRequest], *connect.ServerStream[v1.RolloutResponse]) error
+	// SaveTask acquires the lease on the Clouddriver task of a rollout, and stores a checkpoint from which another
+	// process can continue the task. The plugin calls it before it plans, and before it sends new plans.
+	SaveTask(context.Context, *connect.Request[v1.SaveTaskRequest]) (*connect.Response[v1.SaveTaskResponse], error)
+	// SyncTasks renews the leases of a Clouddriver process, and claims expired leases. The plugin calls it every 2 s.
+	SyncTasks(context.Context, *connect.Request[v1.SyncTasksRequest]) (*connect.Response[v1.SyncTasksResponse], error)
+	// AbandonRollout stops the rollout of a claimed task that cannot continue.
+	AbandonRollout(context.Context, *connect.Request[v1.AbandonRolloutRequest]) (*connect.Response[v1.AbandonRolloutResponse], error)
 	// ValidateManifests validates the fairlead.io annotations of all manifests of an operation before the first one is
 	// deployed.
 	ValidateManifests(context.Context, *connect.Request[v1.ValidateManifestsRequest]) (*connect.Response[v1.ValidateManifestsResponse], error)
@@ -344,6 +403,24 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 		ClouddriverServiceRolloutProcedure,
 		svc.Rollout,
 		connect.WithSchema(clouddriverServiceMethods.ByName("Rollout")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clouddriverServiceSaveTaskHandler := connect.NewUnaryHandler(
+		ClouddriverServiceSaveTaskProcedure,
+		svc.SaveTask,
+		connect.WithSchema(clouddriverServiceMethods.ByName("SaveTask")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clouddriverServiceSyncTasksHandler := connect.NewUnaryHandler(
+		ClouddriverServiceSyncTasksProcedure,
+		svc.SyncTasks,
+		connect.WithSchema(clouddriverServiceMethods.ByName("SyncTasks")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clouddriverServiceAbandonRolloutHandler := connect.NewUnaryHandler(
+		ClouddriverServiceAbandonRolloutProcedure,
+		svc.AbandonRollout,
+		connect.WithSchema(clouddriverServiceMethods.ByName("AbandonRollout")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clouddriverServiceValidateManifestsHandler := connect.NewUnaryHandler(
@@ -412,6 +489,12 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 			clouddriverServiceExecuteHandler.ServeHTTP(w, r)
 		case ClouddriverServiceRolloutProcedure:
 			clouddriverServiceRolloutHandler.ServeHTTP(w, r)
+		case ClouddriverServiceSaveTaskProcedure:
+			clouddriverServiceSaveTaskHandler.ServeHTTP(w, r)
+		case ClouddriverServiceSyncTasksProcedure:
+			clouddriverServiceSyncTasksHandler.ServeHTTP(w, r)
+		case ClouddriverServiceAbandonRolloutProcedure:
+			clouddriverServiceAbandonRolloutHandler.ServeHTTP(w, r)
 		case ClouddriverServiceValidateManifestsProcedure:
 			clouddriverServiceValidateManifestsHandler.ServeHTTP(w, r)
 		case ClouddriverServiceReportTaskPollsProcedure:
@@ -447,6 +530,18 @@ func (UnimplementedClouddriverServiceHandler) Execute(context.Context, *connect.
 
 func (UnimplementedClouddriverServiceHandler) Rollout(context.Context, *connect.Request[v1.RolloutRequest], *connect.ServerStream[v1.RolloutResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.Rollout is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) SaveTask(context.Context, *connect.Request[v1.SaveTaskRequest]) (*connect.Response[v1.SaveTaskResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.SaveTask is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) SyncTasks(context.Context, *connect.Request[v1.SyncTasksRequest]) (*connect.Response[v1.SyncTasksResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.SyncTasks is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) AbandonRollout(context.Context, *connect.Request[v1.AbandonRolloutRequest]) (*connect.Response[v1.AbandonRolloutResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.AbandonRollout is not implemented"))
 }
 
 func (UnimplementedClouddriverServiceHandler) ValidateManifests(context.Context, *connect.Request[v1.ValidateManifestsRequest]) (*connect.Response[v1.ValidateManifestsResponse], error) {

@@ -58,7 +58,9 @@ import org.springframework.util.ReflectionUtils;
  *                       jobProviders), KubernetesManifestContainer (getStatus, getWarnings), Manifest.Status
  *                       (getStable, getFailed, unstable, failed), its Condition (isState, getMessage),
  *                       KubernetesJobStatus (getJob, getMessage, setMessage, setReason), KubernetesManifestProvider
- *                       (its field executorService)
+ *                       (its field executorService), OrchestrationProcessor (process), OperationsService (its field
+ *                       atomicOperationsRegistry), AtomicOperationsRegistry (getAtomicOperationConverter),
+ *                       AtomicOperationConverter (convertOperation)
  *          Fiat         FiatStatus (isEnabled), FiatPermissionEvaluator (getPermission), UserPermission.View (isAdmin,
  *                       isLegacyFallback, getRoles), Role.View (getName)
  *          Kubernetes   V1Job (getStatus, setStatus), V1JobStatus (setSucceeded, addConditionsItem), V1JobCondition
@@ -85,6 +87,7 @@ final class Clouddriver {
   static final String CACHING_AGENT_DISPATCHER = KUBERNETES + "caching.agent.KubernetesCachingAgentDispatcher";
   static final String BUILD_CACHING_AGENTS = "buildAllCachingAgents";
   static final String OPERATIONS_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.OperationsController";
+  static final String OPERATIONS_SERVICE = "com.netflix.spinnaker.clouddriver.orchestration.OperationsService";
   static final String MANIFEST_CONTROLLER = KUBERNETES + "controllers.ManifestController";
   static final String MANIFEST_PROVIDER = KUBERNETES + "caching.view.provider.KubernetesManifestProvider";
   static final String FIAT_STATUS = "com.netflix.spinnaker.fiat.shared.FiatStatus";
@@ -162,9 +165,14 @@ final class Clouddriver {
     return ClassUtils.getAllInterfacesAsSet(bean).stream().anyMatch(i -> i.getName().equals(REPOSITORY));
   }
 
+  /** Reports whether a class belongs to the Kubernetes provider. */
+  static boolean isKubernetesClass(Class<?> type) {
+    return type.getName().startsWith(KUBERNETES);
+  }
+
   /** Returns the account of a Kubernetes operation, or null for any other operation. */
   static String accountOf(Object operation) {
-    Field field = operation.getClass().getName().startsWith(KUBERNETES)
+    Field field = isKubernetesClass(operation.getClass())
         ? ReflectionUtils.findField(operation.getClass(), "description") : null;
     Method getter = field == null ? null : ReflectionUtils.findMethod(field.getType(), "getCredentials");
     if (getter == null) {

@@ -24,6 +24,8 @@ import org.slf4j.LoggerFactory;
 final class GroupOperation implements AtomicOperation<Object> {
   /** The phase of this class's task log entries. It marks the task as a rollout for every Clouddriver replica. */
   static final String PHASE = "FAIRLEAD_ROLLOUT";
+  /** The phase of a task for which the bridge has no lease yet. */
+  static final String START_PHASE = "FAIRLEAD_START";
   /** How long the bridge or its database may be unavailable before and after the rollout has started. */
   static final Duration START_TIMEOUT = Duration.ofMinutes(2), RESUME_TIMEOUT = Duration.ofMinutes(5);
   private static final Logger log = LoggerFactory.getLogger(GroupOperation.class);
@@ -38,6 +40,11 @@ final class GroupOperation implements AtomicOperation<Object> {
   private final ManifestValidation validation;
   private final Duration retryInterval;
   private final Map<String, Object> request = new HashMap<>();
+  private final TaskLease lease;
+  /** The checkpoint is null if the task cannot be resumed. */
+  private final Checkpoint checkpoint;
+  private String id = UUID.randomUUID().toString().replace("-", "");
+  private boolean hasWarnedAboutSize;
   private Task task;
   private long startedAt;
   /** The user's latest {@code UserAccess}, and when it was looked up, in nanoseconds. */
@@ -53,18 +60,32 @@ final class GroupOperation implements AtomicOperation<Object> {
   private volatile CommandResult failedRead;
 
   GroupOperation(AtomicOperation<Object> delegate, String group, BridgeClient bridge, AgentJobExecutor executor,
-      ManifestValidation validation, Duration retryInterval) {
+      ManifestValidation validation, Duration retryInterval, TaskLease lease, Checkpoint checkpoint) {
     this.delegate = delegate;
     this.group = group;
     this.bridge = bridge;
     this.executor = executor;
     this.validation = validation;
     this.retryInterval = retryInterval;
+    this.lease = lease;
+    this.checkpoint = checkpoint;
   }
 
   /** Reports whether a task, which may run on any Clouddriver replica, is a rollout. */
   static boolean isRollout(Task task) {
-    return task.getHistory().stream().anyMatch(status -> PHASE.equals(status.getPhase()));
+    return task.getHistory().stream()
+        .anyMatch(status -> PHASE.equals(status.getPhase()) || START_PHASE.equals(status.getPhase()));
+  }
+
+  /** Fails a task whose Clouddriver stopped while it waited for the bridge. No other process can claim that task. */
+  static void failIfNeverStarted(Task task) {
+    if (System.currentTimeMillis() - task.getStartTimeMs() < START_TIMEOUT.plusSeconds(30).toMillis()
+        || task.getStatus().isCompleted() || !START_PHASE.equals(task.getStatus().getPhase())) {
+      return;
+    }
+    task.addResultObjects(List.of(Map.of("type", "EXCEPTION", "message",
+        "Clouddriver stopped before it could reach the bridge; nothing was changed; run the stage again")));
+    task.fail(false);
   }
 
   @Override
@@ -72,14 +93,37 @@ final class GroupOperation implements AtomicOperation<Object> {
     startedAt = System.nanoTime();
     task = TaskRepository.threadLocalTask.get();
     try {
+      if (checkpoint != null) {
+        task.updateStatus(START_PHASE, "group " + group + ": starting rollout " + id);
+        acquireLease();
+      }
       task.updateStatus(PHASE, "group " + group + ": planning " + name());
     } finally {
       marked.countDown();
     }
-    validation.run();
+    return run(priorOutputs);
+  }
+
+  /** Continues the operation from its checkpoint. The start time is in nanoseconds. */
+  Object resume(String id, long startedAt, boolean recorded) {
+    this.id = id;
+    this.startedAt = startedAt;
+    this.recorded = recorded;
+    mayHaveStarted = !checkpoint.plans.isEmpty();
+    task = TaskRepository.threadLocalTask.get();
+    return run(new ArrayList<>());
+  }
+
+  private Object run(List<Object> priorOutputs) {
     refreshAccess();
     Plans plans = new Plans(group, () -> delegate.operate(priorOutputs), this::read, task);
-    OperationRun sharedPlan = plans.planForAll();
+    OperationRun sharedPlan = null;
+    if (mayHaveStarted) {
+      plans.restore(checkpoint);
+    } else {
+      validation.run();
+      sharedPlan = plans.planForAll();
+    }
     requireReadResponses();
     if (sharedPlan != null && sharedPlan.failure != null) {
       throw sharedPlan.failure;
@@ -87,11 +131,13 @@ final class GroupOperation implements AtomicOperation<Object> {
     if (sharedPlan != null && sharedPlan.writes.isEmpty()) {
       return sharedPlan.result;
     }
-    request.putAll(Map.of("id", UUID.randomUUID().toString().replace("-", ""), "account", group, "operation", name(),
-        "task", task.getId()));
+    request.putAll(Map.of("id", id, "account", group, "operation", name(), "task", task.getId()));
     RequestContext.addCaller(request);
     while (true) {
       plans.addTo(request);
+      if (checkpoint != null) {
+        plans.addTo(checkpoint, Clouddriver.deployedManifests(delegate));
+      }
       JsonNode lastFrame = rollOut();
       if (lastFrame.has("result")) {
         return finish(plans, lastFrame.get("result"));
@@ -150,15 +196,48 @@ final class GroupOperation implements AtomicOperation<Object> {
             cause);
   }
 
+  private long ageMillis() {
+    return (System.nanoTime() - startedAt) / 1_000_000;
+  }
+
+  private void acquireLease() {
+    for (boolean first = true; ; first = false) {
+      try {
+        lease.save(id, ageMillis(), checkpoint.encode());
+        return;
+      } catch (IOException e) {
+        if (first) {
+          log.warn("Fairlead: the rollout to group \"{}\" is waiting for the bridge: {}", group, e.getMessage());
+          logEntry(START_PHASE, "group " + group + ": waiting for the bridge: " + e.getMessage());
+        }
+        if (e.getCause() instanceof BridgeClient.RejectedException || !awaitRetry(startedAt)) {
+          throw bridgeFailure(e.getMessage(), e);
+        }
+      }
+    }
+  }
+
+  /** Stores the plans before the bridge can act on them, so that a resumed rollout repeats exactly the same steps. */
+  private BridgeClient.Stream openStream() throws IOException {
+    byte[] content = checkpoint == null ? new byte[0] : checkpoint.encode();
+    if (checkpoint != null && content.length == 0 && !hasWarnedAboutSize) {
+      hasWarnedAboutSize = true;
+      logProgress("Warning: group " + group + ": the stage exceeds " + (Checkpoint.MAX_BYTES >> 20)
+          + " MiB after compression, so it fails if Clouddriver restarts; split it into smaller stages");
+    }
+    lease.save(id, ageMillis(), content);
+    return bridge.stream("Rollout", request, BridgeClient.IDLE_TIMEOUT);
+  }
+
   /** Calls the bridge until a call ends with a plan request or a result. Any bridge can resume the rollout. */
   private JsonNode rollOut() {
     long disconnectedAt = 0;
     while (true) {
       refreshAccess();
-      request.put("ageMs", (System.nanoTime() - startedAt) / 1_000_000);
+      request.put("ageMs", ageMillis());
       request.put("recorded", recorded);
       request.put("access", access);
-      try (BridgeClient.Stream stream = bridge.stream("Rollout", request, BridgeClient.IDLE_TIMEOUT)) {
+      try (BridgeClient.Stream stream = openStream()) {
         for (JsonNode frame = stream.next(); frame != null; frame = stream.next()) {
           if (frame.path("recorded").asBoolean()) {
             recorded = true;
@@ -170,6 +249,9 @@ final class GroupOperation implements AtomicOperation<Object> {
           if (frame.has("plan") || frame.has("result")) {
             stream.drain();
             return frame;
+          }
+          if (lease.state != TaskLease.State.HELD) {
+            throw new IOException("another Clouddriver continues the task");
           }
           if (refreshAccess()) {
             throw new IOException("the user's permissions must be checked again");
@@ -205,7 +287,8 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   /** Sleeps before the next attempt. Returns false if the bridge has been unavailable for too long. */
   private boolean awaitRetry(long since) {
-    if (System.nanoTime() - since > (recorded ? RESUME_TIMEOUT : START_TIMEOUT).toNanos()) {
+    if (lease.state != TaskLease.State.HELD
+        || System.nanoTime() - since > (recorded ? RESUME_TIMEOUT : START_TIMEOUT).toNanos()) {
       return false;
     }
     try {
@@ -224,8 +307,12 @@ final class GroupOperation implements AtomicOperation<Object> {
   }
 
   private void logProgress(String line) {
+    logEntry(PHASE, line);
+  }
+
+  private void logEntry(String phase, String line) {
     try {
-      task.updateStatus(PHASE, DisplayText.disableExpressions(line));
+      task.updateStatus(phase, DisplayText.disableExpressions(line));
     } catch (RuntimeException e) {
       // The task database is unavailable, and the rollout continues. The line can quote a Secret, so do not log it.
       log.warn("Fairlead: failed to add rollout progress to the task log: {}", e.getClass().getName());

@@ -31,6 +31,8 @@ final class Hooks implements BeanPostProcessor {
   private final Settings settings;
   private final BridgeClient bridge;
   private final HoldLimiter limiter;
+  private final TaskLeases leases;
+  private final OperationInputs inputs = new OperationInputs(account -> accounts().isGroup(account));
   private final SelfCheck selfCheck = new SelfCheck();
   private final CacheProbe cacheProbe = new CacheProbe();
   private final Predicate<String> isAgentAccount = account -> accounts().contains(account);
@@ -46,6 +48,7 @@ final class Hooks implements BeanPostProcessor {
     this.settings = Settings.read(environment);
     this.selfCheck.setCache(Preconditions.findCache(environment));
     this.bridge = new BridgeClient(settings);
+    this.leases = new TaskLeases(bridge);
     this.limiter = new HoldLimiter(HoldSettings.read(environment), System::nanoTime);
   }
 
@@ -60,6 +63,7 @@ final class Hooks implements BeanPostProcessor {
     registerBean("fairleadAccountSource", clouddriver.accountSourceType(),
         () -> new AccountSource(accounts(), clouddriver.managedAccount, clouddriver::configuredAccounts));
     registerBean("fairleadReloader", AccountReloader.class, this::createReloader);
+    registerBean("fairleadTaskLeases", TaskLeases.class, () -> leases);
     registerBean("fairleadStorage", AccountStorageProxy.class,
         () -> new AccountStorageProxy(bridge, accounts(), clouddriver.managedAccount, clouddriver::serves,
             clouddriver::otherAccounts,
@@ -109,7 +113,9 @@ final class Hooks implements BeanPostProcessor {
       userAccess.observeBean(bean);
       if (type.equals(Clouddriver.OPERATIONS_CONTROLLER)) {
         new OperationInterceptor(bridge, isAgentAccount, account -> accounts().isGroup(account), () -> executor,
-            new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL)).install(bean);
+            new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL), leases, inputs).install(bean);
+      } else if (type.equals(Clouddriver.OPERATIONS_SERVICE) && !inputs.install(bean)) {
+        selfCheck.addWarning("the plugin cannot extend " + type + ", so rollouts fail when Clouddriver restarts");
       } else if (type.equals(Clouddriver.MANIFEST_CONTROLLER)) {
         propagateUser(bean, "requestQueue");
         new StatusInterceptor(limiter, isAgentAccount).installForManifests(bean);

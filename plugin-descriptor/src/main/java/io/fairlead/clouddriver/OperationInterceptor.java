@@ -1,5 +1,6 @@
 package io.fairlead.clouddriver;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.netflix.spinnaker.clouddriver.data.task.Task;
 import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
@@ -11,6 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
@@ -38,6 +40,8 @@ final class OperationInterceptor {
   private final BridgeClient bridge;
   private final Predicate<String> isAgentAccount, isGroup;
   private final TaskHolds holds;
+  private final TaskLeases leases;
+  private final OperationInputs inputs;
   private final Supplier<AgentJobExecutor> executor;
   private final Set<String> polled = ConcurrentHashMap.newKeySet();
   /**
@@ -49,10 +53,12 @@ final class OperationInterceptor {
           new ThreadPoolExecutor.DiscardPolicy());
 
   OperationInterceptor(BridgeClient bridge, Predicate<String> isAgentAccount, Predicate<String> isGroup,
-      Supplier<AgentJobExecutor> executor, TaskHolds holds) {
+      Supplier<AgentJobExecutor> executor, TaskHolds holds, TaskLeases leases, OperationInputs inputs) {
     this.bridge = bridge;
     this.isAgentAccount = isAgentAccount;
     this.holds = holds;
+    this.leases = leases;
+    this.inputs = inputs;
     this.isGroup = isGroup;
     this.executor = executor;
   }
@@ -70,30 +76,37 @@ final class OperationInterceptor {
     ReflectionUtils.makeAccessible(tasks);
     Object originalProcessor = ReflectionUtils.getField(processor, controller);
     TaskRepository originalTasks = (TaskRepository) ReflectionUtils.getField(tasks, controller);
+    leases.install(originalProcessor, (lease, claim) -> resume(originalProcessor, originalTasks, lease, claim));
     holds.install(originalProcessor);
     ReflectionUtils.setField(processor, controller,
         Proxies.wrap(processor.getType(), (method, arguments) -> process(originalProcessor, method, arguments)));
     ReflectionUtils.setField(tasks, controller, Proxies.wrap(TaskRepository.class, (method, arguments) ->
         method.getName().equals("get") ? poll(originalTasks, (String) arguments[0])
+            // The controller lists its own tasks only at shutdown, to wait for them.
+            : method.getName().equals("listByThisInstance") ? leases.handOver(originalTasks.listByThisInstance())
             : method.invoke(originalTasks, arguments)));
   }
 
   private Object process(Object processor, Method method, Object[] arguments) throws ReflectiveOperationException {
     List<Object> operations = new ArrayList<>();
     boolean onlyAgentAccounts = true;
+    TaskLease lease = leases.newLease();
     for (int i = 0; arguments != null && i < arguments.length; i++) {
       if (arguments[i] instanceof List) {
         for (Object operation : (List<?>) arguments[i]) {
           String account = Clouddriver.accountOf(operation);
           boolean isAgentOperation = account != null && isAgentAccount.test(account);
-          operations.add(isAgentOperation ? wrap(operation, account) : operation);
+          // A resumed task would have to repeat or skip its other operations.
+          Checkpoint checkpoint = ((List<?>) arguments[i]).size() == 1 ? inputs.take(operation) : null;
+          operations.add(isAgentOperation ? wrap(operation, account, lease, checkpoint) : operation);
           onlyAgentAccounts &= isAgentOperation;
         }
         arguments[i] = operations;
       }
     }
-    Object task = onlyAgentAccounts && !operations.isEmpty()
-        ? holds.startAgentTask(() -> method.invoke(processor, arguments)) : method.invoke(processor, arguments);
+    TaskHolds.TaskStarter starter = () -> operations.stream().anyMatch(GroupOperation.class::isInstance)
+        ? leases.start(lease, () -> method.invoke(processor, arguments)) : method.invoke(processor, arguments);
+    Object task = onlyAgentAccounts && !operations.isEmpty() ? holds.startAgentTask(starter) : starter.start();
     if (!operations.isEmpty() && operations.get(0) instanceof GroupOperation) {
       try {
         // Orca's first poll must find the mark. A duplicate request runs nothing and never releases the latch.
@@ -105,8 +118,28 @@ final class OperationInterceptor {
     return task;
   }
 
+  /** Runs a claimed task with Clouddriver's processor, so that it ends with the usual results. */
+  private void resume(Object processor, TaskRepository tasks, TaskLease lease, JsonNode claim) {
+    String id = claim.path("task").asText();
+    try {
+      Task task = tasks.get(id);
+      if (task == null || task.getStatus().isCompleted()) {
+        lease.state = TaskLease.State.FINISHED;
+        return;
+      }
+      List<Object> operations = List.of(new ResumedOperation(bridge, lease, claim, lease.takeOver(task), isGroup,
+          checkpoint -> (GroupOperation) wrap(inputs.convert(checkpoint), checkpoint.group, lease, checkpoint)));
+      log.info("Fairlead: resuming task {} of rollout {}", id, claim.path("rollout").asText());
+      holds.startAgentTask(() -> leases.start(lease, () ->
+          Clouddriver.call(processor, "process", Clouddriver.PROVIDER_NAME, operations, UUID.randomUUID().toString())));
+    } catch (ReflectiveOperationException | RuntimeException e) {
+      lease.state = TaskLease.State.RELEASED;
+      log.warn("Fairlead: cannot resume task {}; releasing it for another Clouddriver: {}", id, e.getClass().getName());
+    }
+  }
+
   @SuppressWarnings("unchecked")
-  private Object wrap(Object original, String account) {
+  private Object wrap(Object original, String account, TaskLease lease, Checkpoint checkpoint) {
     AtomicOperation<Object> operation = (AtomicOperation<Object>) original;
     List<Map<?, ?>> manifests = Clouddriver.deployedManifests(operation);
     if (!isGroup.test(account)) {
@@ -114,7 +147,7 @@ final class OperationInterceptor {
     }
     BridgeRetry retry = new BridgeRetry(GroupOperation.START_TIMEOUT, RETRY_INTERVAL);
     return new GroupOperation(operation, account, bridge, executor.get(),
-        new ManifestValidation(bridge, retry, account, manifests), RETRY_INTERVAL);
+        new ManifestValidation(bridge, retry, account, manifests), RETRY_INTERVAL, lease, checkpoint);
   }
 
   private Task poll(TaskRepository tasks, String id) {
@@ -127,6 +160,7 @@ final class OperationInterceptor {
    */
   private Task recordPoll(Task task) {
     if (task != null && RequestContext.executionId() != null && GroupOperation.isRollout(task)) {
+      GroupOperation.failIfNeverStarted(task);
       polled.add(task.getId());
       reporter.execute(this::reportPolls);
     }

@@ -117,6 +117,38 @@ final class Plans {
     request.put("plans", plans);
   }
 
+  /** Adds the plans to a checkpoint, with the reads that later plans and the result need. */
+  @SuppressWarnings("unchecked")
+  void addTo(Checkpoint checkpoint, List<Map<?, ?>> manifests) {
+    Map<String, Object> request = new LinkedHashMap<>();
+    addTo(request);
+    checkpoint.commands = (List<Map<String, Object>>) request.get("commands");
+    checkpoint.plans = (List<Map<String, Object>>) request.get("plans");
+    if (checkpoint.reads.isEmpty()) {
+      // All members have the same shared reads. The result comes from the outputs, so any member's other reads serve.
+      runs.values().stream().filter(run -> run.failure == null && run.deploysManifests).findFirst()
+          .ifPresent(run -> checkpoint.reads = CheckpointReads.store(run.reads, manifests));
+    }
+  }
+
+  /** Loads the plans of a checkpoint. Planning again would see the rollout's own changes, such as its new versions. */
+  void restore(Checkpoint checkpoint) {
+    Map<List<String>, CommandResult> reads = CheckpointReads.restore(checkpoint.reads);
+    sharedReads.putAll(reads);
+    sharedReads.values().removeIf(result -> !result.shared || !result.success);
+    for (Map<String, Object> plan : checkpoint.plans) {
+      OperationRun run = new OperationRun(group, null, List.of());
+      for (Object index : (List<?>) plan.getOrDefault("commands", List.of())) {
+        run.writes.add(checkpoint.commands.get((Integer) index));
+      }
+      run.deploysManifests = run.writes.stream().anyMatch(write -> !"".equals(write.get("stdin")));
+      run.reads.putAll(reads);
+      run.failure = plan.containsKey("error") ? new IllegalStateException((String) plan.get("error")) : null;
+      disconnected.put((String) plan.get("member"), Boolean.TRUE.equals(plan.get("disconnected")));
+      runs.put((String) plan.get("member"), run);
+    }
+  }
+
   /** Returns the operation's result by replaying a member's plan with that member's real outputs. */
   Object replay(String member, List<CommandResult> outputs) {
     OperationRun planned = runs.getOrDefault(member, runs.get(ALL_MEMBERS));

@@ -10,8 +10,6 @@ import java.util.List;
 import java.util.function.Function;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import org.aopalliance.intercept.MethodInterceptor;
-import org.springframework.aop.framework.ProxyFactory;
 
 /**
  * Wraps the caching agents that poll agent accounts in polling mode, so that a failed poll never empties the views.
@@ -38,14 +36,8 @@ final class Polls {
 
   /** Returns a proxy for the bean that creates the caching agents of an account. The bean has no interface. */
   Object wrapDispatcher(Object dispatcher) {
-    ProxyFactory factory = new ProxyFactory(dispatcher);
-    factory.setProxyTargetClass(true);
-    factory.addAdvice((MethodInterceptor) call -> {
-      Object result = call.proceed();
-      return call.getMethod().getName().equals(Clouddriver.BUILD_CACHING_AGENTS)
-          ? wrapAgents((Credentials) call.getArguments()[0], (Collection<?>) result) : result;
-    });
-    return factory.getProxy(dispatcher.getClass().getClassLoader());
+    return Subclasses.afterCall(dispatcher, Clouddriver.BUILD_CACHING_AGENTS,
+        (arguments, agents) -> wrapAgents((Credentials) arguments[0], (Collection<?>) agents));
   }
 
   private Collection<?> wrapAgents(Credentials account, Collection<?> agents) {

@@ -1,6 +1,8 @@
 package io.fairlead.clouddriver;
 
+import java.util.HashMap;
 import java.util.Map;
+import java.util.stream.Stream;
 import org.slf4j.MDC;
 
 /** Reads the Spinnaker headers of the current request, which Clouddriver keeps in the thread's logging context. */
@@ -19,6 +21,13 @@ final class RequestContext {
         request.put(field, MDC.get(header));
       }
     });
+  }
+
+  /** Returns the headers that identify the caller. */
+  static Map<String, String> headers() {
+    Map<String, String> headers = new HashMap<>();
+    Stream.of(USER, EXECUTION, APPLICATION, ACCOUNTS).forEach(header -> headers.computeIfAbsent(header, MDC::get));
+    return headers;
   }
 
   /** Returns the execution ID, or null. Only Orca sends one, and its tasks use the form "execution:stage:task". */

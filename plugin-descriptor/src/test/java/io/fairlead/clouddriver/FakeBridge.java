@@ -43,6 +43,7 @@ final class FakeBridge implements AutoCloseable {
   final List<JsonNode> validations = new CopyOnWriteArrayList<>();
   final Queue<Integer> validationErrors = new ConcurrentLinkedQueue<>();
   volatile String validationResponse = "{}";
+  final List<JsonNode> savedTasks = new CopyOnWriteArrayList<>();
   /** The task IDs that ReportTaskPolls received. */
   final BlockingQueue<String> polls = new LinkedBlockingQueue<>();
   /** The response to ListOverdueStages, and the ReportStage requests. */
@@ -111,6 +112,10 @@ final class FakeBridge implements AutoCloseable {
       e.sendResponseHeaders(validationErrors.remove(), -1);
       e.close();
     });
+    server.createContext(service + "SaveTask", e -> unary(e, request -> {
+      savedTasks.add(request);
+      return "{\"held\":true,\"resumable\":true}";
+    }));
     server.createContext(service + "ReportTaskPolls", e -> unary(e, request -> {
       request.path("tasks").forEach(task -> polls.add(task.asText()));
       return "{}";

@@ -134,8 +134,14 @@ class GroupOperationTest {
   }
 
   Object operate(Supplier<Object> body) {
+    return newOperation(body, null).operate(List.of());
+  }
+
+  GroupOperation newOperation(Supplier<Object> body, Checkpoint checkpoint) {
+    TaskLease lease = new TaskLease(client, "holder");
+    lease.attach(task, new InMemoryTaskRepository());
     return new GroupOperation(new FakeOperation("fleet", body), "fleet", client, executor,
-        new ManifestValidation(client, BridgeRetry.NONE, "fleet", List.of()), Duration.ZERO).operate(List.of());
+        new ManifestValidation(client, BridgeRetry.NONE, "fleet", List.of()), Duration.ZERO, lease, checkpoint);
   }
 
   String failureOf(Supplier<Object> body) {
@@ -228,6 +234,31 @@ class GroupOperationTest {
     assertEquals(List.of("false", "false", "true"), fieldOfRollouts("recorded"));
     assertEquals(1, Set.copyOf(fieldOfRollouts("id")).size());
     assertEquals(1, executed().stream().filter(read -> read.endsWith("versions")).count());
+  }
+
+  @Test
+  void resumesWithTheSamePlansVersionsAndUser() throws IOException {
+    Checkpoint first = new Checkpoint();
+    first.group = "fleet";
+    first.headers = RequestContext.headers();
+    replicas.remove("c");
+    bridge.rollouts.addAll(List.of(frames(PLAN_ALL_MEMBERS), frames(SUCCESS)));
+    newOperation(this::deployWithSourceCapacity, first).operate(List.of());
+    JsonNode saved = bridge.savedTasks.get(bridge.savedTasks.size() - 1);
+    Map<String, String> planned = plans(1);
+
+    MDC.clear();
+    bridge.requests.clear();
+    replicas.replaceAll((member, count) -> "9");
+    bridge.rollouts.addAll(List.of(frames("{'plan':{'members':['b'],'wave':2}}"),
+        frames("{'result':{'member':'a','outputs':[{'stdout':'" + base64("live") + "'}]}}")));
+    assertEquals("live", new ResumedOperation(client, new TaskLease(client, "next"), saved, 0, "fleet"::equals,
+        checkpoint -> newOperation(this::deployWithSourceCapacity, checkpoint)).operate(List.of()));
+    assertEquals(planned, plans(0));
+    assertEquals("apply web-v7 x9", plans(1).get("b"));
+    assertEquals(List.of("b: get replicas"), executed());
+    assertEquals(List.of("ann", "ann"), fieldOfRollouts("user"));
+    assertEquals(Set.of(saved.get("rollout").asText()), Set.copyOf(fieldOfRollouts("id")));
   }
 
   @Test

@@ -72,7 +72,8 @@ class OperationInterceptorTest {
     HoldLimiter limiter = new HoldLimiter(new HoldSettings(false, Duration.ofSeconds(5), 4), System::nanoTime);
     rollouts = new OperationInterceptor(new BridgeClient(bridge.settings()), isAgentAccount, "fleet"::equals,
         () -> new AgentJobExecutor(null, null, Duration.ZERO, Duration.ZERO),
-        new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL));
+        new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL), new TaskLeases(null),
+        new OperationInputs("fleet"::equals));
     rollouts.install(controller);
   }
 

@@ -91,7 +91,8 @@ class TaskHoldsTest {
     Predicate<String> isAgentAccount = "prod"::equals;
     HoldLimiter limiter = new HoldLimiter(new HoldSettings(enabled, Duration.ofHours(1), 4), now::get);
     new OperationInterceptor(new BridgeClient(bridge.settings()), isAgentAccount, account -> false, () -> null,
-        new TaskHolds(limiter, isAgentAccount, Duration.ofHours(1))).install(replica);
+        new TaskHolds(limiter, isAgentAccount, Duration.ofHours(1)), new TaskLeases(null),
+        new OperationInputs(account -> false)).install(replica);
     return replica;
   }
 
