@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -83,7 +84,7 @@ func TestClouddriverLoss(t *testing.T) {
 func startClouddriverPods(t *testing.T) *clouddriverPods {
 	p := &clouddriverPods{service: faultnet.Start(t)}
 	own := &testenv.SharedEnv{Options: sharedEnv.Options}
-	own.Options.Clouddrivers = 2
+	own.Options.Clouddrivers, own.Options.Bridges, own.Options.Network = 2, 2, true
 	own.Options.ConfigureService = func(name string, config map[string]any) {
 		if name == "orca" {
 			config["clouddriver"] = map[string]any{"baseUrl": "http://" + p.service.Address()}

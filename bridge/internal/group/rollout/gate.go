@@ -15,6 +15,8 @@ const (
 	// OrcaPollTimeout is how long a rollout waits for Orca's next poll, or its next report of a pause, before it
 	// stops. Orca can take ten minutes to resume a task whose worker died.
 	OrcaPollTimeout = 15 * time.Minute
+	// resumedPollTimeout is the least time that a new owner waits, because Orca cannot poll while Clouddriver is down.
+	resumedPollTimeout = 10 * time.Minute
 	// maxFastWaveDuration is the longest that a wave may take for the next wave to start immediately. After a slower
 	// wave, the next wave waits for a new poll from Orca, which proves that the pipeline was not canceled during the
 	// wave. That wait is short compared with the slow wave.
@@ -77,6 +79,9 @@ func (m *Machine) isPaused(now time.Time) bool {
 
 // isAbandoned reports whether Orca has neither polled the task nor confirmed a pause within OrcaPollTimeout.
 func (m *Machine) isAbandoned(now time.Time) bool {
+	if m.journal.resumed && now.Sub(m.gate.createdAt) < resumedPollTimeout {
+		return false
+	}
 	if m.journal.signals.PipelineIsPaused {
 		return m.journal.signals.SincePauseReport > OrcaPollTimeout
 	}

@@ -210,6 +210,7 @@ func TestMachine_PausesAndThenAbandonsWithoutPolls(t *testing.T) {
 		t.Errorf("progress = %q", line)
 	}
 	s.signals.SinceLastOrcaPoll = OrcaPollTimeout + time.Second
+	s.expect(resumedPollTimeout - 2*time.Second) // Clouddriver may have been down until the takeover.
 	s.expectFinish(2*time.Second, Stopped, "(1 of 2 clusters changed, 1 not started): Orca has not polled the task")
 }
 

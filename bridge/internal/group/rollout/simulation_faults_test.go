@@ -22,6 +22,7 @@ type fault struct {
 func allFaults() []fault {
 	return []fault{
 		{"bridge crash", 50, true, crashBridge},
+		{"Clouddriver loss", 15, true, loseClouddriver},
 		{"bridge partition", 35, true, partitionBridge},
 		{"broken connection", 25, true, breakConnection},
 		{"short database outage", 30, true, interruptDatabase},
@@ -125,6 +126,16 @@ func crashBridge(w *world, r *request) {
 	if o := r.owner; o != nil && o.m != nil {
 		o.ended, o.crashed = true, true
 		w.reconnect(r, oneOf(w, time.Second, 5*time.Second, 2*time.Minute))
+	}
+}
+
+// loseClouddriver kills the pod of an owner. Another plugin claims the task, and may do so before Orca reaches it.
+func loseClouddriver(w *world, r *request) {
+	if o := r.owner; o != nil && o.m != nil {
+		outage := oneOf(w, 12*time.Second, 2*time.Minute, OrcaPollTimeout+time.Minute)
+		o.ended, o.crashed, o.replacedAt, r.owner, r.plannedWave = true, true, w.now, nil, 0
+		r.orcaDownUntil = max(r.orcaDownUntil, w.now+outage+w.randomDuration(30*time.Second))
+		w.after(outage, func() { w.call(r) })
 	}
 }
 
