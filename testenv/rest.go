@@ -57,8 +57,8 @@ func (r *REST) Do(ctx context.Context, method, path string, body, out any) error
 	if err != nil {
 		return err
 	}
-	maps.Copy(request.Header, r.Header)
 	request.Header.Set("Content-Type", "application/json")
+	maps.Copy(request.Header, r.Header)
 	client := r.Client
 	if client == nil {
 		client = http.DefaultClient

@@ -67,7 +67,7 @@ func checkOrca(_ context.Context, env *checkInput) []Finding {
 	}
 	if text := env.Plugin.SelfCheck.GetOrcaError(); text != "" {
 		return warningFinding(reasoncode.Unreachable,
-			"the rollout of a canceled pipeline ends only after 15 minutes, because the plugin cannot query Orca: "+text,
+			"the plugin cannot query Orca, so a canceled rollout ends only after 15 minutes: "+text,
 			"check that Clouddriver can connect to Orca at its services.orca.baseUrl, and that the pipeline's user "+
 				"has READ permission on the application")
 	}
