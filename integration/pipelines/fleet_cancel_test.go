@@ -38,10 +38,7 @@ func TestFleetCancel(t *testing.T) {
 	} {
 		cases.Go(func() {
 			t.Run(name, func(t *testing.T) {
-				c := &cancelCase{testCase: s.newCase(t, defaultGroup, canary, second, third)}
-				c.useOwnGroup(object{"autoRollback": true})
-				c.release, c.laterWave = prepareBadRollout(c.testCase)
-				run(c)
+				run(newCancelCase(s.newCase(t, defaultGroup, canary, second, third)))
 			})
 		})
 	}
@@ -55,6 +52,12 @@ type cancelCase struct {
 	release   object
 	id        string
 	laterWave map[int][]string
+}
+
+func newCancelCase(c *testCase) *cancelCase {
+	c.useOwnGroup(object{"autoRollback": true})
+	release, laterWave := prepareBadRollout(c)
+	return &cancelCase{testCase: c, release: release, laterWave: laterWave}
 }
 
 // callOrca sends a request as the user "operator", and returns the ID of the execution that a POST has started.
@@ -106,6 +109,15 @@ func (c *cancelCase) cancelPipeline() {
 	c.id = c.startBlocked(c.release, badImage)
 	c.callOrca(http.MethodPut, "/pipelines/"+c.id+"/cancel", nil)
 	c.expectRollback(reasoncode.PipelineCanceled, "canceled by operator")
+}
+
+func (c *cancelCase) cancelWhileClouddriverIsDown() {
+	c.id = c.startBlocked(c.release, badImage)
+	must.NoError(c.t, c.env.Stop(c.ctx, "clouddriver", 0, true))
+	err := c.orca.Cancel(c.ctx, c.id)
+	must.NoError(c.t, c.env.Start(c.t.Context(), "clouddriver", 0)) // Later cases need Clouddriver.
+	must.NoError(c.t, err)
+	c.expectRollback(reasoncode.PipelineCanceled, "canceled by")
 }
 
 func (c *cancelCase) cancelAdHocTask() {

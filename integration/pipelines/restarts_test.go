@@ -31,6 +31,7 @@ func TestGroupRestarts(t *testing.T) {
 			deployWhileBridgeIsDown(c.newCase(c.t, c.clusters[third].account, third))
 		}},
 		{"bridge_during_rollback", defaultGroup, bridgeKilledDuringRollback},
+		{"clouddriver_and_cancel", defaultGroup, func(c *testCase) { newCancelCase(c).cancelWhileClouddriverIsDown() }},
 		{"database", defaultGroup, func(c *testCase) { restartDuringRollout(c, "mysql") }},
 		{"orca", defaultGroup, func(c *testCase) { restartDuringRollout(c, "orca") }},
 	} {
