@@ -79,7 +79,7 @@ func (m *Machine) isPaused(now time.Time) bool {
 
 // isAbandoned reports whether Orca has neither polled the task nor confirmed a pause within OrcaPollTimeout.
 func (m *Machine) isAbandoned(now time.Time) bool {
-	if m.journal.resumed && now.Sub(m.gate.createdAt) < resumedPollTimeout {
+	if now.Sub(m.gate.createdAt) < resumedPollTimeout {
 		return false
 	}
 	if m.journal.signals.PipelineIsPaused {
