@@ -214,14 +214,14 @@ func startInSoak(c *testCase) interruptedCase {
 	c.runKubectl(second, "scale", "deployment/web", "--replicas=3")
 	c.useGroupWithRollback("45s")
 	id := c.start(release("web:2"),
-		c.deploy(c.workload("Deployment", "worker", "worker:1").mountingConfigMap("settings")).
-			on(c.clusters[canary].account))
+		c.deploy(c.workload("Deployment", "worker", "worker:1").mountingConfigMap("settings")))
 	c.awaitTaskLog(id, "soaking")
+	c.useGroupWithRollback("0s") // The running rollout keeps its soak.
 	return interruptedCase{c, "soak", id, func() {
 		c.t.Logf("task log:\n%s", c.awaitStatus(id, orca.Succeeded).TaskLog())
-		versions := []string{"ConfigMap settings-v000 web:1", "ConfigMap settings-v001 web:2"}
-		c.expectIn(canary, append(versions, "Deployment web web:2 mounts=settings-v001 x2", "Pods web:2 ready x2",
-			"Deployment worker worker:1 mounts=settings-v001 x2", "Pods worker:1 ready x2")...)
+		versions := []string{"ConfigMap settings-v000 web:1", "ConfigMap settings-v001 web:2",
+			"Deployment worker worker:1 mounts=settings-v001 x2", "Pods worker:1 ready x2"}
+		c.expectIn(canary, append(versions, "Deployment web web:2 mounts=settings-v001 x2", "Pods web:2 ready x2")...)
 		c.expectIn(second, append(versions, "Deployment web web:2 mounts=settings-v001 x3", "Pods web:2 ready x3")...)
 	}}
 }

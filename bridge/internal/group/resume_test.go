@@ -1,6 +1,7 @@
 package group
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/deploy"
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -243,5 +245,50 @@ func TestCommand_AppliesEachDocumentMemberByMember(t *testing.T) {
 		_, problem = w.run(t, documents("2", crashingImage), true)
 		expectText(t, problem, "stopped in wave 1")
 		w.expect(t, "configmap/n/a", "2 1 1", dataField)
+	})
+}
+
+// The agents of a sidecar need time to notice the loss of its node.
+func TestResume_WaitsForAgentsAfterPodLossAtAnyPoint(t *testing.T) {
+	forEachCrashPoint(t, func(w *fixture) *stage {
+		w.specs[0].Settle = 5 * time.Minute
+		return deployStage(applyWeb("1"))
+	}, func(t *testing.T, w *fixture, s *stage) {
+		for name := range w.clusters {
+			w.setConnected(name, false)
+			time.AfterFunc(2*time.Minute, func() { w.setConnected(name, true) })
+		}
+		g := w.groups()
+		g.Supervisor.TaskLeases.OnClaim()
+		if result, err := s.call(t.Context(), g); result.GetError() != "" || err != nil {
+			t.Errorf("got %q and %v", result.GetError(), err)
+		}
+		w.expectWrites(t, "create deployment/n/web")
+	})
+}
+
+// checkpointedTasks is a fake store in which every task has a checkpoint.
+type checkpointedTasks struct{ fakeTaskLeases }
+
+func (checkpointedTasks) FindTaskLease(context.Context, string) ([]store.TaskLease, error) {
+	return []store.TaskLease{{EncryptedCheckpoint: []byte("plans")}}, nil
+}
+
+func TestCleanup_WaitsForClouddriverIfTaskHasCheckpoint(t *testing.T) {
+	runWithFixture(t, "no Clouddriver", func(t *testing.T, w *fixture) {
+		w.specs[0].Settle, w.specs[0].Waves = time.Minute, []groupspec.Wave{{Accounts: 1, Soak: time.Hour}}
+		s := deployStage(applyWeb("1"))
+		crash := w.startCrashable(t, s)
+		time.Sleep(time.Minute)
+		crash()
+		g := w.groups()
+		g.Supervisor.TaskLeases.Store = checkpointedTasks{}
+		for _, want := range []string{"running", journal.StateInterrupted} {
+			time.Sleep(20 * time.Minute)
+			must.NoError(t, g.Supervisor.CleanUpJournal(t.Context()))
+			if got := w.journal[s.id].State; got != want {
+				t.Errorf("the rollout is %s, want %s", got, want)
+			}
+		}
 	})
 }

@@ -42,6 +42,8 @@ type Options struct {
 	IsRequired, IsResumed bool
 	// OnReadFailure is called if an object cannot be read before the change.
 	OnReadFailure func(member.Result)
+	// AgentDeadline returns the time until which a read waits for a disconnected agent.
+	AgentDeadline func() time.Time
 }
 
 // Recorder records the objects of one member during one Apply action. Its maps are indexed by plan.Ref.Key.
@@ -200,7 +202,7 @@ func (r *Recorder) readStepObjects(ctx context.Context, step plan.Step) (refs []
 	}
 	if _, found := r.Before[step.Ref.Key()]; !found {
 		live, result := r.Client.InVersionOf(step.Manifest).GetObjectWithRetry(ctx,
-			time.Now().Add(member.ReconnectTimeout), r.Member, step.Ref)
+			r.AgentDeadline(), r.Member, step.Ref)
 		if !result.OK() {
 			return nil, result
 		}

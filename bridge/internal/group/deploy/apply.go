@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
@@ -109,7 +108,7 @@ func (ap applier) checkForConcurrentChanges(ctx context.Context, a rollout.Apply
 			continue
 		}
 		live, res := ap.client.InVersionOf(step.Manifest).GetObjectWithRetry(ctx,
-			time.Now().Add(member.ReconnectTimeout), a.Member, t.Ref)
+			ap.Pool.ReconnectDeadline(), a.Member, t.Ref)
 		if !res.OK() {
 			ap.recordDisconnected(res)
 			return ap.stepFailure(a.Member, step, res.ToProblem(nil, step.MayTouchSecret))
@@ -181,7 +180,7 @@ func (ap applier) recordFingerprint(ctx context.Context, step plan.Step, detail 
 	}
 	live, err := result.DecodeObject()
 	if err != nil { // The output has no object, because only apply, create and replace print one.
-		if live, result = ap.client.GetObjectWithRetry(ctx, time.Now().Add(member.ReconnectTimeout), result.Member,
+		if live, result = ap.client.GetObjectWithRetry(ctx, ap.Pool.ReconnectDeadline(), result.Member,
 			step.Ref); !result.OK() {
 			return capture.ObjectRead{}, result
 		}

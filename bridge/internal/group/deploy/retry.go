@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
-	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
@@ -126,7 +125,7 @@ func (ap applier) verifyInheritedChange(ctx context.Context, account string,
 		return rollout.Result{Code: rollout.Success}
 	}
 	step := ap.Plans[account].Steps[0]
-	live, a := ap.client.GetObjectWithRetry(ctx, time.Now().Add(member.ReconnectTimeout), account, step.Ref)
+	live, a := ap.client.GetObjectWithRetry(ctx, ap.Pool.ReconnectDeadline(), account, step.Ref)
 	if !a.OK() {
 		return ap.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret))
 	}

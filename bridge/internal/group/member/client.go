@@ -18,6 +18,9 @@ const (
 	MaxConcurrent = 64
 	// ReconnectTimeout is how long agents may take to connect to a bridge that has just started.
 	ReconnectTimeout = 20 * time.Second
+	// failoverTimeout applies instead after the loss of a pod. An agent notices a lost node after 30 seconds, and by
+	// default retries about every two minutes after a long outage.
+	failoverTimeout = 150 * time.Second
 	// RetryInterval is the delay before an operation on a member is retried.
 	RetryInterval = time.Second
 	// ReadTimeout limits the read of one object.

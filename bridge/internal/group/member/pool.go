@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -61,7 +62,8 @@ type Pool struct {
 	applies *admission.Queue
 	// largeListSlots limits the large lists that are held during a search for dependents.
 	largeListSlots chan struct{}
-	startedAt      time.Time
+	// agentsDueAt is when the agents of a bridge that has stopped must have connected to another one.
+	agentsDueAt atomic.Pointer[time.Time]
 }
 
 // applyShareOf returns the part of a limit that Apply actions may use. An Apply can wait for minutes, for example for a
@@ -97,12 +99,14 @@ func NewPool(opts PoolOptions, metrics prometheus.Registerer) *Pool {
 		}))
 		return shareQueue{Queue: q, share: share}
 	}
-	return &Pool{
-		PoolOptions: opts, applies: applies, largeListSlots: make(chan struct{}, maxLargeLists), startedAt: time.Now(),
+	p := &Pool{
+		PoolOptions: opts, applies: applies, largeListSlots: make(chan struct{}, maxLargeLists),
 		operations: newQueue("operations", OperationShare, maxStartingOperations, applies),
 		watches:    newQueue("watches", watchShare, 0, nil),
 		rollbacks:  newQueue("rollbacks", RollbackShare, maxStartingOperations, nil),
 	}
+	p.agentsDueAt.Store(new(time.Now().Add(ReconnectTimeout)))
+	return p
 }
 
 // Admit waits until an operation on a member may start. Operations that run one after another with the returned client
@@ -189,5 +193,13 @@ func (c Client) admissionRequest(ctx context.Context, queue shareQueue, member s
 
 // AgentDeadline returns the time until which an operation that starts now waits for disconnected agents.
 func (p *Pool) AgentDeadline(r *groupspec.Spec) time.Time {
-	return time.Now().Add(max(r.AwaitAbsent, ReconnectTimeout-time.Since(p.startedAt)))
+	return time.Now().Add(max(r.AwaitAbsent, time.Until(*p.agentsDueAt.Load())))
 }
+
+// ReconnectDeadline returns the time until which a step of a running rollout waits for a disconnected agent.
+func (p *Pool) ReconnectDeadline() time.Time {
+	return time.Now().Add(max(ReconnectTimeout, time.Until(*p.agentsDueAt.Load())))
+}
+
+// ExpectFailover makes rollouts wait for the agents that were connected to the bridge in a lost Clouddriver pod.
+func (p *Pool) ExpectFailover() { p.agentsDueAt.Store(new(time.Now().Add(failoverTimeout))) }

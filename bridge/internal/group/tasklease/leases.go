@@ -40,6 +40,8 @@ type Leases struct {
 	Journal   *journal.Journal
 	Encrypter journal.Encrypter
 	Log       *slog.Logger
+	// OnClaim is called before a plugin gets a task.
+	OnClaim func()
 }
 
 // Save creates or renews a lease and replaces its checkpoint.
@@ -76,6 +78,7 @@ func (l *Leases) Sync(ctx context.Context,
 		if err != nil {
 			return nil, err // The leases expire again.
 		}
+		l.OnClaim()
 		response.Claimed = append(response.Claimed, claim)
 	}
 	return response, err

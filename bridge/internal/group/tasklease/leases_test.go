@@ -44,7 +44,7 @@ func TestLeases(t *testing.T) {
 			must.NoError(t, identity.CreateKeyFile(f.keyFile))
 			f.store = f.db.Open(t)
 			f.Leases = &Leases{Store: f.store, Encrypter: f.readKeys(), Log: slog.New(slog.DiscardHandler),
-				Journal: journal.New(f.store, f.readKeys(), "bridge", prometheus.NewRegistry())}
+				Journal: journal.New(f.store, f.readKeys(), "bridge", prometheus.NewRegistry()), OnClaim: func() {}}
 			test(f)
 		})
 	}
