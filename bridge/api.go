@@ -165,6 +165,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			StartupTimeout: b.startupTimeout(),
 			Ready:          b.statusMonitor.Readiness,
 			Problems:       b.statusMonitor.Problems,
+			CheckDatabase:  b.statusMonitor.CheckDatabase,
 		},
 		ConnectHandler: b.adaptToCacheMode(handlers),
 		Routes:         append(dynamicAPI.Routes(), armoryAPI.Routes()...),

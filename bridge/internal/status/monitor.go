@@ -7,6 +7,7 @@ package status
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -55,6 +56,11 @@ type Monitor struct {
 	// templateTablesFoundAt is when the bridge found Clouddriver's cats_v1 template tables, from which the cache tables
 	// are created. It is nil until then.
 	templateTablesFoundAt atomic.Pointer[time.Time]
+
+	// checkMu guards the time and the result of the last ping of CheckDatabase.
+	checkMu   sync.Mutex
+	checkedAt time.Time
+	checkErr  error
 }
 
 // NewMonitor returns the monitor of a bridge that has not started yet.
@@ -72,6 +78,23 @@ func (m *Monitor) CacheProber() *cacheprobe.Prober { return m.opts.CacheProber }
 // IsDatabaseUp reports whether the last database ping succeeded. It is true before the first ping.
 func (m *Monitor) IsDatabaseUp() bool { return m.databaseOutage.Load() == nil }
 
+// CheckDatabase is like IsDatabaseUp, but also detects an outage that has just begun. Callers share its pings, so that
+// their number does not affect the database.
+func (m *Monitor) CheckDatabase(ctx context.Context) bool {
+	if !m.IsDatabaseUp() {
+		return false
+	}
+	m.checkMu.Lock()
+	defer m.checkMu.Unlock()
+	if time.Since(m.checkedAt) > checkTTL {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkTimeout)
+		defer cancel()
+		m.checkErr = m.opts.Store.Ping(ctx)
+		m.checkedAt = time.Now()
+	}
+	return m.checkErr == nil
+}
+
 type outage struct {
 	since time.Time
 	err   error
@@ -80,6 +103,8 @@ type outage struct {
 const (
 	pingInterval = 5 * time.Second
 	pingTimeout  = 3 * time.Second
+	// checkTimeout limits a ping of CheckDatabase, and checkTTL is how long its result is reused.
+	checkTimeout, checkTTL = 1500 * time.Millisecond, 250 * time.Millisecond
 	// templateTablesGracePeriod is how long after startup the bridge waits before it reports Clouddriver's template
 	// tables as missing.
 	templateTablesGracePeriod = 5 * time.Second

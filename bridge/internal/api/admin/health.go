@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -20,6 +21,8 @@ type Probes struct {
 	Ready func() (ready bool, reason string)
 	// Problems returns a description of each current problem.
 	Problems func() []string
+	// CheckDatabase reports whether the database responds now.
+	CheckDatabase func(context.Context) bool
 }
 
 // livez succeeds as long as the process responds.
@@ -46,8 +49,12 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 }
 
 // healthz reports problems for users and alerts. It always responds with 200, so that a bridge is not restarted for a
-// problem that a restart cannot fix.
+// problem that a restart cannot fix. With the parameter "database", it only checks the database, for the CLI.
 func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Query().Has("database") {
+		respond.JSON(w, map[string]bool{"databaseUnavailable": !s.opts.Probes.CheckDatabase(r.Context())})
+		return
+	}
 	health := struct {
 		Status   string   `json:"status"`
 		Problems []string `json:"problems"`

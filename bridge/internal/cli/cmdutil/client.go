@@ -70,6 +70,7 @@ func (o *Options) Client() (AdminClient, error) {
 	if err != nil {
 		return nil, err
 	}
+	o.discoveryState.route.Store(&r)
 	return adminv1connect.NewAdminServiceClient(client, r.URL, connect.WithInterceptors(&clientInterceptor{o})), nil
 }
 
@@ -87,7 +88,9 @@ func (c *clientInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc 
 		done := o.StartProgress(os.Stderr, cmp.Or(o.ProgressMessage, "waiting for "+o.DescribeBridge()))
 		defer done()
 		for deadline := time.Now().Add(WatchRetryTimeout); ; {
+			stopWatch := o.WatchDatabase(ctx)
 			response, err := next(ctx, r)
+			stopWatch(connect.IsWireError(err) && connect.CodeOf(err) == connect.CodeUnavailable)
 			switch {
 			case connect.CodeOf(err) == connect.CodeUnimplemented && isRolloutProcedure(procedure):
 				return nil, NewError(ExitUnreachable, fmt.Sprintf("%s does not support this command; upgrade the "+

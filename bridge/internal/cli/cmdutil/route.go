@@ -40,6 +40,9 @@ type discoveryState struct {
 	clientInitMu     sync.Mutex
 	client           atomic.Pointer[discovery.Client]
 	selectionPrinted atomic.Bool
+	// route is the route of the last admin client. outagePrinted is true after the warning about the database.
+	route         atomic.Pointer[BridgeRoute]
+	outagePrinted atomic.Bool
 	// login is set after a route with a stored login was selected, so that all requests use the same bridge.
 	login atomic.Pointer[loginstore.Login]
 }

@@ -124,12 +124,15 @@ func readStdin(arguments []string) ([]byte, error) {
 // Execute runs a kubectl command on the bridge and streams its output. A nonzero exit code is returned as a SilentExit.
 func Execute(ctx context.Context, o *cmdutil.Options, client adminv1connect.AdminServiceClient,
 	request *adminv1.ExecuteRequest, stdout, stderr io.Writer) error {
+	stopWatch := o.WatchDatabase(ctx)
+	defer stopWatch(false)
 	stream, err := client.Execute(ctx, connect.NewRequest(request))
 	if err != nil {
 		return o.ExplainWriteError(err)
 	}
 	defer func() { _ = stream.Close() }()
 	for stream.Receive() {
+		stopWatch(false) // A command that produces output is not waiting.
 		switch f := stream.Msg().GetFrame().(type) {
 		case *adminv1.ExecuteResponse_Stdout:
 			_, err = stdout.Write(f.Stdout)
