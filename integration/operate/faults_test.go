@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
@@ -76,6 +77,8 @@ func (s *fixture) transientFaults() []fault {
 		{description: "a group leaves out a cluster whose agent is stopped", alert: "FairleadGroupIncomplete",
 			inject: s.deployWithAgentStopped,
 			repair: func(ctx context.Context) { must.NoError(s.t, s.Start(ctx, "agent", 1)) }},
+		{description: "a rollback meets a frozen account", alert: "FairleadRollbackIncomplete",
+			inject: s.rollBackDuringFreeze, repair: s.unfreeze},
 		{description: "the last change failed in most accounts, by rows of the history that the test writes",
 			alert: "FairleadGroupsBraked", inject: s.insertFailedOperations, repair: s.resetCircuitBreaker},
 		{description: "another session holds the pods' table locked", alert: "FairleadCacheBehind", inject: s.lockPodTable,
@@ -284,6 +287,25 @@ func (s *fixture) deployWithAgentStopped(ctx context.Context) {
 	app := s.application("shortlived")
 	app.Account = groupName
 	_, err := app.Deploy(ctx, app.Manifests(1, "one")...)
+	must.NoError(s.t, err)
+}
+
+// rollBackDuringFreeze rolls back the group's last deploy while its first member is frozen.
+func (s *fixture) rollBackDuringFreeze(ctx context.Context) {
+	admin, err := s.Bridges[0].AdminClient()
+	must.NoError(s.t, err)
+	_, err = admin.FreezeAccounts(ctx, connect.NewRequest(&adminv1.FreezeAccountsRequest{
+		Patterns: []string{s.Clusters[0].Account}, Until: timestamppb.New(time.Now().Add(time.Hour)), Reason: "test"}))
+	must.NoError(s.t, err)
+	_, err = admin.RollBackRollout(ctx, connect.NewRequest(&adminv1.RollBackRolloutRequest{Group: groupName}))
+	must.NoError(s.t, err)
+}
+
+func (s *fixture) unfreeze(ctx context.Context) {
+	admin, err := s.Bridges[0].AdminClient()
+	must.NoError(s.t, err)
+	_, err = admin.UnfreezeAccounts(ctx,
+		connect.NewRequest(&adminv1.UnfreezeAccountsRequest{Patterns: []string{s.Clusters[0].Account}}))
 	must.NoError(s.t, err)
 }
 

@@ -137,6 +137,14 @@ groups:
       summary: "A group rollout succeeded without updating all clusters."
       description: "Some clusters were skipped or failed, as skipAbsent or maximumFailures allows. Search the log of bridge {{ $labels.instance }} for \"rollout ended\" to find the group and the rollout ID."
       runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/runbooks/FairleadGroupIncomplete.md
+  - alert: FairleadRollbackIncomplete
+    expr: max by (state) (fairlead_bridge_group_rollbacks_incomplete) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "A rollback is incomplete ({{ $labels.state }})."
+      description: "Some clusters may still run a release that was rolled back. Run \"fairlead status\" to find the group and the rollout ID."
+      runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/runbooks/FairleadRollbackIncomplete.md
   - alert: FairleadGroupsBraked
     expr: max(fairlead_bridge_groups_braked) > 0
     labels: {severity: critical}

@@ -209,6 +209,18 @@ func TestRolloutPage_FollowsAbortsAndRollsBackPipeline(t *testing.T) {
 	f.callAdmin("RollBackRollout", map[string]any{"group": "shops", "allowPartial": true})
 	viewer.expectPage("GET", "/console/audit?type=group.rollback&failed=1", http.StatusOK, "Roll back rollout of",
 		"rollback incomplete: 27 of 28")
+	f.expectWaitingRollback(manager, path)
+}
+
+// expectWaitingRollback retries a rollback while its last cluster is frozen, and then aborts the wait.
+func (f *fixture) expectWaitingRollback(user *httpClient, path string) {
+	f.callAdmin("FreezeAccounts", map[string]any{"patterns": []string{"shop-ap-03"}, "reason": "sale",
+		"until": time.Now().Add(time.Hour)})
+	f.callAdmin("RollBackRollout", map[string]any{"group": "shops"})
+	user.expectPage("GET", path, http.StatusOK, "Stopped, rollback waiting", "will be restored automatically",
+		"Abort rollback")
+	user.expectPage("POST", path+"/abort effect=rollback-stopped", http.StatusOK, "Stopped, rollback incomplete",
+		"!Abort rollback")
 }
 
 // fakeLargeRollout returns a rollout of 1,000 clusters whose third wave is in progress.

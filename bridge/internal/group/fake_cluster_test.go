@@ -44,6 +44,7 @@ type fakeCluster struct {
 	writes []string
 
 	disconnected bool
+	outage       outage
 	// capabilities has the level of each agent replica. omitsCreatedCount is true for an agent of 0.3.0 or earlier.
 	capabilities      []link.Capability
 	omitsCreatedCount bool

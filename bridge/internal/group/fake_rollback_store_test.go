@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -67,6 +68,22 @@ func (b *fakeBridge) AbandonedRollbacks(ctx context.Context, timeout time.Durati
 	return b.rows(ctx, "Orphaned", func(r *journalRow) bool {
 		return r.Verb == store.RollbackVerb && r.isUnfinished() && time.Since(r.updatedAt) > timeout
 	})
+}
+
+func (b *fakeBridge) UnresolvedRollbacks(ctx context.Context) ([]store.Rollout, error) {
+	return b.rows(ctx, "Unresolved", func(r *journalRow) bool {
+		return r.Verb == store.RollbackVerb && (r.State == "running" || r.State == "stopped") &&
+			strings.Contains(r.Plan, `"unresolved":true`)
+	})
+}
+
+func (b *fakeBridge) ReviseRollback(ctx context.Context, c store.Rollout, previous string) (owned bool, err error) {
+	err = b.query(ctx, "Revise", func() {
+		if r := b.journal[c.ID]; r != nil && r.Owner == previous && r.State == "stopped" {
+			r.Owner, r.Plan, owned = c.Owner, c.Plan, true
+		}
+	})
+	return owned && err == nil, err
 }
 
 func (b *fakeBridge) RolloutsByID(ctx context.Context, ids []string) ([]store.Rollout, error) {

@@ -234,6 +234,9 @@ func (b *fakeBridge) Run(ctx context.Context, member string, op *linkv1.Operatio
 		outcome, text, err = b.intercept(member, op)
 	}
 	if outcome == nil && err == nil {
+		outcome = b.outageOutcome(ctx, member)
+	}
+	if outcome == nil && err == nil {
 		err = b.awaitVersion(ctx, member, op.GetGet())
 	}
 	b.withLock(func() {

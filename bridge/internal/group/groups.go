@@ -87,7 +87,7 @@ func New(opts Options) *Groups {
 		opts.Metrics)
 	g.Restorer = restore.New(restore.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
 		DesiredState: desiredState, Supervisor: g.Supervisor, Statuses: g.Statuses, HealthPolicy: opts.HealthPolicy,
-		Log: opts.Log}, opts.Metrics)
+		Operations: opts.Operations, Log: opts.Log}, opts.Metrics)
 	g.deployer = deploy.New(deploy.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
 		DesiredState: desiredState, Supervisor: g.Supervisor, Restorer: g.Restorer, Checker: checker,
 		HealthPolicy: opts.HealthPolicy, Log: opts.Log}, opts.Metrics)

@@ -240,6 +240,25 @@ func (c contract) testPendingRollbacks(ctx context.Context) {
 	c.expect([]store.Rollout{{ID: "interrupted", Group: "shops", State: "interrupted"}})(c.PendingRollbacks(ctx, day))
 }
 
+func (c contract) testUnresolvedRollbacks(ctx context.Context) {
+	var r store.Rollout
+	c.create(ctx, "older-release", "stopped", withRollbackVerb)
+	for _, state := range []string{"complete", "running", "stopped"} {
+		r = c.create(ctx, state, state, withRollbackVerb)
+		r.Plan = `{"rollback":{"unresolved":true}}`
+		c.expect(true)(c.SaveRollout(ctx, r))
+	}
+	c.advanceHour()
+	c.expect("running stopped")(c.sortedIDs(c.UnresolvedRollbacks(ctx)))
+	r.Owner, r.Plan, r.Age, r.HeartbeatAge = "next", `{"said":"\"unresolved\":true"}`, time.Hour, time.Hour
+	c.expect(false)(c.ReviseRollback(ctx, store.Rollout{ID: "running"}, "owner"))
+	c.expect(true)(c.ReviseRollback(ctx, r, "owner"))
+	c.expect(false)(c.ReviseRollback(ctx, r, "owner"))
+	c.expect(false)(c.ReopenRollback(ctx, r, "owner"))
+	c.expect("running")(c.ids(c.UnresolvedRollbacks(ctx)))
+	c.expectStored(ctx, r)
+}
+
 func (c contract) testReopen(ctx context.Context) {
 	r := c.create(ctx, "a", "running", withRollbackVerb)
 	must.NoError(c.t, c.StopRollout(ctx, "a", reasoncode.Aborted, "stop"))

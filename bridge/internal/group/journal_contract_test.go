@@ -50,6 +50,8 @@ type contractStore interface {
 	PendingRollbacks(ctx context.Context, successDelay time.Duration) ([]store.Rollout, error)
 	ClearPendingRollback(ctx context.Context, id string) error
 	AbandonedRollbacks(ctx context.Context, timeout time.Duration) ([]store.Rollout, error)
+	UnresolvedRollbacks(ctx context.Context) ([]store.Rollout, error)
+	ReviseRollback(ctx context.Context, r store.Rollout, previousOwner string) (owned bool, err error)
 	ReopenRollback(ctx context.Context, r store.Rollout, previousOwner string) (bool, error)
 
 	PutGroupObject(ctx context.Context, o store.GroupObject) error
@@ -80,7 +82,8 @@ func TestRolloutJournal_FakeMatchesStore(t *testing.T) {
 		"abandoned rollouts": contract.testAbandoned, "previous states": contract.testPreviousStates,
 		"pending rollbacks": contract.testPendingRollbacks, "reopen": contract.testReopen,
 		"desired object": contract.testDesiredObject, "desired lists": contract.testDesiredLists,
-		"unpolled rollouts": contract.testUnpolled,
+		"unpolled rollouts":    contract.testUnpolled,
+		"unresolved rollbacks": contract.testUnresolvedRollbacks,
 	}
 	t.Run("fake", func(t *testing.T) {
 		for name, run := range cases {

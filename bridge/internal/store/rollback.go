@@ -33,6 +33,17 @@ var (
 		name: "abandoned rollbacks", indexName: "state_seen_idx",
 		text: `WHERE state IN ('running', 'interrupted') AND seen < ` + nowExpression + ` - ? AND verb = ?`,
 	}
+	// A message cannot match the pattern, because its quotes are escaped.
+	unresolvedRollbacksStmt = statement{
+		name: "unresolved rollbacks", indexName: "state_seen_idx",
+		text: `WHERE state IN ('running', 'stopped') AND verb = ? AND plan LIKE '%"unresolved":true%'
+ ORDER BY began DESC, id LIMIT ?`,
+	}
+	reviseRollbackStmt = statement{
+		name: "revise rollback", indexName: "PRIMARY",
+		text: `UPDATE fairlead_group_change SET version = version + 1, owner = ?, redacted_by = ?, plan = ?
+ WHERE id = ? AND owner = ? AND state = 'stopped'`,
+	}
 	rolloutsByIDStmt = statement{
 		name: "rollouts by ID", indexName: "PRIMARY",
 		text: `WHERE id IN ({list})`,
@@ -93,4 +104,20 @@ func (s *Store) ReopenRollback(ctx context.Context, r Rollout, previousOwner str
 	return s.updateRollout(ctx, reopenRollbackStmt.text, r.Owner, r.Owner,
 		truncate.Text(r.Bridge, 190), truncate.Text(r.User, 255), TruncateExecutionHeader(r.ExecutionHeader), r.Plan,
 		r.EncryptedDetail, r.ID, previousOwner)
+}
+
+// UnresolvedRollbacks returns the incomplete rollbacks that are neither obsolete nor aborted, including those that have
+// resumed, newest first. The query uses the index state_seen_idx.
+func (s *Store) UnresolvedRollbacks(ctx context.Context) ([]Rollout, error) {
+	return s.queryRollouts(ctx, selectNoBlobs, unresolvedRollbacksStmt.text, RollbackVerb, maxStatementRows)
+}
+
+// ReviseRollback stores the owner and the plan of an incomplete rollback, and keeps the time at which it ended. It
+// reports false if previousOwner no longer owns the rollback.
+func (s *Store) ReviseRollback(ctx context.Context, r Rollout, previousOwner string) (owned bool, err error) {
+	n, err := execRowsAffected(ctx, s.db, reviseRollbackStmt.text, r.Owner, r.Owner, r.Plan, r.ID, previousOwner)
+	if err != nil {
+		return false, fmt.Errorf("cannot update a rollback of group %s: %w", r.Group, err)
+	}
+	return n > 0, nil
 }

@@ -70,7 +70,9 @@ func (o *Options) Client() (AdminClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.discoveryState.route.Store(&r)
+	if o.discoveryState != nil {
+		o.discoveryState.route.Store(&r)
+	}
 	return adminv1connect.NewAdminServiceClient(client, r.URL, connect.WithInterceptors(&clientInterceptor{o})), nil
 }
 

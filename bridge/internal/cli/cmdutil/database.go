@@ -16,6 +16,9 @@ const databaseCheckInterval = 500 * time.Millisecond
 // WatchDatabase prints a warning on standard error if the bridge's database is unavailable while a request runs. The
 // caller must call done when the request has ended. If hasFailed is true, done checks the database once more.
 func (o *Options) WatchDatabase(ctx context.Context) (done func(hasFailed bool)) {
+	if o.rootCmd == nil { // Without a command, there is no stream for the warning.
+		return func(bool) {}
+	}
 	watchCtx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {

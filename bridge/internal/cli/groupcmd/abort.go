@@ -25,8 +25,10 @@ func groupAbortCommand(o *cmdutil.Options) *cobra.Command {
 		Use:   "abort GROUP",
 		Short: "Stop a group's running rollouts",
 		Long: `Stop the running rollouts of a group. Changes that are in progress are allowed to finish, but no
-more clusters are changed. The pipeline stage fails. If no rollout is running, the command succeeds
-and does nothing. The command also stops a running rollback.
+more clusters are changed. The pipeline stage fails. The command also stops a running rollback.
+
+If no rollout is running, the command stops the rollbacks that wait for a cluster. With --rollout,
+it also clears the alert for a failed rollback. If there is nothing to stop, the command succeeds.
 
 ` + rollbackHelp,
 		Example: `  fairlead group abort eu-shops

@@ -28,6 +28,7 @@ The dry run lists every deletion. See docs/group-rollback.md.
 ROLLOUT is an ID from "fairlead group show". The default is the newest rollout that changed
 something. Running the command again retries what was not restored; it never goes further back. If
 the command is interrupted, the rollback continues. To stop it, run "fairlead group abort".
+An unavailable or frozen cluster is restored automatically if it returns within 24 hours.
 
 The exit code is 0 only if every changed cluster was restored and is healthy.`,
 		Example: `  fairlead group rollback eu-shops --dry-run

@@ -73,6 +73,9 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 			ap.recordDisconnected(result)
 			r := ap.stepFailure(account, step, result.ToProblem(step.Op, step.MayTouchSecret))
 			r.NothingChanged = i == 0 && result.ChangedNothing(step)
+			if result.Outcome.GetState() == linkv1.Outcome_STATE_UNKNOWN {
+				detail.UnconfirmedKey = step.Ref.Key()
+			}
 			recorder.RecordFailure(i, result.ChangedNothing(step))
 			return r
 		}

@@ -38,6 +38,9 @@ type actionDriver struct {
 	// applyWaitCtx ends the waits of all Apply actions for capacity when the rollout stops or is suspended.
 	applyWaitCtx     context.Context
 	cancelApplyWaits context.CancelFunc
+	// startProbes closes probeStart. From then on, an Apply does not wait for a member that has stopped responding.
+	probeStart       <-chan struct{}
+	startProbes      func()
 	actionGoroutines sync.WaitGroup
 	// writesInFlight counts the running applies and saves.
 	writesInFlight int
@@ -58,6 +61,8 @@ func (c *coordinator) runStateMachine(ctx context.Context, m *rollout.Machine) (
 	workCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	d := &actionDriver{coordinator: c, machine: m, workCtx: workCtx, events: make(chan func(), member.MaxConcurrent)}
 	d.applyWaitCtx, d.cancelApplyWaits = context.WithCancel(workCtx)
+	probeStart := make(chan struct{})
+	d.probeStart, d.startProbes = probeStart, sync.OnceFunc(func() { close(probeStart) })
 	d.progress = job.Progress{Group: c.Spec.Name, Send: c.onProgress}
 	c.deployer.load.addRollouts(1)
 	defer c.deployer.load.addRollouts(-1)
@@ -146,6 +151,10 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 		if a.State.Stopping {
 			d.cancelApplyWaits()
 		}
+		// A newer rollout must keep waiting, because a late change could overwrite its own.
+		if a.State.Stopping && a.State.ReasonCode != reasoncode.Superseded {
+			d.startProbes()
+		}
 		d.publishDiff(a.State)
 		d.writesInFlight++
 		d.actionGoroutines.Go(func() {
@@ -170,7 +179,7 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 func (d *actionDriver) apply(ctx context.Context, a rollout.Apply) rollout.Result {
 	waitCtx, cancel := context.WithTimeout(d.applyWaitCtx, applyQueueTimeout)
 	defer cancel()
-	client, release, err := d.client.AdmitApply(waitCtx, a.Member)
+	client, release, err := d.client.WithLivenessProbe(d.probeStart).AdmitApply(waitCtx, a.Member)
 	if err != nil {
 		return rollout.Result{Code: rollout.Deferred}
 	}

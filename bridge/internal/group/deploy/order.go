@@ -58,7 +58,11 @@ func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.St
 	return stop, blockedBy, s.requestStops(ctx, older)
 }
 
-func blocksSync(row store.Rollout) bool { return row.State != journal.StateInterrupted }
+// blocksSync reports whether a sync must yield to a conflicting row. A rollback that resumed by itself yields instead.
+func blocksSync(row store.Rollout) bool {
+	report := journal.DecodeRollback(row)
+	return row.State != journal.StateInterrupted && (report == nil || !report.IsResumed)
+}
 
 func syncConflictProblem(row store.Rollout) rollout.Problem {
 	return rollout.Problemf(reasoncode.Superseded, "%s changes the same resources", journal.Describe(row))

@@ -40,6 +40,8 @@ type RollbackStore interface {
 	RolloutsByID(ctx context.Context, ids []string) ([]store.Rollout, error)
 	ConcurrentRolloutsPage(ctx context.Context, objects []string, window time.Duration, afterID string,
 		limit int) ([]store.Rollout, error)
+	UnresolvedRollbacks(ctx context.Context) ([]store.Rollout, error)
+	ReviseRollback(ctx context.Context, r store.Rollout, previousOwner string) (owned bool, err error)
 	ReopenRollback(ctx context.Context, r store.Rollout, previousOwner string) (owned bool, err error)
 }
 

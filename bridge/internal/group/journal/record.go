@@ -80,6 +80,8 @@ type MemberDetail struct {
 	EarlierAttemptID string `json:"inheritedFrom,omitempty"`
 	// LeftUnchanged is true if the plan was applied, but every object already had the change.
 	LeftUnchanged bool `json:"unchanged,omitempty"`
+	// UnconfirmedKey is the key of an object whose write got no response, and can still take effect.
+	UnconfirmedKey string `json:"unconfirmed,omitempty"`
 	// AgentProcessIDs lists the agent processes that served the member when its wave started. StartedAt is when that
 	// wave started.
 	AgentProcessIDs []string  `json:"processes,omitempty"`

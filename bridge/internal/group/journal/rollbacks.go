@@ -58,3 +58,22 @@ func DecodeRollback(row store.Rollout) *rollback.Report {
 func NeedsRollback(row store.Rollout) bool {
 	return row.State == string(rollout.Stopped) || row.State == StateInterrupted
 }
+
+// ReviseReport replaces the report of an incomplete rollback. It returns ErrTakenOver if the row has changed since it
+// was read.
+func (j *Journal) ReviseReport(ctx context.Context, row store.Rollout, report *rollback.Report) error {
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	var summary Summary
+	if err := json.Unmarshal([]byte(row.Plan), &summary); err != nil {
+		return err
+	}
+	summary.Rollback = report
+	content, err := json.Marshal(summary)
+	if err != nil {
+		return err
+	}
+	lease := j.NewLease(row)
+	lease.Row.Plan = string(content)
+	return lease.verify(j.ReviseRollback(ctx, lease.Row, row.Owner))
+}

@@ -43,6 +43,8 @@ type Client struct {
 	decoder        *plan.SharedDecoder
 	// versionSource has the API version in which GetObject reads. It is nil for the preferred version.
 	versionSource plan.Object
+	// probeStart is set by WithLivenessProbe.
+	probeStart <-chan struct{}
 }
 
 // Client returns a client for a group's ordinary operations.
@@ -50,9 +52,11 @@ func (p *Pool) Client(group string) Client {
 	return Client{pool: p, queue: p.operations, options: call.Options{Group: group}}
 }
 
-// RollbackClient returns a client that uses the capacity that is reserved for rollbacks.
+// RollbackClient returns a client that uses the capacity that is reserved for rollbacks, and has a liveness probe.
 func (p *Pool) RollbackClient(group string) Client {
-	return Client{pool: p, queue: p.rollbacks, options: call.Options{Group: group}}
+	now := make(chan struct{})
+	close(now)
+	return Client{pool: p, queue: p.rollbacks, options: call.Options{Group: group}, probeStart: now}
 }
 
 // PreviewClient returns a client whose dry runs are allowed during a freeze, because no change follows them.
@@ -112,9 +116,9 @@ func (c Client) RunWithBuffer(ctx context.Context, member string, op *linkv1.Ope
 		return Result{Member: member, Err: err}
 	}
 	defer release()
-	outcome, err := c.pool.Runner.Run(ctx, member, op, c.options, output)
-	return Result{Member: member, Outcome: outcome, Err: err, Output: output.buf.Bytes(),
-		Truncated: output.truncated, Decoder: c.decoder}
+	a := c.run(ctx, member, op, output)
+	a.Output, a.Truncated, a.Decoder = output.buf.Bytes(), output.truncated, c.decoder
+	return a
 }
 
 // RetryWhileDisconnected retries a read-only operation while the member's agent is disconnected, until the deadline.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
@@ -35,6 +36,8 @@ type Result struct {
 	Truncated bool
 	// Inconclusive reports that the success stands for a dry run that had no result.
 	Inconclusive bool
+	// IsUnresponsive reports that the operation was canceled after a failed liveness probe.
+	IsUnresponsive bool
 	// Decoder decodes the output. It may be nil.
 	Decoder *plan.SharedDecoder
 }
@@ -108,6 +111,9 @@ func (a *Result) ReasonCode() reasoncode.Code {
 	}
 }
 
+// IsTemporary reports whether the operation failed only because the member is unavailable or frozen.
+func (a *Result) IsTemporary() bool { return !a.OK() && rollback.IsTemporary(a.ReasonCode()) }
+
 // IsDisconnected reports whether no agent picked up the operation.
 func (a *Result) IsDisconnected() bool {
 	var started interface{ NotStarted() bool }
@@ -166,7 +172,8 @@ func (a *Result) VisitItems(visit func(plan.Object)) Result {
 	var output struct{ Items []json.RawMessage }
 	switch {
 	case !a.OK():
-		return Result{Member: a.Member, Outcome: a.Outcome, Err: a.Err, Truncated: a.Truncated}
+		return Result{Member: a.Member, Outcome: a.Outcome, Err: a.Err, Truncated: a.Truncated,
+			IsUnresponsive: a.IsUnresponsive}
 	case a.Truncated:
 		return Result{Err: ErrOutputTooLong, Truncated: true}
 	case json.Unmarshal(a.Output, &output) != nil:

@@ -44,7 +44,9 @@ func (r *memberRestorer) checkAgent(ctx context.Context) rollback.Decision {
 		case len(levels) > 0:
 			return rollback.KeepUnverified("agents before 0.3.0 cannot delete it safely; upgrade the agent")
 		case time.Now().After(deadline) || backoff.Sleep(ctx, member.RetryInterval) != nil:
-			return rollback.KeepUnverified("the agent is not connected")
+			kept := rollback.KeepUnverified("the agent is not connected")
+			kept.ReasonCode = reasoncode.Disconnected
+			return kept
 		}
 	}
 }
@@ -146,8 +148,9 @@ func (d *deletion) deleteDependents(ctx context.Context) member.Result {
 			result = d.deleteMatches(ctx, q)
 		}
 		if !result.OK() {
-			return member.Result{Err: fmt.Errorf("the rollout's version is deleted, but its %s dependents may remain: %s",
-				q.Kind, result.ToProblem(nil, d.change.MayTouchSecret()).Reason)}
+			return member.Result{Err: result.ReasonCode().Wrap(fmt.Errorf(
+				"the rollout's version is deleted, but its %s dependents may remain: %s",
+				q.Kind, result.ToProblem(nil, d.change.MayTouchSecret()).Reason))}
 		}
 	}
 	return member.Success(d.restorer.result.Name)
@@ -207,8 +210,8 @@ func (d *deletion) resume(ctx context.Context, interrupted bool) member.Result {
 	if !interrupted || r.newerChange(d.change) != "" {
 		d.objection = "was left behind when its owner was deleted"
 	} else if kept := r.checkAgent(ctx); kept.Reason != "" {
-		return member.Result{Err: fmt.Errorf("the rollout's version is deleted, but its dependents may remain: %s",
-			kept.Reason)}
+		return member.Result{Err: kept.ReasonCode.Wrap(
+			fmt.Errorf("the rollout's version is deleted, but its dependents may remain: %s", kept.Reason))}
 	}
 	return r.writeIfAllowed(ctx, d.change, d.deleteDependents)
 }

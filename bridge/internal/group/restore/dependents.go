@@ -64,7 +64,7 @@ func (r *memberRestorer) checkOwners(ctx context.Context,
 // rollback cannot continue in the member.
 func (r *memberRestorer) keepAfterFailure(ctx context.Context, problem string, result member.Result) (rollback.Decision,
 	member.Result) {
-	if result.IsDisconnected() || ctx.Err() != nil {
+	if result.IsTemporary() || ctx.Err() != nil {
 		return rollback.Decision{}, result
 	}
 	return rollback.KeepUnverified(problem + ": " + result.ToProblem(nil, false).Reason), member.Success(r.result.Name)

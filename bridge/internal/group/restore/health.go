@@ -24,14 +24,15 @@ const unblockTimeout = 30 * time.Second
 func (r *memberRestorer) awaitHealthy(ctx context.Context, startedAt time.Time,
 	timeout time.Duration) string {
 	waiter := *r
+	waiter.respondedAt = time.Now()
 	waiter.client = r.client.WithRepeatedReads() // The history already has the read before the restore.
 	// Wait briefly even after the deadline, because the member may have had to wait for its turn.
 	remaining := max(time.Until(startedAt.Add(cmp.Or(timeout, unblockTimeout))), 2*member.RetryInterval)
-	for deadline := time.Now().Add(remaining); ctx.Err() == nil; {
+	for deadline := time.Now().Add(remaining); r.isActive(ctx); {
 		reason := ""
 		for _, c := range r.changes {
 			if c.RunsPods() && !c.Ref.IsJobOrPod() && r.stateOf(c.Ref) == rollback.Restored &&
-				(timeout > 0 || c.Ref.HasKind("statefulSet")) {
+				(timeout > 0 || c.Ref.HasKind("statefulSet")) && r.isActive(ctx) {
 				reason = cmp.Or(reason, waiter.unhealthyReason(ctx, c))
 			}
 		}
@@ -52,6 +53,11 @@ func (r *memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change)
 	get, policy := member.NewGet(c.Ref), r.HealthPolicy.For(r.result.Name)
 	get.Diagnose, get.ManagedFields = c.Ref.IsWorkload(), !c.Ref.IsNativeKind()
 	live, result := r.client.GetObject(ctx, r.result.Name, get)
+	if !result.IsTemporary() {
+		r.respondedAt = time.Now()
+	} else if time.Since(r.respondedAt) > member.ReconnectTimeout {
+		r.recordResult(ctx, c, rollback.Decision{}, result)
+	}
 	switch {
 	case !result.OK():
 		return c.Ref.String() + ": " + result.ToProblem(nil, c.MayTouchSecret()).Reason

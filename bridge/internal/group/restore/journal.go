@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file keeps a rollback's row in the journal up to date.
@@ -86,6 +87,9 @@ func (r *rollbackRun) save(ctx context.Context) (stopReason string, err error) {
 	defer r.mu.Unlock()
 	if r.isSaved = r.isSaved && err == nil; err == nil && signals.StopReason == "" {
 		r.leaseStartedAt = sentAt
+	}
+	if signals.StopCode == reasoncode.Aborted {
+		r.abortReason = signals.StopReason
 	}
 	return signals.StopReason, err
 }

@@ -3,7 +3,6 @@ package restore
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -36,6 +35,8 @@ type memberRestorer struct {
 	DryRun bool
 	// keepsAllObjects is true if the plan has found an essential object that cannot be rolled back.
 	keepsAllObjects bool
+	// respondedAt is when the member last answered a health check.
+	respondedAt time.Time
 }
 
 func (r *rollbackRun) newRestorer(m *rollback.MemberResult) *memberRestorer {
@@ -62,8 +63,10 @@ func (r *memberRestorer) loadChangesWithRetry(ctx context.Context) []rollback.Ch
 			(r.DryRun || r.awaitLease(ctx) == nil) {
 			continue
 		}
-		if err != nil || reason != "" {
-			r.fail(ctx, rollout.Problemf(reasoncode.PreviousStateMissing, "%s", cmp.Or(reason, fmt.Sprint(err))))
+		if err != nil {
+			r.fail(ctx, rollout.Problemf(reasoncode.DatabaseUnavailable, "%s", err))
+		} else if reason != "" {
+			r.fail(ctx, rollout.Problemf(reasoncode.PreviousStateMissing, "%s", reason))
 		}
 		return changes
 	}
@@ -74,6 +77,7 @@ func (r *memberRestorer) loadChangesWithRetry(ctx context.Context) []rollback.Ch
 func (r *memberRestorer) restoreExisting(ctx context.Context) {
 	r.changes = r.loadChangesWithRetry(ctx)
 	r.planMember(ctx)
+	r.result.IsUntouched = r.result.State != rollback.MemberPending && !r.interrupted[r.result.Name]
 	for _, c := range r.changes {
 		if !c.IsRemovedLast() && r.isActive(ctx) {
 			r.restoreObject(ctx, c)
@@ -100,6 +104,9 @@ func (r *memberRestorer) completeMember(ctx context.Context, startedAt time.Time
 	case !r.isActive(ctx):
 	case slices.ContainsFunc(r.result.Objects, func(o rollback.ObjectResult) bool { return o.IsProblem() }):
 		r.result.State = rollback.MemberNotRestored
+	case r.result.LateChangeKey != "":
+		r.fail(ctx, rollout.Problemf(reasoncode.OutcomeUnknown, "it has its previous state, but an unconfirmed write "+
+			"of the rollout can still arrive within %s", member.StepTimeout))
 	case unhealthy != "":
 		r.result.State, r.result.ReasonCode, r.result.Reason = rollback.MemberUnhealthy, reasoncode.Unhealthy, unhealthy
 	default:
@@ -139,7 +146,7 @@ func (r *memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
 		lost := result.Err == nil && result.Outcome.GetState() != linkv1.Outcome_STATE_DONE ||
 			result.IsDisconnected() && d.Action != rollback.NoAction
 		if result.OK() || !lost && !result.IsStale() && !result.FailedWith("AlreadyExists") ||
-			ctx.Err() != nil {
+			result.IsUnresponsive || ctx.Err() != nil {
 			break
 		}
 	}
@@ -153,6 +160,8 @@ func (r *memberRestorer) recordResult(ctx context.Context, c rollback.Change, d 
 	case result.IsDisconnected():
 		r.fail(ctx, rollout.Problemf(reasoncode.Disconnected, "the agent is not connected"))
 	case !result.OK() && ctx.Err() != nil:
+	case result.IsTemporary():
+		r.fail(ctx, result.ToProblem(nil, c.MayTouchSecret()))
 	case !result.OK():
 		reason := result.ToProblem(nil, c.MayTouchSecret()).Reason
 		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: rollback.Failed,
@@ -193,6 +202,7 @@ func (r *memberRestorer) decideObject(ctx context.Context, c rollback.Change, in
 			return d, nil, result
 		}
 	}
+	r.watchForLateChange(c, live)
 	if r.laterScales[[2]string{account, c.Ref.Key()}] {
 		c = c.KeepingReplicas(live)
 	} else if c.Autoscaler.Name != "" && r.stateOf(c.Autoscaler) == rollback.Removed {
@@ -206,6 +216,19 @@ func (r *memberRestorer) decideObject(ctx context.Context, c rollback.Change, in
 		d = rollback.Decision{State: rollback.Skipped, ReasonCode: reasoncode.Superseded, Reason: reason}
 	}
 	return d, live, result
+}
+
+// watchForLateChange keeps the member from counting as restored while an unconfirmed write of the rollout can still
+// arrive. The time counts from the member's first response, because an agent's deadline starts when it reads a request.
+func (r *memberRestorer) watchForLateChange(c rollback.Change, live plan.Object) {
+	m := r.result
+	if detail := r.target.Detail.Members[m.Name]; !r.DryRun && detail != nil && detail.UnconfirmedKey == c.PlanKey &&
+		c.MayArriveLate(live) {
+		m.LateChangeLimit = cmp.Or(m.LateChangeLimit, r.rowAge()+member.StepTimeout)
+		if r.rowAge() < m.LateChangeLimit {
+			m.LateChangeKey = c.PlanKey
+		}
+	}
 }
 
 // newerChange returns why another rollout keeps an object, or "".

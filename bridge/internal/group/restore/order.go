@@ -35,8 +35,10 @@ func (r *rollbackRun) forEachOtherRollout(ctx context.Context, visit func(*journ
 			return err
 		}
 		for _, other := range others {
-			// Ignore a repetition of a successful target that changed nothing. It is not a separate change.
+			// Ignore a repetition of a successful target that changed nothing. It is not a separate change, unless
+			// someone deployed it while the rollback was waiting.
 			if !r.target.State.Outcome.Succeeded() || other.IsUnfinished() || other.ChangedAnything() ||
+				r.report.IsResumed && other.Row.StartedAt > r.existing.Row.StartedAt ||
 				!maps.Equal(other.Detail.ClaimedObjects, r.target.Detail.ClaimedObjects) {
 				visit(other)
 			}

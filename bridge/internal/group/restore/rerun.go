@@ -119,6 +119,7 @@ func (r *rollbackRun) reportEarlierFailure(member string, earlier store.Rollout)
 	i := slices.IndexFunc(r.report.Members, func(m rollback.MemberResult) bool { return m.Name == member })
 	m := &r.report.Members[i]
 	m.State, m.NeedsOtherRollback, m.ReasonCode = rollback.MemberNotRestored, true, reasoncode.FailedEarlier
+	m.OtherRolloutID = earlier.ID
 	m.Reason = fmt.Sprintf(`it still has the change of an earlier rollout that has not succeeded; run "%s"`,
 		rollback.Command(r.target.Row.Group, earlier.ID))
 }

@@ -39,6 +39,7 @@ type Options struct {
 	DesiredState *desired.State
 	Supervisor   *supervise.Supervisor
 	Statuses     *rolloutstatus.Reader
+	Operations   OperationStore
 	HealthPolicy readiness.PolicyFunc
 	Log          *slog.Logger
 }
@@ -47,8 +48,9 @@ type Options struct {
 type Restorer struct {
 	Options
 
-	jobs               *job.Runner
-	rollbacksByOutcome *prometheus.CounterVec
+	jobs                *job.Runner
+	rollbacksByOutcome  *prometheus.CounterVec
+	incompleteRollbacks *prometheus.GaugeVec
 }
 
 // New returns a Restorer. Call Run to run the rollbacks that no caller waits for.
@@ -60,8 +62,15 @@ func New(opts Options, metrics prometheus.Registerer) *Restorer {
 	for _, outcome := range []rollback.State{rollback.Complete, rollback.Incomplete} {
 		counter.WithLabelValues(string(outcome)) // Initialize to 0, so that the first increase is visible.
 	}
-	metrics.MustRegister(counter)
-	return &Restorer{Options: opts, jobs: job.NewRunner(), rollbacksByOutcome: counter}
+	gauge := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: "fairlead", Subsystem: "bridge", Name: "group_rollbacks_incomplete",
+		Help: "Incomplete rollbacks of all bridges that are neither obsolete nor aborted, by state: " +
+			"waiting (resumes automatically), or failed.",
+	}, []string{"state"})
+	gauge.WithLabelValues(waitingState)
+	gauge.WithLabelValues(failedState)
+	metrics.MustRegister(counter, gauge)
+	return &Restorer{Options: opts, jobs: job.NewRunner(), rollbacksByOutcome: counter, incompleteRollbacks: gauge}
 }
 
 // RollbackOptions selects a rollout and how it is rolled back.
@@ -82,8 +91,10 @@ type RollbackOptions struct {
 type rollbackRequest struct {
 	RollbackOptions
 
-	// isManual is true if a user requested the rollback. Only a manual rollback starts an ended rollback again.
+	// isManual is true if a user requested the rollback. It then retries every member that is not restored.
 	isManual bool
+	// resumed is the set of waiting members to retry. It is nil unless an ended rollback resumes automatically.
+	resumed  map[string]bool
 	progress job.Progress
 	// onRecorded is called whenever the rollback is found running in the journal. It may be nil.
 	onRecorded func()

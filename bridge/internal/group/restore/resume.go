@@ -20,10 +20,11 @@ import (
 const rollbackPollInterval = 3 * time.Second
 
 // Run starts the automatic rollbacks of stopped and abandoned rollouts, resumes the rollbacks whose owner has
-// stopped, and runs the rollbacks that were requested with NoWait, until ctx is done.
+// stopped or that wait for a member, and runs the rollbacks that were requested with NoWait, until ctx is done.
 func (rs *Restorer) Run(ctx context.Context) error {
 	var workers errgroup.Group
 	workers.Go(func() error { return rs.jobs.Run(ctx) })
+	workers.Go(func() error { return rs.watchUnresolved(ctx) })
 	var active sync.Map // The keys are the IDs of the rollouts that have a worker.
 	for range wake.Every(ctx, rollbackPollInterval) {
 		ids, err := rs.findAbandonedRollbacks(ctx)

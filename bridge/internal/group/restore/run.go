@@ -69,6 +69,8 @@ type rollbackRun struct {
 	isSaved bool
 	// leaseStartedAt is when the last journal write was sent that found no stop request.
 	leaseStartedAt time.Time
+	// abortReason is set once a journal write has found an abort.
+	abortReason string
 }
 
 func (rs *Restorer) newRollbackRun(ctx context.Context, req *rollbackRequest, target,
@@ -79,12 +81,15 @@ func (rs *Restorer) newRollbackRun(ctx context.Context, req *rollbackRequest, ta
 		detail: journal.Detail{Caller: target.Detail.Caller, ClaimedObjects: map[string]string{}},
 		report: rollback.Report{RolloutID: target.Row.ID, State: rollback.Running, IsAutomatic: !req.isManual,
 			IsDryRun: req.DryRun}}
-	isTakeover := existing != nil && existing.IsUnfinished()
+	r.report.WaitLimit = r.rowAge() + rollback.WaitTimeout
 	switch {
 	case req.isManual:
 		r.detail.Caller = call.CallerOf(ctx)
-	case isTakeover:
-		r.detail.Caller, r.report.IsAutomatic = existing.Detail.Caller, existing.Summary.Rollback.IsAutomatic
+	case existing != nil:
+		earlier := existing.Summary.Rollback
+		r.detail.Caller, r.report.IsAutomatic = existing.Detail.Caller, earlier.IsAutomatic
+		r.report.WaitLimit = cmp.Or(earlier.WaitLimit, r.report.WaitLimit)
+		r.report.IsUnresolved, r.report.IsResumed = earlier.IsUnresolved, earlier.IsResumed || req.resumed != nil
 	}
 	r.report.User = r.detail.Caller.Actor()
 	// Leave the pipeline's ID empty, so that later stages do not mistake the rollback for a stage.
@@ -93,17 +98,24 @@ func (rs *Restorer) newRollbackRun(ctx context.Context, req *rollbackRequest, ta
 		Target: target.Row.Target, User: r.report.User, ExecutionHeader: r.detail.Caller.Execution,
 		StartedWaveCount: 1, EncryptedCommand: []byte{},
 	})
+	r.initMembers()
+	return r
+}
+
+// initMembers lists the members that the target changed. Those that this run must restore are pending.
+func (r *rollbackRun) initMembers() {
 	earlier := map[string]rollback.MemberResult{}
-	if existing != nil {
-		for _, m := range existing.Summary.Rollback.Members {
+	if r.existing != nil {
+		for _, m := range r.existing.Summary.Rollback.Members {
 			earlier[m.Name] = m
 		}
 	}
-	for _, name := range target.ChangedMembers() {
+	for _, name := range r.target.ChangedMembers() {
 		r.isChanged[name] = true
 		m, attempted := earlier[name]
-		if !attempted || m.State == rollback.MemberPending || !isTakeover && m.State != rollback.MemberRestored {
-			r.interrupted[name] = attempted && (m.State == rollback.MemberPending || m.Reason != "" ||
+		if !attempted || m.State == rollback.MemberPending || r.resumed[name] ||
+			r.isManual && !r.existing.IsUnfinished() && m.State != rollback.MemberRestored {
+			r.interrupted[name] = attempted && !m.IsUntouched && (m.State == rollback.MemberPending || m.Reason != "" ||
 				slices.ContainsFunc(m.Objects, func(o rollback.ObjectResult) bool {
 					return o.State == rollback.Failed
 				}))
@@ -111,28 +123,41 @@ func (rs *Restorer) newRollbackRun(ctx context.Context, req *rollbackRequest, ta
 			done := slices.DeleteFunc(m.Objects, func(o rollback.ObjectResult) bool {
 				return o.State != rollback.Restored && o.State != rollback.Removed
 			})
-			m = rollback.MemberResult{Name: name, State: rollback.MemberPending, Objects: done}
+			m = rollback.MemberResult{Name: name, State: rollback.MemberPending, Objects: done,
+				ResumeCount: m.ResumeCount, LateChangeLimit: m.LateChangeLimit}
+		}
+		if r.resumed[name] {
+			m.ResumeCount++
 		}
 		r.report.Members = append(r.report.Members, m)
 	}
-	return r
 }
 
-// forEachPendingMember calls fn concurrently with a copy of each pending member's result, and then stores the copy.
+// rowAge returns the time since the first run of the rollback started.
+func (r *rollbackRun) rowAge() time.Duration {
+	return cmp.Or(r.existing, &journal.Record{}).Row.Age + time.Since(r.startedAt)
+}
+
+// forEachPendingMember calls updatePendingMember concurrently for all members.
 func (r *rollbackRun) forEachPendingMember(fn func(m *rollback.MemberResult)) {
-	member.ForEach(r.target.ChangedMembers(), func(i int, _ string) {
-		r.mu.Lock()
-		m := r.report.Members[i]
-		r.mu.Unlock()
-		if m.State != rollback.MemberPending {
-			return
-		}
-		m.Objects = slices.Clone(m.Objects)
-		fn(&m)
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.report.Members[i], r.isSaved = m, false
-	})
+	member.ForEach(r.target.ChangedMembers(), func(i int, _ string) { r.updatePendingMember(i, fn) })
+}
+
+// updatePendingMember calls fn with a copy of member i's result if that member is pending, and then stores the copy.
+func (r *rollbackRun) updatePendingMember(i int, fn func(m *rollback.MemberResult)) {
+	r.mu.Lock()
+	m := r.report.Members[i]
+	r.mu.Unlock()
+	if m.State != rollback.MemberPending {
+		return
+	}
+	m.Objects = slices.Clone(m.Objects)
+	if fn(&m); m.State == rollback.MemberNotRestored && !r.DryRun {
+		m.Classify()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.report.Members[i], r.isSaved = m, false
 }
 
 // execute runs the rollback to its end. An error means that the rollback can be resumed.
@@ -179,16 +204,37 @@ func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
 	return r.finish(writeCtx, context.Cause(workCtx))
 }
 
-// restoreMembers restores all members before it waits for any of them, so that an unhealthy member delays no other
-// member. A member stays pending if ctx ends first.
+// restoreMembers restores and then completes each member. Each step has its own concurrency limit, so that no member
+// waits for an unhealthy or unavailable member. A member stays pending if ctx ends first.
 func (r *rollbackRun) restoreMembers(ctx context.Context) {
 	var timeout time.Duration
 	if spec := r.Directory.FindSpec(r.target.Row.Group); spec != nil {
 		timeout = min(spec.Settle, maxRollbackHealthTimeout)
 	}
-	r.forEachPendingMember(func(m *rollback.MemberResult) { r.newRestorer(m).restoreExisting(ctx) })
-	startedAt := time.Now()
-	r.forEachPendingMember(func(m *rollback.MemberResult) { r.newRestorer(m).completeMember(ctx, startedAt, timeout) })
+	var completions sync.WaitGroup
+	defer completions.Wait()
+	slots, names := make(chan struct{}, member.MaxConcurrent), r.target.ChangedMembers()
+	// Start with the connected members, because a disconnected member holds its slot while it waits for its agent.
+	var connected, disconnected []int
+	for i, name := range names {
+		if len(r.Pool.AgentProcessIDs(name)) > 0 {
+			connected = append(connected, i)
+		} else {
+			disconnected = append(disconnected, i)
+		}
+	}
+	order := slices.Concat(connected, disconnected)
+	member.ForEach(names, func(turn int, _ string) {
+		r.updatePendingMember(order[turn], func(m *rollback.MemberResult) { r.newRestorer(m).restoreExisting(ctx) })
+		startedAt := time.Now()
+		completions.Go(func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			r.updatePendingMember(order[turn], func(m *rollback.MemberResult) {
+				r.newRestorer(m).completeMember(ctx, startedAt, timeout)
+			})
+		})
+	})
 }
 
 // finish restores the desired state after a complete rollback, and saves the result. stopped is why the rollback was
@@ -210,12 +256,21 @@ func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Repo
 	if err := r.reportOtherRollouts(ctx); err != nil {
 		return nil, err
 	}
-	r.report.Finish()
+	if r.report.Finish(); r.abortReason != "" {
+		r.report.Abort(r.abortReason)
+	}
+	if r.report.CountWaiting() > 0 { // A sync must not spread the change in the meantime.
+		if err := r.markDesiredStateOutdated(ctx); err != nil {
+			return nil, err
+		}
+	}
 	r.isSaved = false
 	if _, err := r.save(ctx); err != nil {
 		return nil, err
 	}
-	r.rollbacksByOutcome.WithLabelValues(string(r.report.State)).Inc()
+	if !r.report.IsResumed || r.report.State == rollback.Complete {
+		r.rollbacksByOutcome.WithLabelValues(string(r.report.State)).Inc()
+	}
 	level := slog.LevelWarn
 	if r.report.State == rollback.Complete {
 		level = slog.LevelInfo

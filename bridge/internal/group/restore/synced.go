@@ -52,6 +52,7 @@ func (r *rollbackRun) reportSyncedMembers(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(syncs)) {
 		r.report.Members = append(r.report.Members, rollback.MemberResult{
 			Name: name, State: rollback.MemberNotRestored, NeedsOtherRollback: true, ReasonCode: reasoncode.Superseded,
+			OtherRolloutID: syncs[name],
 			Reason: fmt.Sprintf(`it got the change from a sync; sync the group again, or run "%s"`,
 				rollback.Command(r.target.Row.Group, syncs[name])),
 		})

@@ -1,15 +1,27 @@
 package rollback
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/fairlead/fairlead/internal/english"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file names the next step after an incomplete rollback.
 
 // NextStep returns what a user can do about an incomplete rollback. command is the command that repeats the rollback.
 func (r *Report) NextStep(command string) string {
+	isWaiting := func(m MemberResult) bool { return m.IsWaiting }
+	if names := r.NameMembers(isWaiting); names != "" {
+		step := fmt.Sprintf("%s will be restored automatically when available, for up to %.0f hours; "+
+			"to stop waiting, abort the rollback", names, WaitTimeout.Hours())
+		others := Report{Members: slices.DeleteFunc(slices.Clone(r.Members), isWaiting)}
+		if others.CountMembers(MemberNotRestored) > 0 {
+			step += "; for the other clusters: " + others.NextStep(command)
+		}
+		return step
+	}
 	deploy := r.MissingStateAdvice()
 	switch {
 	case deploy == "":
@@ -47,7 +59,7 @@ func (m MemberResult) needsDeploy() bool {
 func (r *Report) hasNewerChange() bool {
 	return slices.ContainsFunc(r.Members, func(m MemberResult) bool {
 		i := slices.IndexFunc(m.Objects, func(o ObjectResult) bool { return o.IsProblem() })
-		return i >= 0 && m.Objects[i].State == Skipped
+		return i >= 0 && m.Objects[i].State == Skipped || m.IsObsolete && m.ReasonCode == reasoncode.Superseded
 	})
 }
 

@@ -3,7 +3,7 @@
 //
 // A decision compares three versions of an object: before the rollout ([Entry]), as the rollout left it ([Outcome]),
 // and live. Read snapshot.go, decide.go, compare.go, infer.go, operation.go, origin.go, cascade.go, dependents.go,
-// order.go, statefulset.go, report.go and advice.go in that order.
+// order.go, statefulset.go, report.go, waiting.go and advice.go in that order.
 //
 // Invariants:
 //   - Only fields that the rollout changed are written, and only while they still have the rollout's values.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
@@ -86,8 +87,20 @@ type MemberResult struct {
 	// NeedsOtherRollback is true if the rollout's change is undone, but the member counts as not restored because it
 	// has the change of an earlier failed rollout, or a copy from a later sync.
 	NeedsOtherRollback bool `json:"earlierFailure,omitempty"`
+	// OtherRolloutID is the ID of that rollout or sync.
+	OtherRolloutID string `json:"otherRollout,omitempty"`
 	// LacksPreviousState is true if the member cannot be restored because its previous state is not available.
 	LacksPreviousState bool `json:"noPreviousState,omitempty"`
+	// IsWaiting is true if the rollback resumes in the member automatically. ResumeCount counts those attempts.
+	IsWaiting   bool `json:"waiting,omitempty"`
+	ResumeCount int  `json:"resumes,omitempty"`
+	// IsObsolete is true if a newer change has replaced the rollout's change.
+	IsObsolete bool `json:"obsolete,omitempty"`
+	// IsUntouched is true if every attempt has ended before its first write.
+	IsUntouched bool `json:"untouched,omitempty"`
+	// LateChangeKey is the plan key of an object whose unconfirmed write the rollback awaits, until LateChangeLimit.
+	LateChangeKey   string        `json:"lateChange,omitempty"`
+	LateChangeLimit time.Duration `json:"lateChangeLimit,omitempty"`
 	// IsFromEarlierRun is set by Report.MarkEarlierResults.
 	IsFromEarlierRun bool `json:"-"`
 }
@@ -103,6 +116,13 @@ type Report struct {
 	State       State  `json:"state"`
 	IsAutomatic bool   `json:"automatic,omitempty"`
 	User        string `json:"user,omitempty"`
+	// IsUnresolved is true from the end of an incomplete rollback until it is complete, obsolete or aborted. The store
+	// selects rows by this field. Releases up to 0.3.0 do not set it, so their rollbacks never resume.
+	IsUnresolved bool `json:"unresolved,omitempty"`
+	// WaitLimit is the age of the rollback's row at which its members stop waiting.
+	WaitLimit time.Duration `json:"waitLimit,omitempty"`
+	// IsResumed is true if the last run started because a waiting member became available.
+	IsResumed bool `json:"resumed,omitempty"`
 	// IsDryRun is true if the report is a prediction. Such a report is never stored.
 	IsDryRun bool `json:"-"`
 	// Members lists the members that the rollout changed.
@@ -169,6 +189,7 @@ func (r *Report) Finish() {
 	if r.State = Complete; r.CountMembers(MemberPending, MemberNotRestored) > 0 {
 		r.State = Incomplete
 	}
+	r.IsUnresolved = slices.ContainsFunc(r.Members, MemberResult.IsUnresolved)
 }
 
 // Summary returns one line, such as "rolled back 2 of 2 changed clusters".
@@ -197,6 +218,9 @@ func (r *Report) Summary() string {
 		summary += ", 1 resource kept"
 	case n > 1:
 		summary += fmt.Sprintf(", %d resources kept", n)
+	}
+	if n := r.CountWaiting(); n > 0 {
+		summary += fmt.Sprintf(", %d waiting", n)
 	}
 	return summary
 }

@@ -143,7 +143,7 @@ func FromRecord(r *journal.Record) Status {
 // abortEffect returns what an abort would do now, or "" if that is unknown or nothing is running.
 func abortEffect(r *journal.Record) rollout.AbortEffect {
 	switch {
-	case r.Rollback != nil && r.Rollback.State == rollback.Running:
+	case r.Rollback != nil && (r.Rollback.State == rollback.Running || r.Rollback.CountWaiting() > 0):
 		return rollout.RollbackStopped
 	case r.Row.State != string(rollout.Running) || r.Summary.AutoRollback == nil:
 		return ""

@@ -43,6 +43,8 @@ func DescribeState(r *adminv1.Rollout) string {
 		return r.GetState() + ", rolling back"
 	case r.GetRollback().GetState() == string(rollback.Complete):
 		return r.GetState() + ", rolled back"
+	case r.GetAbortEffect() == string(rollout.RollbackStopped): // The rollback has ended, but will resume.
+		return r.GetState() + ", rollback waiting"
 	}
 	return r.GetState() + ", rollback incomplete"
 }

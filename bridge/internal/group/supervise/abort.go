@@ -3,10 +3,12 @@ package supervise
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -46,6 +48,11 @@ func (s *Supervisor) Abort(ctx context.Context, group, id, actor string) (AbortR
 			result.Effects[rolloutID] = rollout.RollbackStopped
 		}
 	}
+	// The abort of a running rollout must not also end the wait of an older rollback.
+	if len(result.IDs) == len(result.Effects) {
+		err = s.abortUnresolvedRollbacks(ctx, group, id, "aborted by "+cmp.Or(actor, "an operator"), &result)
+		return result, err
+	}
 	// Read the records last, so that a slow read delays no stop. The group's current setting would be wrong, because a
 	// rollout keeps the setting that it started with.
 	for _, id := range result.IDs {
@@ -67,4 +74,39 @@ func (s *Supervisor) Abort(ctx context.Context, group, id, actor string) (AbortR
 		}
 	}
 	return result, nil
+}
+
+// abortUnresolvedRollbacks aborts a group's waiting rollbacks, or the waiting or failed rollback of the rollout with
+// the given ID. It repeats until none is left, because a rollback can resume or end at any time.
+func (s *Supervisor) abortUnresolvedRollbacks(ctx context.Context, group, id, reason string,
+	result *AbortResult) error {
+	for isDone := false; !isDone; {
+		rows, err := s.Journal.UnresolvedRollbacks(ctx)
+		if err != nil {
+			return err
+		}
+		isDone = true
+		for _, row := range rows {
+			report := journal.DecodeRollback(row)
+			switch {
+			case report == nil || row.Group != group || id != "" && id != report.RolloutID:
+				continue
+			case report.State == rollback.Running && row.StopReason == "":
+				err = s.Journal.StopRollout(ctx, row.ID, reasoncode.Aborted, reason)
+			case report.State == rollback.Incomplete && (id != "" || report.CountWaiting() > 0):
+				report.Abort(reason)
+				err = s.Journal.ReviseReport(ctx, row, report)
+			default:
+				continue
+			}
+			if err != nil && !errors.Is(err, journal.ErrTakenOver) {
+				return err
+			}
+			if isDone = false; result.Effects[report.RolloutID] == "" {
+				result.IDs = append(result.IDs, report.RolloutID)
+				result.Effects[report.RolloutID] = rollout.RollbackStopped
+			}
+		}
+	}
+	return nil
 }

@@ -1,0 +1,183 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/job"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/wake"
+)
+
+// This file resumes incomplete rollbacks. A waiting rollback has ended, so it has no owner and blocks no rollout. Each
+// write of its row replaces the owner that was read, so only one of a resume, a retry and an abort takes effect.
+
+const (
+	// waitingPollInterval is how often a bridge checks whether a waiting rollback can be resumed.
+	waitingPollInterval = 5 * time.Second
+	// failedPollDivisor reduces that rate for a failed rollback, which can only become obsolete.
+	failedPollDivisor = 6
+	// waitingState and failedState are the label values of the gauge of incomplete rollbacks.
+	waitingState, failedState = "waiting", "failed"
+)
+
+// watchUnresolved counts and reviews the unresolved rollbacks of all bridges, until ctx is done.
+func (rs *Restorer) watchUnresolved(ctx context.Context) error {
+	var workers errgroup.Group
+	workers.SetLimit(job.MaxJobs)
+	var active sync.Map // The keys are the IDs of the rollouts that have a worker.
+	polls := 0
+	for range wake.Every(ctx, waitingPollInterval) {
+		polls++
+		for _, id := range rs.pollUnresolved(ctx, polls%failedPollDivisor == 0) {
+			if _, found := active.LoadOrStore(id, true); found {
+				continue
+			}
+			workers.Go(func() error {
+				defer active.Delete(id)
+				if err := rs.review(ctx, id); err != nil && ctx.Err() == nil && !errors.Is(err, journal.ErrTakenOver) {
+					rs.Log.Warn("cannot resume a rollback", "rollout", id, "error", err.Error())
+					_ = backoff.Sleep(ctx, rollbackRetryTimeout) // The error may be permanent.
+				}
+				return nil
+			})
+		}
+	}
+	return workers.Wait()
+}
+
+// pollUnresolved updates the gauge, and returns the IDs of the rollouts to review. After an error, the gauge stays.
+func (rs *Restorer) pollUnresolved(ctx context.Context, includeFailed bool) (ids []string) {
+	if !rs.Directory.IsComplete() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	rows, err := rs.Journal.UnresolvedRollbacks(ctx)
+	if err != nil {
+		rs.Log.Debug("failed to look for incomplete rollbacks", "error", err.Error())
+		return nil
+	}
+	counts := map[string]float64{waitingState: 0, failedState: 0}
+	for _, row := range rows {
+		report, state := journal.DecodeRollback(row), failedState
+		if report == nil || rs.Directory.FindSpec(row.Group) == nil {
+			continue
+		}
+		if report.State == rollback.Running || report.CountWaiting() > 0 {
+			state = waitingState
+		}
+		if counts[state]++; report.State == rollback.Incomplete && (state == waitingState || includeFailed) {
+			ids = append(ids, report.RolloutID)
+		}
+	}
+	for state, count := range counts {
+		rs.incompleteRollbacks.WithLabelValues(state).Set(count)
+	}
+	return ids
+}
+
+// review records which members of a rollback are obsolete or have waited too long, or else resumes the available ones.
+func (rs *Restorer) review(ctx context.Context, id string) error {
+	existing, err := rs.Journal.FindRecord(ctx, journal.RollbackID(id))
+	if err != nil || existing == nil || existing.IsUnfinished() || !existing.Summary.Rollback.IsUnresolved {
+		return err
+	}
+	target, err := rs.Journal.FindRecord(ctx, id)
+	if err != nil || target == nil {
+		return err
+	}
+	ctx = call.WithCaller(ctx, existing.Detail.Caller)
+	req := &rollbackRequest{RollbackOptions: RollbackOptions{RolloutID: id}, resumed: map[string]bool{}}
+	r := reviewer{rollbackRun: rs.newRollbackRun(ctx, req, target, existing)}
+	available := r.findAvailableMembers(ctx)
+	if err := r.findLaterChanges(ctx, available); err != nil {
+		return err
+	}
+	if report := existing.Summary.Rollback; r.revise(report) {
+		rs.Log.Warn("incomplete rollback updated", "group", target.Row.Group, "rollout", id, "result", report.Message())
+		return rs.Journal.ReviseReport(ctx, existing.Row, report)
+	}
+	for _, name := range available {
+		if !r.isOtherRunning && !r.isBusy[name] {
+			req.resumed[name] = true
+		}
+	}
+	if len(req.resumed) == 0 {
+		return nil
+	}
+	run := rs.newRollbackRun(ctx, req, target, existing)
+	if err := run.loadPreviousStates(ctx); err != nil {
+		return err
+	}
+	_, err = run.execute(ctx)
+	return err
+}
+
+// revise updates the members that are obsolete or have waited too long, and reports whether it changed the report.
+func (r *reviewer) revise(report *rollback.Report) (hasChanged bool) {
+	if row := r.existing.Row; row.StopCode == reasoncode.Aborted { // The abort arrived just before the last save.
+		report.Abort(row.StopReason)
+		return true
+	}
+	for i := range report.Members {
+		switch m := &report.Members[i]; {
+		case !m.IsUnresolved():
+		case r.replacedBy(m.Name) != "" || r.isRestoredByOther[m.Name]:
+			m.EndWait(reasoncode.Superseded, r.replacedBy(m.Name)+" has replaced the change")
+			m.IsObsolete, hasChanged = true, true
+		case m.IsWaiting && r.existing.Row.Age > report.WaitLimit:
+			m.EndWait(reasoncode.Timeout, fmt.Sprintf("%s; stopped waiting after %.0f hours",
+				cmp.Or(m.Reason, "the agent is not connected"), rollback.WaitTimeout.Hours()))
+			hasChanged = true
+		}
+	}
+	report.IsUnresolved = slices.ContainsFunc(report.Members, rollback.MemberResult.IsUnresolved)
+	return hasChanged
+}
+
+// findAvailableMembers returns the waiting members in which another attempt is due and can make progress.
+func (r *reviewer) findAvailableMembers(ctx context.Context) (names []string) {
+	member.ForEach(r.target.ChangedMembers(), func(i int, name string) {
+		m := r.report.Members[i]
+		if m.IsWaiting && r.existing.Row.HeartbeatAge >= m.ResumeDelay() && len(r.Pool.AgentProcessIDs(name)) > 0 &&
+			r.Guard.DescribeFreeze(r.target.Row.Group)+r.Guard.DescribeFreeze(name) == "" && r.probe(ctx, m) {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			names = append(names, name)
+		}
+	})
+	return names
+}
+
+// probe reports whether a member responds, and is not only waiting for a late change. It adds nothing to the history.
+func (r *reviewer) probe(ctx context.Context, m rollback.MemberResult) bool {
+	ctx, cancel := context.WithTimeout(ctx, member.ReadTimeout)
+	defer cancel()
+	changes, _, err := r.loadChanges(ctx, m.Name)
+	awaitsChange := m.LateChangeKey != "" && r.rowAge() < m.LateChangeLimit
+	i := slices.IndexFunc(changes, func(c rollback.Change) bool {
+		return c.Ref.Name != "" && (!awaitsChange || c.PlanKey == m.LateChangeKey)
+	})
+	if i < 0 {
+		return err == nil
+	}
+	client := r.Pool.RollbackClient(r.target.Row.Group).WithRepeatedReads().InVersionOf(changes[i].Stored())
+	live, result := client.GetObject(ctx, m.Name, member.NewGet(changes[i].Ref))
+	if !result.OK() {
+		return !result.IsTemporary()
+	}
+	return !awaitsChange || !changes[i].MayArriveLate(live)
+}
