@@ -78,7 +78,9 @@ func (s *fixture) transientFaults() []fault {
 			inject: s.deployWithAgentStopped,
 			repair: func(ctx context.Context) { must.NoError(s.t, s.Start(ctx, "agent", 1)) }},
 		{description: "a rollback meets a frozen account", alert: "FairleadRollbackIncomplete",
-			inject: s.rollBackDuringFreeze, repair: s.unfreeze},
+			inject: s.rollBackDuringFreeze, repair: s.unfreeze,
+			// The operations for the stopped agent of the previous fault are still in the window of this alert.
+			otherAlerts: []string{"FairleadOperationsFailing"}},
 		{description: "the last change failed in most accounts, by rows of the history that the test writes",
 			alert: "FairleadGroupsBraked", inject: s.insertFailedOperations, repair: s.resetCircuitBreaker},
 		{description: "another session holds the pods' table locked", alert: "FairleadCacheBehind", inject: s.lockPodTable,
