@@ -238,7 +238,7 @@ func TestVerification_RunsInOrcaStages(t *testing.T) {
 	run(rollbackGroup, deploy(s.release("500 Error", smoke)...), "^TERMINAL.*"+canaryFailure)
 	s.expectCanaryRollback()
 
-	for _, component := range []string{"bridge"} {
+	for _, component := range []string{"bridge", "clouddriver"} {
 		run(rollbackGroup, deploy(s.job("sleep 10", "smoke", component)), "^SUCCEEDED",
 			func(string) error { return s.env.Restart(s.ctx, component, 0, true) })
 		s.expectOneRun(component)
