@@ -292,3 +292,22 @@ func TestCleanup_WaitsForClouddriverIfTaskHasCheckpoint(t *testing.T) {
 		}
 	})
 }
+
+func TestAbort_DoesNotWaitForAgentOfUnchangedMember(t *testing.T) {
+	runWithFixture(t, "after a pod loss", func(t *testing.T, w *fixture) {
+		w.specs[0].Settle, w.specs[0].Waves = time.Minute, []groupspec.Wave{{Accounts: 1, Soak: 10 * time.Second}}
+		g, start := w.groups(), time.Now()
+		g.Supervisor.TaskLeases.OnClaim()
+		time.AfterFunc(5*time.Second, func() { w.setConnected("shop-01", false) })
+		time.AfterFunc(20*time.Second, func() {
+			if _, err := g.Supervisor.Abort(t.Context(), w.specs[0].Name, "", ""); err != nil {
+				t.Error(err)
+			}
+		})
+		result, err := deployStage(applyWeb("1")).call(t.Context(), g)
+		must.NoError(t, err)
+		if !strings.Contains(result.GetError(), "aborted") || time.Since(start) > 25*time.Second {
+			t.Errorf("after %s on the fake clock: %s", time.Since(start), result.GetError())
+		}
+	})
+}

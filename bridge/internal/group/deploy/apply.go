@@ -25,6 +25,8 @@ type applier struct {
 
 	// client is already admitted on the member.
 	client member.Client
+	// waitCtx ends when the rollout stops or is suspended. It limits the waits for an agent before the first change.
+	waitCtx context.Context
 }
 
 // applyToMember runs the plan of one member. It calls mayChange just before the first change, and changes nothing if
@@ -41,9 +43,11 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 	if r := ap.verifyInheritedChange(ctx, account, detail); detail.AppliedByEarlierAttempt {
 		return r
 	}
-	hasLedger := a.Resumed && ap.waitForOriginalAgent(ctx, account, detail)
+	hasLedger := a.Resumed && ap.waitForOriginalAgent(ap.waitCtx, account, detail)
 	recorder := ap.newStateRecorder(ap.client, account, a.Resumed)
-	if r := ap.checkForConcurrentChanges(ctx, a, detail, recorder.Before); r.Code != rollout.Success {
+	if r := ap.checkForConcurrentChanges(ap.waitCtx, a, detail, recorder.Before); ap.waitCtx.Err() != nil {
+		return rollout.Result{Code: rollout.Deferred}
+	} else if r.Code != rollout.Success {
 		r.NothingChanged = true
 		return r
 	}

@@ -35,7 +35,7 @@ type actionDriver struct {
 	// would make its result unknown.
 	workCtx context.Context
 	events  chan func()
-	// applyWaitCtx ends the waits of all Apply actions for capacity when the rollout stops or is suspended.
+	// applyWaitCtx ends the waits of all Apply actions for capacity and agents when the rollout stops or is suspended.
 	applyWaitCtx     context.Context
 	cancelApplyWaits context.CancelFunc
 	// startProbes closes probeStart. From then on, an Apply does not wait for a member that has stopped responding.
@@ -185,7 +185,8 @@ func (d *actionDriver) apply(ctx context.Context, a rollout.Apply) rollout.Resul
 	}
 	defer release()
 	// The reads before and after a change repeat the read of the dry run, which the history already has.
-	return applier{execution: d.execution, client: client.WithRepeatedReads()}.applyToMember(ctx, a, d.mayChange)
+	return applier{execution: d.execution, client: client.WithRepeatedReads(), waitCtx: d.applyWaitCtx}.
+		applyToMember(ctx, a, d.mayChange)
 }
 
 func (d *actionDriver) newChecker(account string) *check.Checker {
