@@ -32,6 +32,10 @@ const (
 // effect. A problem names the resource, the annotation, its value and the fix.
 func ValidateAnnotations(object map[string]any) []string {
 	problems := annotationProblems(object)
+	if _, found := annotations(mapField(mapField(object, "spec"), "jobTemplate"))[VerifyAnnotation]; found {
+		problems = append(problems, "annotation "+VerifyAnnotation+" has no effect in a Job template; "+
+			"move it to a batch/v1 Job")
+	}
 	template := mapField(mapField(object, "spec"), "template")
 	for _, name := range slices.Sorted(maps.Keys(annotations(template))) {
 		if intended := intendedAnnotation(name); intended != "" {

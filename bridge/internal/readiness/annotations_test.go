@@ -41,3 +41,13 @@ func TestValidateAnnotations_RejectsPodTemplate(t *testing.T) {
 		}
 	}
 }
+
+func TestValidateAnnotations_RejectsVerificationInJobTemplate(t *testing.T) {
+	problems := ValidateAnnotations(map[string]any{"kind": "CronJob", "spec": map[string]any{
+		"jobTemplate": map[string]any{"metadata": map[string]any{
+			"annotations": map[string]any{VerifyAnnotation: "true", FailAfterAnnotation: "30s"}}},
+	}})
+	if len(problems) != 1 || !strings.Contains(problems[0], "move it to a batch/v1 Job") {
+		t.Errorf("got %q", problems)
+	}
+}

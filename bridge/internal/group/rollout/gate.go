@@ -57,10 +57,10 @@ func (g *waveGate) totalWaves(s State) int {
 	return g.waveCount
 }
 
-// MayChange reports whether an Apply in flight may make its first change now. An Apply can wait for an agent and read
+// MayChange reports whether an Apply or a Verify in flight may make a change now. Both can wait for an agent and read
 // objects first, and the rollout may have been stopped or paused in the meantime.
 func (m *Machine) MayChange(now time.Time) bool {
-	return !m.state.Stopping && m.signalsAllowChange(now)
+	return m.state.Outcome == Running && !m.state.Stopping && m.signalsAllowChange(now)
 }
 
 // signalsAllowChange reports whether the latest signals from the journal allow a member to be changed.

@@ -214,6 +214,16 @@ func TestMachine_PausesAndThenAbandonsWithoutPolls(t *testing.T) {
 	s.expectFinish(2*time.Second, Stopped, "(1 of 2 clusters changed, 1 not started): Orca has not polled the task")
 }
 
+// A rollout ends without waiting for its Verify actions, which must not create a Job afterward.
+func TestMachine_AllowsNoChangeAfterItsEnd(t *testing.T) {
+	s := resumedScript(t, scriptConfig(), Pending)
+	s.signals = Signals{StopReason: "aborted"}
+	s.expectFinish(time.Second, Stopped, "aborted")
+	if s.m.MayChange(s.now) {
+		t.Error("a rollout that has ended allows a change")
+	}
+}
+
 func TestMachine_WaitsForNewPollAfterSlowWave(t *testing.T) {
 	s := resumedScript(t, scriptConfig(), Pending)
 	s.signals = Signals{OrcaHasPolled: true, SinceLastOrcaPoll: 4 * time.Second}

@@ -34,7 +34,8 @@ final class ManifestValidation {
   private void addIfAnnotated(Map<?, ?> manifest) {
     Map<?, ?> metadata = asMap(manifest.get("metadata"));
     Map<String, Object> annotations = selectAnnotations(manifest);
-    Map<String, Object> templateAnnotations = selectAnnotations(asMap(asMap(manifest.get("spec")).get("template")));
+    String template = "CronJob".equals(manifest.get("kind")) ? "jobTemplate" : "template";
+    Map<String, Object> templateAnnotations = selectAnnotations(asMap(asMap(manifest.get("spec")).get(template)));
     if (annotations.isEmpty() && templateAnnotations.isEmpty()) {
       return;
     }
@@ -48,7 +49,7 @@ final class ManifestValidation {
     putIfString(reduced, "apiVersion", manifest.get("apiVersion"));
     putIfString(reduced, "kind", manifest.get("kind"));
     if (!templateAnnotations.isEmpty()) {
-      reduced.put("spec", Map.of("template", Map.of("metadata", Map.of("annotations", templateAnnotations))));
+      reduced.put("spec", Map.of(template, Map.of("metadata", Map.of("annotations", templateAnnotations))));
     }
     manifests.add(reduced);
   }
