@@ -31,6 +31,7 @@ func TestRouter_WithDatabase(t *testing.T) {
 		{"output write error cancels the operation", testOutputWriteFails},
 		{"returns the agent's result at the deadline", testDeadline},
 		{"operation resumes when the same agent process reconnects", testAgentReconnects},
+		{"takes over an operation that it relayed for a lost peer", testTakeOverRelayedOperation},
 		{"only the session with a pending frame is notified", testOnlyTargetSessionIsNotified},
 		{"busy router acknowledges every result", testBusyRouterAcknowledgesResults},
 		{"history records user, target and outcome but no manifest content", testHistoryRows},

@@ -57,9 +57,11 @@ func (s *Stream) NextFrame() *linkv1.OperationDown {
 		}
 	}
 	if frame := s.router.operationTracker.Next(time.Now(), s.sessionID); frame != nil {
-		// Record the agent's name now, because the session may be gone when the operation ends.
 		if c := s.router.pendingCalls[frame.GetId()]; c != nil && frame.GetStart() != nil {
+			// Record the agent's name now, because the session may be gone when the operation ends.
 			c.agentName = s.AgentName
+			// A resumed rollout repeats the operation IDs of its previous owner, for which this bridge may have relayed.
+			delete(s.relayedOps, frame.GetId())
 		}
 		return frame
 	}
