@@ -33,29 +33,29 @@ type reviewer struct {
 	replacements map[[2]string]string
 	// isOtherRunning is true while another rollout of the same objects is running.
 	isOtherRunning bool
-	// isBusy is the set of members in which a later rollout is about to be rolled back. isRestoredByOther is the set of
-	// members that needed another rollback, and have had it.
-	isBusy, isRestoredByOther map[string]bool
+	// isBusy is the set of members in which a later rollout is about to be rolled back.
+	isBusy map[string]bool
+	// otherRollbacks has the rollbacks that members need in addition to this one, by the ID of their rollout.
+	otherRollbacks map[string]*rollback.Report
 }
 
 // findLaterChanges reads the journal, and the operation history of the available members.
 func (r *reviewer) findLaterChanges(ctx context.Context, available []string) error {
-	r.replacements, r.isBusy, r.isRestoredByOther = map[[2]string]string{}, map[string]bool{}, map[string]bool{}
+	r.replacements, r.isBusy = map[[2]string]string{}, map[string]bool{}
 	for _, name := range available {
 		if err := r.addDirectDeploys(ctx, name); err != nil {
 			return err
 		}
 	}
-	restored := map[string]map[string]bool{"": {}}
+	r.otherRollbacks = map[string]*rollback.Report{"": nil}
 	for _, m := range r.existing.Summary.Rollback.Members {
-		if _, isLoaded := restored[m.OtherRolloutID]; !isLoaded {
+		if _, isLoaded := r.otherRollbacks[m.OtherRolloutID]; !isLoaded {
 			other, err := r.Journal.FindRecord(ctx, journal.RollbackID(m.OtherRolloutID))
 			if err != nil {
 				return err
 			}
-			restored[m.OtherRolloutID] = cmp.Or(other, &journal.Record{}).Summary.Rollback.RestoredMembers()
+			r.otherRollbacks[m.OtherRolloutID] = cmp.Or(other, &journal.Record{}).Summary.Rollback
 		}
-		r.isRestoredByOther[m.Name] = restored[m.OtherRolloutID][m.Name]
 	}
 	return r.forEachOtherRollout(ctx, r.addRollout)
 }

@@ -92,7 +92,7 @@ func (r *rollbackRun) mayShareMember(row store.Rollout) bool {
 // object does not show every newer change, because another rollout may have deployed the same content.
 func (r *rollbackRun) checkOtherRollouts(ctx context.Context) error {
 	r.newerChanges, r.laterDesired = map[[2]string]string{}, newLaterDesiredChanges()
-	r.laterScales = map[[2]string]bool{}
+	r.laterScales, r.hasRunningRollout = map[[2]string]bool{}, map[string]bool{}
 	superseded, own := map[string]string{}, r.target.Detail.ClaimedObjects
 	err := r.forEachOtherRollout(ctx, func(other *journal.Record) {
 		r.laterDesired.addRollout(r.target, other)
@@ -120,6 +120,7 @@ func (r *rollbackRun) checkOtherRollouts(ctx context.Context) error {
 					!r.isSyncOfTarget(other)
 				if claimed && (running && m.IsParticipant() || redeployed) {
 					r.newerChanges[[2]string{m.Name, key}] = name + " also deploys it"
+					r.hasRunningRollout[m.Name] = r.hasRunningRollout[m.Name] || running
 				}
 			}
 		}
@@ -130,6 +131,7 @@ func (r *rollbackRun) checkOtherRollouts(ctx context.Context) error {
 	r.forEachPendingMember(func(m *rollback.MemberResult) {
 		if m.Reason = superseded[m.Name]; m.Reason != "" {
 			m.State, m.ReasonCode = rollback.MemberNotRestored, reasoncode.Superseded
+			m.IsUntouched = !r.interrupted[m.Name]
 		}
 	})
 	if r.laterStages, err = r.findLaterStages(ctx); err != nil {

@@ -2,7 +2,6 @@ package restore
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -52,7 +51,7 @@ func (r *rollbackRun) reportEarlierFailures(ctx context.Context) error {
 			case keys == nil || !m.Changed || restored[m.Name]:
 			case !earlier.State.Outcome.Succeeded() && row.Verb != journal.SyncVerb: // A sync copies a success.
 				if r.mayHaveRestoredChangeOf(earlier, m.Name, keys) {
-					r.reportEarlierFailure(m.Name, row)
+					r.reportEarlierFailure(m.Name, row, rollbacks[row.ID].FindMember(m.Name).IsWaiting)
 					delete(openKeys, m.Name)
 				}
 			case journal.Replaces(row.Verb, r.target.Row.Verb):
@@ -115,11 +114,14 @@ func (r *rollbackRun) mayHaveRestoredChangeOf(earlier *journal.Record, member st
 	return false
 }
 
-func (r *rollbackRun) reportEarlierFailure(member string, earlier store.Rollout) {
+func (r *rollbackRun) reportEarlierFailure(member string, earlier store.Rollout, isWaiting bool) {
 	i := slices.IndexFunc(r.report.Members, func(m rollback.MemberResult) bool { return m.Name == member })
 	m := &r.report.Members[i]
 	m.State, m.NeedsOtherRollback, m.ReasonCode = rollback.MemberNotRestored, true, reasoncode.FailedEarlier
 	m.OtherRolloutID = earlier.ID
-	m.Reason = fmt.Sprintf(`it still has the change of an earlier rollout that has not succeeded; run "%s"`,
-		rollback.Command(r.target.Row.Group, earlier.ID))
+	step := `run "` + rollback.Command(r.target.Row.Group, earlier.ID) + `"`
+	if isWaiting {
+		step = "its rollback resumes automatically, or " + step
+	}
+	m.Reason = "it still has the change of an earlier rollout that has not succeeded; " + step
 }

@@ -56,6 +56,8 @@ type rollbackRun struct {
 	interrupted map[string]bool
 	// newerChanges maps a member and the key of an object to the reason why another rollout keeps the object.
 	newerChanges map[[2]string]string
+	// hasRunningRollout is the set of members in which such a rollout has not ended.
+	hasRunningRollout map[string]bool
 	// laterScales is the set of members and keys of the objects that a later rollout has scaled.
 	laterScales map[[2]string]bool
 	// laterStages maps a member to the reason why a later stage of the pipeline may depend on the target.
@@ -153,7 +155,7 @@ func (r *rollbackRun) updatePendingMember(i int, fn func(m *rollback.MemberResul
 	}
 	m.Objects = slices.Clone(m.Objects)
 	if fn(&m); m.State == rollback.MemberNotRestored && !r.DryRun {
-		m.Classify()
+		m.Classify(r.report.IsAutomatic, r.hasRunningRollout[m.Name])
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -259,7 +261,8 @@ func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Repo
 	if r.report.Finish(); r.abortReason != "" {
 		r.report.Abort(r.abortReason)
 	}
-	if r.report.CountWaiting() > 0 { // A sync must not spread the change in the meantime.
+	// A sync must not spread the change in the meantime.
+	if slices.ContainsFunc(r.report.Members, rollback.MemberResult.IsUnavailable) {
 		if err := r.markDesiredStateOutdated(ctx); err != nil {
 			return nil, err
 		}

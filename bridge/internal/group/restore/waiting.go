@@ -79,7 +79,10 @@ func (rs *Restorer) pollUnresolved(ctx context.Context, includeFailed bool) (ids
 		if report.State == rollback.Running || report.CountWaiting() > 0 {
 			state = waitingState
 		}
-		if counts[state]++; report.State == rollback.Incomplete && (state == waitingState || includeFailed) {
+		if report.NeedsAttention() {
+			counts[state]++
+		}
+		if report.State == rollback.Incomplete && (state == waitingState || includeFailed) {
 			ids = append(ids, report.RolloutID)
 		}
 	}
@@ -106,7 +109,7 @@ func (rs *Restorer) review(ctx context.Context, id string) error {
 	if err := r.findLaterChanges(ctx, available); err != nil {
 		return err
 	}
-	if report := existing.Summary.Rollback; r.revise(report) {
+	if report := existing.Summary.Rollback; r.revise(report, available) {
 		rs.Log.Warn("incomplete rollback updated", "group", target.Row.Group, "rollout", id, "result", report.Message())
 		return rs.Journal.ReviseReport(ctx, existing.Row, report)
 	}
@@ -126,25 +129,32 @@ func (rs *Restorer) review(ctx context.Context, id string) error {
 	return err
 }
 
-// revise updates the members that are obsolete or have waited too long, and reports whether it changed the report.
-func (r *reviewer) revise(report *rollback.Report) (hasChanged bool) {
+// revise updates the members whose result has changed without another attempt, and reports whether there are any.
+func (r *reviewer) revise(report *rollback.Report, available []string) (hasChanged bool) {
 	if row := r.existing.Row; row.StopCode == reasoncode.Aborted { // The abort arrived just before the last save.
 		report.Abort(row.StopReason)
 		return true
 	}
 	for i := range report.Members {
-		switch m := &report.Members[i]; {
+		m := &report.Members[i]
+		switch other := r.otherRollbacks[m.OtherRolloutID].FindMember(m.Name); {
 		case !m.IsUnresolved():
-		case r.replacedBy(m.Name) != "" || r.isRestoredByOther[m.Name]:
+		case other.IsRestored() && !other.NeedsOtherRollback:
+			m.State, m.ReasonCode, m.Reason = other.State, other.ReasonCode, other.Reason
+			m.NeedsOtherRollback, m.OtherRolloutID, hasChanged = false, "", true
+		case r.replacedBy(m.Name) != "":
 			m.EndWait(reasoncode.Superseded, r.replacedBy(m.Name)+" has replaced the change")
 			m.IsObsolete, hasChanged = true, true
 		case m.IsWaiting && r.existing.Row.Age > report.WaitLimit:
 			m.EndWait(reasoncode.Timeout, fmt.Sprintf("%s; stopped waiting after %.0f hours",
 				cmp.Or(m.Reason, "the agent is not connected"), rollback.WaitTimeout.Hours()))
 			hasChanged = true
+		case m.AwaitsRollout && !r.isOtherRunning && !r.isBusy[m.Name] && !slices.Contains(available, m.Name):
+			m.AwaitsRollout, hasChanged = false, true
+			m.ReasonCode, m.Reason = reasoncode.Unreachable, "the newer rollout has ended; waiting for the cluster"
 		}
 	}
-	report.IsUnresolved = slices.ContainsFunc(report.Members, rollback.MemberResult.IsUnresolved)
+	report.Finish()
 	return hasChanged
 }
 

@@ -14,8 +14,11 @@ import (
 func (r *Report) NextStep(command string) string {
 	isWaiting := func(m MemberResult) bool { return m.IsWaiting }
 	if names := r.NameMembers(isWaiting); names != "" {
-		step := fmt.Sprintf("%s will be restored automatically when available, for up to %.0f hours; "+
-			"to stop waiting, abort the rollback", names, WaitTimeout.Hours())
+		step := names + " will be restored automatically unless the newer rollout replaces the change"
+		if slices.ContainsFunc(r.Members, MemberResult.IsUnavailable) {
+			step = fmt.Sprintf("%s will be restored automatically when available, for up to %.0f hours; "+
+				"to stop waiting, abort the rollback", names, WaitTimeout.Hours())
+		}
 		others := Report{Members: slices.DeleteFunc(slices.Clone(r.Members), isWaiting)}
 		if others.CountMembers(MemberNotRestored) > 0 {
 			step += "; for the other clusters: " + others.NextStep(command)

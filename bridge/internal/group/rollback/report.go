@@ -94,6 +94,8 @@ type MemberResult struct {
 	// IsWaiting is true if the rollback resumes in the member automatically. ResumeCount counts those attempts.
 	IsWaiting   bool `json:"waiting,omitempty"`
 	ResumeCount int  `json:"resumes,omitempty"`
+	// AwaitsRollout is true if the member is waiting for the result of a newer rollout.
+	AwaitsRollout bool `json:"awaitsRollout,omitempty"`
 	// IsObsolete is true if a newer change has replaced the rollout's change.
 	IsObsolete bool `json:"obsolete,omitempty"`
 	// IsUntouched is true if every attempt has ended before its first write.
@@ -138,6 +140,16 @@ func (r *Report) RestoredMembers() map[string]bool {
 		}
 	}
 	return restored
+}
+
+// FindMember returns the result of a member, or the zero value. The report may be nil.
+func (r *Report) FindMember(name string) MemberResult {
+	for i := 0; r != nil && i < len(r.Members); i++ {
+		if r.Members[i].Name == name {
+			return r.Members[i]
+		}
+	}
+	return MemberResult{}
 }
 
 // HasUndoneRollout reports whether the rollback has ended, and every member has its previous state. The report may be

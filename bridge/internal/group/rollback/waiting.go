@@ -33,11 +33,23 @@ func (m MemberResult) ResumeDelay() time.Duration {
 // IsUnresolved reports whether the member may still run a version that nobody wants.
 func (m MemberResult) IsUnresolved() bool { return m.State == MemberNotRestored && !m.IsObsolete }
 
-// Classify sets IsWaiting and IsObsolete from the result of an attempt.
-func (m *MemberResult) Classify() {
-	// A resumed member keeps waiting behind a newer rollout, which may end without changing that member.
+// IsUnavailable reports whether the rollback waits for the member itself, and not for another rollout.
+func (m MemberResult) IsUnavailable() bool { return m.IsWaiting && !m.AwaitsRollout }
+
+// NeedsAttention reports whether the rollback is unresolved for another reason than a newer rollout in progress.
+func (r *Report) NeedsAttention() bool {
+	return r.IsUnresolved && (r.State == Running ||
+		slices.ContainsFunc(r.Members, func(m MemberResult) bool { return m.IsUnresolved() && !m.AwaitsRollout }))
+}
+
+// Classify sets IsWaiting, AwaitsRollout and IsObsolete from the result of an attempt. isOtherRunning is true if a
+// running rollout has claimed one of the member's objects.
+func (m *MemberResult) Classify(isAutomatic, isOtherRunning bool) {
 	hasYielded := m.ReasonCode == reasoncode.Superseded || m.ReasonCode == reasoncode.RollbackStopped
-	m.IsWaiting = IsTemporary(m.ReasonCode) || hasYielded && m.ResumeCount > 0 ||
+	isClaimed := func(o ObjectResult) bool { return isOtherRunning && o.ReasonCode == reasoncode.Superseded }
+	// The newer rollout may end without replacing the change, and no user is there to retry the rollback.
+	m.AwaitsRollout = (isAutomatic || m.ResumeCount > 0) && (hasYielded || slices.ContainsFunc(m.Objects, isClaimed))
+	m.IsWaiting = IsTemporary(m.ReasonCode) || m.AwaitsRollout ||
 		slices.ContainsFunc(m.Objects, func(o ObjectResult) bool { return o.ReasonCode == reasoncode.Disconnected })
 	isNewer := func(o ObjectResult) bool {
 		return o.State == Skipped &&
@@ -51,7 +63,7 @@ func (m *MemberResult) Classify() {
 // EndWait ends the wait for a member, if there is one, and records why.
 func (m *MemberResult) EndWait(code reasoncode.Code, reason string) {
 	if m.IsWaiting {
-		m.IsWaiting, m.ReasonCode, m.Reason = false, code, reason
+		m.IsWaiting, m.AwaitsRollout, m.ReasonCode, m.Reason = false, false, code, reason
 	}
 }
 
