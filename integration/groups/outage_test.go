@@ -63,6 +63,7 @@ func TestGroup_SurvivesOutages(t *testing.T) {
 		})
 	}
 	run("killed", testRollbackWithKilledAgent)
+	run("skipped", testRollbackWithSkippedMember)
 	run("hung", testRollbackWithAgentHungInWrite)
 	run("unreachable", testRollbackWithUnreachableServer)
 	run("takeover", testRollbackWithKilledBridge)
@@ -78,8 +79,22 @@ func testRollbackWithKilledAgent(f outageFixture) {
 	f.awaitWaitingRollbacks("1")
 	f.awaitOutput("status", "1 waiting")
 	f.expect(f.t, "", "group status "+f.name, 1, "rollback waiting", "the agent is not connected")
+	f.expect(f.t, "", "group delete "+f.name+" --yes", 1, "a rollback of the group is waiting", "group abort")
 	must.NoError(f.t, f.env.Start(f.t.Context(), "agent", 0))
 	f.awaitRestored()
+}
+
+// testRollbackWithSkippedMember checks that a later rollout without the waiting cluster does not hide the rollback.
+func testRollbackWithSkippedMember(f outageFixture) {
+	must.NoError(f.t, f.env.Stop(f.t.Context(), "agent", 0, false))
+	f.rollBack(1, "1 waiting")
+	f.expect(f.t, `{"accounts":["demo*"],"skipAbsent":true}`, "group set "+f.name+" -f -", 0)
+	f.change(syncSettings(`"v":"3"`), "apply -f -", 0)
+	f.awaitWaitingRollbacks("1")
+	f.awaitOutput("status", "1 waiting")
+	must.NoError(f.t, f.env.Start(f.t.Context(), "agent", 0))
+	f.awaitWaitingRollbacks("0")
+	f.expectVersions("1 3")
 }
 
 func testRollbackWithAgentHungInWrite(f outageFixture) {

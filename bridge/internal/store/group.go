@@ -64,6 +64,9 @@ var ErrGroupChanged = errors.New("the group was changed concurrently; retry")
 // ErrRolloutRunning means that a group cannot be deleted, because one of its rollouts is running.
 var ErrRolloutRunning = errors.New("a rollout of the group is running")
 
+// ErrRollbackWaiting means that a group cannot be deleted, because one of its rollbacks will resume.
+var ErrRollbackWaiting = errors.New("a rollback of the group is waiting for a cluster")
+
 // CreateGroup stores a new group, or returns ErrGroupChanged if it exists. It also deletes any manifests that are
 // stored under the group's name. Such manifests belong to an earlier group of that name from the configuration file.
 // They may contain Secrets, which must not be deployed to the new group's members.
@@ -106,19 +109,24 @@ func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error
 
 // DeleteGroup deletes a group with its stored manifests and previous states. It returns ErrGroupChanged if the stored
 // definition differs from previous. It returns ErrRolloutRunning during a rollout, which would keep changing the
-// members although the group could no longer be addressed to abort it. The check uses the index state_seen_idx.
+// members although the group could no longer be addressed to abort it, and ErrRollbackWaiting while a rollback still
+// needs the previous states. The check uses the index state_seen_idx.
 func (s *Store) DeleteGroup(ctx context.Context, name, previous string) error {
 	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		if err := lockGroupDefinition(ctx, tx, name, previous); err != nil {
 			return err
 		}
-		var running bool
-		if err := tx.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM fairlead_group_change
- WHERE state = 'running' AND grp = ?`, name).Scan(&running); err != nil {
+		var state string
+		switch err := tx.QueryRowContext(ctx, `SELECT state FROM fairlead_group_change
+ WHERE state IN ('running', 'stopped') AND grp = ? AND (state = 'running' OR verb = ? AND plan LIKE '%"waiting":true%')
+ ORDER BY state LIMIT 1`, name, RollbackVerb).Scan(&state); {
+		case errors.Is(err, sql.ErrNoRows):
+		case err != nil:
 			return err
-		}
-		if running {
+		case state == "running":
 			return fmt.Errorf("cannot delete group %s: %w", name, ErrRolloutRunning)
+		default:
+			return fmt.Errorf("cannot delete group %s: %w", name, ErrRollbackWaiting)
 		}
 		_, err := tx.ExecContext(ctx, `DELETE FROM fairlead_group WHERE name = ?`, name)
 		if err == nil {

@@ -172,5 +172,12 @@ func testGroupWritesDetectConflicts(t *testing.T, d *storetest.DB) {
 	rollout.State = "stopped"
 	_, err := s.SaveRollout(ctx, rollout)
 	expect("stop the rollout", err, nil)
+	undo := newRollout("u", "shops", "stopped", 0)
+	undo.Verb, undo.Plan = store.RollbackVerb, `{"rollback":{"members":[{"name":"a","waiting":true}]}}`
+	expect("record a rollback", s.CreateRollout(ctx, undo), nil)
+	expect("delete while a rollback waits", s.DeleteGroup(ctx, "shops", "2"), store.ErrRollbackWaiting)
+	undo.Plan = `{"rollback":{"members":[{"name":"a"}]}}`
+	_, err = s.ReviseRollback(ctx, undo, undo.Owner)
+	expect("abort the rollback", err, nil)
 	expect("delete", s.DeleteGroup(ctx, "shops", "2"), nil)
 }

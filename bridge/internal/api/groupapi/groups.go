@@ -193,7 +193,7 @@ func toConnectError(err error) error {
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	case errors.Is(err, registry.ErrDefinedInConfig), errors.Is(err, registry.ErrUnreadableDefinition):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
-	case errors.Is(err, store.ErrRolloutRunning):
+	case errors.Is(err, store.ErrRolloutRunning), errors.Is(err, store.ErrRollbackWaiting):
 		return connect.NewError(connect.CodeFailedPrecondition,
 			fmt.Errorf(`%w; wait for it to finish, or stop it with "fairlead group abort"`, err))
 	case errors.Is(err, registry.ErrNoDynamicGroup):

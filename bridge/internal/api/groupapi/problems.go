@@ -81,7 +81,7 @@ func (h *ProblemsHandler) readUnresolved(ctx context.Context) (*unresolvedSnapsh
 	}
 	ctx, cancel := context.WithTimeout(ctx, problemQueryTimeout)
 	defer cancel()
-	halted, err := findUnresolvedRollouts(ctx, h.Groups, problemTTL, h.History.HaltedOrFailedRollouts,
+	halted, err := findUnresolvedRollouts(ctx, h.Groups, h.History, problemTTL, h.History.HaltedOrFailedRollouts,
 		h.History.RolloutsWithoutFailures)
 	if err != nil {
 		return nil, err

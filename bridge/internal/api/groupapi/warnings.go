@@ -38,6 +38,7 @@ type History interface {
 	SucceededRollouts(ctx context.Context, beganAfter int64) ([]store.RolloutSummary, error)
 	HaltedOrFailedRollouts(ctx context.Context, within time.Duration, limit int) ([]store.RolloutSummary, error)
 	RolloutsWithoutFailures(ctx context.Context, beganAfter int64) ([]store.RolloutSummary, error)
+	UnresolvedRollbacks(ctx context.Context) ([]store.Rollout, error)
 }
 
 // Warning describes a rollout that needs attention, and the command to run next.
@@ -49,7 +50,8 @@ type Warning struct {
 // RolloutWarnings returns the stopped, interrupted and paused rollouts that no later rollout has resolved, newest
 // first. The number of queries does not depend on the number of groups. A partial rollout counts as a success.
 func RolloutWarnings(ctx context.Context, groups *group.Groups, history History) (warnings []Warning, err error) {
-	halted, err := findUnresolvedRollouts(ctx, groups, warningTTL, history.HaltedRollouts, history.SucceededRollouts)
+	halted, err := findUnresolvedRollouts(ctx, groups, history, warningTTL, history.HaltedRollouts,
+		history.SucceededRollouts)
 	if err != nil {
 		return nil, err
 	}
@@ -71,23 +73,27 @@ func RolloutWarnings(ctx context.Context, groups *group.Groups, history History)
 }
 
 // findUnresolvedRollouts returns the visible rollouts of existing groups that findHalted finds within window, and that
-// no later rollout from findSucceeded has resolved.
-func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, window time.Duration,
+// no later rollout from findSucceeded has resolved. The rollbacks that raise an alert come first, regardless of both.
+func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, history History, window time.Duration,
 	findHalted func(context.Context, time.Duration, int) ([]store.RolloutSummary, error),
 	findSucceeded func(context.Context, int64) ([]store.RolloutSummary, error),
 ) ([]store.RolloutSummary, error) {
 	halted, err := findHalted(ctx, window, maxHaltedRollouts)
-	if err != nil || len(halted) == 0 {
-		return nil, err
-	}
-	succeeded, err := findSucceeded(ctx, halted[len(halted)-1].StartedAt)
 	if err != nil {
 		return nil, err
 	}
+	if len(halted) > 0 {
+		succeeded, err := findSucceeded(ctx, halted[len(halted)-1].StartedAt)
+		if err != nil {
+			return nil, err
+		}
+		halted = unresolvedRollouts(halted, succeeded)
+	}
+	if halted, err = prependAlertingRollbacks(ctx, history, halted); err != nil || len(halted) == 0 {
+		return nil, err
+	}
 	isVisible := visibleGroups(ctx, groups)
-	halted = slices.DeleteFunc(unresolvedRollouts(halted, succeeded), func(r store.RolloutSummary) bool {
-		return !isVisible[r.Group]
-	})
+	halted = slices.DeleteFunc(halted, func(r store.RolloutSummary) bool { return !isVisible[r.Group] })
 	if !admin.VisibilityFromContext(ctx).IsLimited() {
 		return halted, nil
 	}
@@ -102,6 +108,20 @@ func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, window ti
 		}
 	}
 	return visible, nil
+}
+
+// prependAlertingRollbacks moves the rollbacks that need attention to the front, and adds those that halted lacks.
+func prependAlertingRollbacks(ctx context.Context, history History,
+	halted []store.RolloutSummary) (list []store.RolloutSummary, err error) {
+	rows, err := history.UnresolvedRollbacks(ctx)
+	isListed := map[string]bool{}
+	for _, row := range rows {
+		if report := journal.DecodeRollback(row); report != nil && report.NeedsAttention() {
+			list = append(list, store.RolloutSummary{ID: row.ID, Group: row.Group})
+			isListed[row.ID], isListed[report.RolloutID] = true, true
+		}
+	}
+	return append(list, slices.DeleteFunc(halted, func(r store.RolloutSummary) bool { return isListed[r.ID] })...), err
 }
 
 func rolloutWarning(s rolloutstatus.Status) (_ Warning, found bool) {
