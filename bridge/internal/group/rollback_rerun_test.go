@@ -22,7 +22,7 @@ func runDuringRerun(t *testing.T, test func(t *testing.T, r rerun, image string)
 	t.Helper()
 	for name, image := range map[string]string{"same version": "2", "other version": "3"} {
 		runWithAutoRollback(t, name, func(t *testing.T, w *fixture) {
-			w.specs[0].Waves = []groupspec.Wave{{Count: 1, Soak: 5 * time.Minute}, {Share: 1}}
+			w.specs[0].Waves = []groupspec.Wave{{Accounts: 1, Soak: 5 * time.Minute}, {Share: 1}}
 			earlier, later := deployStage(applyWeb("2")), deployStage(applyWeb(image))
 			w.pollTask(t, earlier, time.Hour)
 			w.pollTask(t, later, time.Hour)
