@@ -60,7 +60,7 @@ func (s *Stream) NextFrame() *linkv1.OperationDown {
 		if c := s.router.pendingCalls[frame.GetId()]; c != nil && frame.GetStart() != nil {
 			// Record the agent's name now, because the session may be gone when the operation ends.
 			c.agentName = s.AgentName
-			// A resumed rollout repeats the operation IDs of its previous owner, for which this bridge may have relayed.
+			// A resumed rollout repeats the operation IDs of its previous owner, which this bridge may have relayed.
 			delete(s.relayedOps, frame.GetId())
 		}
 		return frame
