@@ -72,6 +72,12 @@ test-plugin:
 fuzz-plugin:
 	$(maven) test -Dtest=FuzzTest -Dfuzz.seconds=60
 
+.PHONY: lint-deck
+lint-deck: bin/prepare ## Type-check and lint the Deck plugin (FIX=1 also formats it)
+	@node=$$(bin/prepare path nodejs); modules=$$(bin/prepare path node-modules); PATH="$$modules/.bin:$$node:$$PATH"; \
+	cd plugin-descriptor/deck; rm -rf node_modules; ln -s "$$modules" node_modules; \
+	biome check --error-on-warnings $(if $(FIX),--write); tsc
+
 .PHONY: integration
 integration: bin/prepare ## Test the install paths, in containers if Docker is available (ENV=container|process)
 	@bin/prepare
@@ -171,8 +177,9 @@ bench-failover: bin/bench bin/agent-fleet ## Benchmark failover of three bridges
 	@bin/bench failover $(ARGS)
 
 .PHONY: generate
-generate: bin/prepare ## Regenerate proto/gen
+generate: bin/prepare ## Regenerate proto/gen and the Deck plugin's index.js
 	@tools=$$(bin/prepare path tools); PATH="$$tools:$$PATH" proto/generate
+	@go run ./plugin-descriptor/cmd/deck-bundle
 
 .PHONY: record
 record: bin/prepare ## Record release VERSION= for the compatibility tests, from HEAD or from COMMIT=

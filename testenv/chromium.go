@@ -14,6 +14,14 @@ func Axe(t testing.TB) string {
 	return file
 }
 
+// NodeModules returns the directory of the Deck plugin's npm packages. It skips the test if Node.js is unavailable.
+func NodeModules(t testing.TB) string {
+	t.Helper()
+	dir, err := openCache(t).NodeModules(t.Context())
+	SkipIfMissing(t, "Node.js", err)
+	return dir
+}
+
 // UnusedChromiumFeatures is a value for --disable-features. Even a headless browser preloads its own user interface,
 // which takes most of the CPU time of its startup. Chromium ignores the names that it does not know.
 const UnusedChromiumFeatures = "WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,InitialWebUI"

@@ -6,6 +6,7 @@
 //	prepare demo         prepares the demo and copies its programs to bin/
 //	prepare path tools   prints the directory of the pinned development tools, built if necessary
 //	prepare path plugin  prints the path of the plugin jar, built if necessary
+//	prepare path nodejs  prints the directory of node; node-modules prints that of the Deck plugin's npm packages
 //	prepare path TOOL    prints the path of actionlint, cosign, govulncheck or helm, installed if necessary
 package main
 
@@ -75,6 +76,10 @@ func findPath(ctx context.Context, cache *build.Cache, name string) (string, err
 	switch name {
 	case "tools":
 		return cache.Tools(ctx)
+	case "nodejs":
+		return cache.NodeJS(ctx)
+	case "node-modules":
+		return cache.NodeModules(ctx)
 	case "plugin":
 		return cache.PluginJar(ctx)
 	}

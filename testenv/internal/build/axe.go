@@ -19,7 +19,7 @@ func (c *Cache) Axe(ctx context.Context) (string, error) {
 	dir, err := c.Once(ctx, "axe", key, func(path string) error {
 		err := os.MkdirAll(path, 0o755)
 		if err == nil {
-			_, err = Run(ctx, path, nil, "npm", "pack", "--silent", axePackage)
+			err = c.runNPM(ctx, path, "pack", "--silent", axePackage)
 		}
 		if err == nil {
 			_, err = Run(ctx, path, nil, "sh", "-c", "tar -xzf axe-core-*.tgz package/axe.min.js")

@@ -49,6 +49,7 @@ func Gate() []Part {
 		toolPart("gcc", build.CCompiler()),
 		toolPart("chromium", build.Chromium()),
 		cachedPart("axe", (*build.Cache).Axe),
+		cachedPart("node-modules", (*build.Cache).NodeModules),
 		toolPart("java", build.Java()),
 		toolPart("maven", build.Maven()),
 		cachedPart("plugin", (*build.Cache).PluginJar),

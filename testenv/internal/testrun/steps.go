@@ -106,6 +106,8 @@ golangci-lint run --allow-serial-runners $patterns`}
 
 func javaLintStep() Step { return Step{Name: "lint-java", Script: "make -s lint-java"} }
 
+func deckLintStep() Step { return Step{Name: "lint-deck", Script: "make -s lint-deck"} }
+
 func workflowLintStep() Step { return Step{Name: "lint-workflows", Script: "make -s lint-workflows"} }
 
 // packagerStep runs the unit tests of the release build.

@@ -99,11 +99,12 @@ func soakTier(unit []string) Plan {
 
 // staticStages returns the stages that every tier but soak starts with. parts is the argument of bin/prepare.
 func staticStages(parts string) []Stage {
-	generated := Step{Name: "generated", Script: toolsPathScript + "proto/generate --check"}
+	generated := Step{Name: "generated", Script: toolsPathScript +
+		"proto/generate --check && go run ./plugin-descriptor/cmd/deck-bundle -check"}
 	return []Stage{
 		{Required: true, Steps: []Step{formatStep(), modulesStep()}},
 		prepareStage(parts),
-		{Required: true, Steps: []Step{generated, lintStep(), javaLintStep(), workflowLintStep()}},
+		{Required: true, Steps: []Step{generated, lintStep(), javaLintStep(), deckLintStep(), workflowLintStep()}},
 	}
 }
 

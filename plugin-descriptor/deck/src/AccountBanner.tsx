@@ -1,0 +1,113 @@
+import { type Application, React } from './deck';
+import { fold, type NonEmpty } from './fold';
+import { formatTime } from './format';
+import { asArray, getField } from './json';
+import { usePolling } from './usePolling';
+import { useSampled } from './useSampled';
+import { fetchView, isAccountName, isTransient, type Notice, type Result, type View } from './views';
+import { Names, Note, Truncated } from './widgets';
+
+const pollInterval = 30_000;
+const maxAttempts = 5;
+
+/** Warns about the application's accounts that are stale or frozen. */
+export function AccountBanner({ application }: { application: Application }) {
+  const accounts = new Set<string>(JSON.parse(useSampled(application, readAccounts)));
+  const candidates = JSON.stringify([...accounts].slice(0, maxAttempts));
+  const poller = React.useMemo(
+    () => ({
+      load: () => fetchNotices(JSON.parse(candidates), application.name),
+      nextDelay: ({ view }: Result<View<'accounts'>>) => view && pollInterval,
+    }),
+    [candidates, application.name],
+  );
+  const { view, problem, receivedAt } = usePolling(poller);
+  const notices = view?.notices.filter((n) => accounts.has(n.account)) ?? [];
+  const isBridgeFailing = ['Unreachable', 'DatabaseUnavailable'].includes(problem?.reasonCode ?? '');
+  if (notices.length === 0 && !isBridgeFailing) return null;
+  const stale = fold(
+    notices.filter((n) => n.staleCode),
+    (n) => n.staleCode,
+  );
+  const frozen = fold(
+    notices.filter((n) => n.frozenUntil),
+    (n) => [n.frozenUntil, n.frozenBy, n.freezeReason],
+  );
+  return (
+    <div className="fl-root fl-banner" role="status">
+      {problem && (
+        <Note>
+          <b>Account status unknown.</b> Fairlead cannot check whether the data of its accounts is current.
+          {view && receivedAt && ` Last checked ${formatTime(receivedAt)}.`}
+        </Note>
+      )}
+      {stale.map((set) => (
+        <StaleNote key={set[0].staleCode} notices={set} />
+      ))}
+      <Truncated limit={2}>
+        {frozen.map((set) => (
+          <FreezeNote key={set[0].account} notices={set} />
+        ))}
+      </Truncated>
+    </div>
+  );
+}
+
+function StaleNote({ notices }: { notices: NonEmpty<Notice> }) {
+  const times = [...new Set(notices.map((n) => Date.parse(n.staleSince)))];
+  const since = Math.min(...times.filter(Number.isFinite));
+  return (
+    <Note>
+      <b>Stale data</b> in <Names names={notices.map((n) => n.account)} />
+      <p>
+        {describeCause(notices)}
+        {Number.isFinite(since) && ` (${times.length > 1 ? 'the first ' : ''}since ${formatTime(since)})`}. Deck shows
+        the last known resources and health.
+      </p>
+    </Note>
+  );
+}
+
+function describeCause(notices: NonEmpty<Notice>): string {
+  const { staleCode, agent } = notices[0];
+  if (staleCode === 'Paused') return 'Cache updates are paused';
+  if (staleCode !== 'Disconnected') return 'Cache updates are failing';
+  if (notices.some((n) => n.agent !== agent)) return 'The agents are disconnected';
+  return agent ? `Agent ${agent} is disconnected` : 'No agent is connected';
+}
+
+function FreezeNote({ notices }: { notices: NonEmpty<Notice> }) {
+  const { frozenUntil, frozenBy, freezeReason } = notices[0];
+  return (
+    <Note tone="active">
+      <b>Changes are frozen</b> in <Names names={notices.map((n) => n.account)} />
+      <p>
+        Until {formatTime(frozenUntil)}
+        {frozenBy && `, by ${frozenBy}`}
+        {freezeReason && `: ${freezeReason}`}
+      </p>
+    </Note>
+  );
+}
+
+/** Every account has the same view, but a pipeline can name an account that is deleted or not readable. */
+async function fetchNotices(accounts: string[], application: string): Promise<Result<View<'accounts'>>> {
+  for (const account of accounts) {
+    const result = await fetchView('accounts', account, application);
+    if (!result.problem || isTransient(result.problem)) return result;
+  }
+  return {};
+}
+
+/** Returns the Kubernetes accounts of the application's resources and then of its pipelines, as a JSON array. */
+function readAccounts({ dataSources }: Application): string {
+  const items = dataSources?.flatMap((source) => asArray(source.data)) ?? [];
+  const stages = items.flatMap((item) => asArray(getField(item, 'stages')));
+  const accounts = new Set(
+    [...items, ...stages]
+      .filter((item) => (getField(item, 'cloudProvider') ?? getField(item, 'provider')) === 'kubernetes')
+      .map((item) => getField(item, 'account'))
+      .filter(isAccountName),
+  );
+  return JSON.stringify([...accounts]);
+}
