@@ -34,6 +34,8 @@ type Env struct {
 	Gate    *Service `json:"gate,omitempty"`
 	Fiat    *Service `json:"fiat,omitempty"`
 	Front50 *Service `json:"front50,omitempty"`
+	// Deck is nil in an environment without one.
+	Deck *Deck `json:"deck,omitempty"`
 	// Users maps the names of Fiat's users to their roles.
 	Users map[string][]string `json:"users,omitempty"`
 	// Vault is nil in an environment without one.

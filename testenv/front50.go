@@ -45,7 +45,7 @@ func (u *launcher) startFront50(ctx context.Context) error {
 	})
 }
 
-// startFakeFront50 starts the fake that Orca and Gate use in an environment without Fiat.
+// startFakeFront50 starts the fake that Orca and Gate use in an environment without Fiat and Deck.
 func (u *launcher) startFakeFront50(ctx context.Context) error {
 	program, err := u.cache.Go(ctx, build.FakeFront50())
 	if err != nil {

@@ -10,7 +10,7 @@ func (u *launcher) startGate(ctx context.Context) error {
 	}
 	disabled := disabledEndpoint()
 	// The Deck plugin proxy must stay enabled: without it, Gate runs no scheduled tasks and never loads accounts.
-	return u.startService(ctx, u.env.Gate, map[string]any{
+	settings := map[string]any{
 		"server.compression.enabled": true,
 		// Like OAuth and SAML, header authentication looks up the user's accounts, which Gate then sends in
 		// X-SPINNAKER-ACCOUNTS. Basic authentication does not.
@@ -25,5 +25,11 @@ func (u *launcher) startGate(ctx context.Context) error {
 			"deck":        disabled, "echo": disabled, "igor": disabled, "keel": disabled, "rosco": disabled,
 		},
 		"spring": map[string]any{"mvc.pathmatch.matching-strategy": "ANT_PATH_MATCHER"},
-	})
+	}
+	if u.hasDeckPlugin() {
+		if settings["spring.config.import"], err = u.installDeckPlugin(); err != nil {
+			return err
+		}
+	}
+	return u.startService(ctx, u.env.Gate, settings)
 }

@@ -40,10 +40,12 @@ type Options struct {
 	// Stock adds a second account for each cluster, NAME-stock, that Clouddriver's built-in provider serves with
 	// kubectl.
 	Stock bool `json:"stock"`
-	// Orca adds a real Orca that runs pipelines on the first Clouddriver. Without Fiat, its Front50 is a fake.
+	// Orca adds a real Orca that runs pipelines on the first Clouddriver. Without Fiat or Deck, Front50 is a fake.
 	Orca bool `json:"orca,omitempty"`
 	// Gate adds a real Gate in front of the first Clouddriver. It implies Orca.
 	Gate bool `json:"gate,omitempty"`
+	// Deck adds a real Deck with Fairlead's plugin, and a real Front50. It implies Gate.
+	Deck bool `json:"deck,omitempty"`
 	// Fiat adds a real Fiat and Front50, and enables authorization in all services and Clouddriver's account storage.
 	// Env.Users lists the users.
 	Fiat bool `json:"fiat,omitempty"`
@@ -217,6 +219,7 @@ func (o *Options) validate() error {
 	if o.Stock && o.Clouddriver == NoClouddriver {
 		return errors.New("a stock account needs a Clouddriver")
 	}
+	o.Gate = o.Gate || o.Deck
 	o.Orca = o.Orca || o.Gate
 	if o.Orca && (o.Clouddriver == NoClouddriver || o.Clouddriver == PluginHost) {
 		return errors.New("an Orca needs a Clouddriver")

@@ -54,6 +54,9 @@ func disabledEndpoint() map[string]any {
 
 // addServices locates the requested services and allocates their ports.
 func (u *launcher) addServices(ctx context.Context) (err error) {
+	if u.options.Deck {
+		err = u.addDeck(ctx)
+	}
 	add := func(name string, requested bool) *Service {
 		if !requested || err != nil {
 			return nil
@@ -66,7 +69,7 @@ func (u *launcher) addServices(ctx context.Context) (err error) {
 		s.URL, s.Version = "http://"+loopback(s.port), s.distribution.Version
 		return s
 	}
-	u.env.Fiat, u.env.Front50 = add("fiat", u.options.Fiat), add("front50", u.options.Fiat)
+	u.env.Fiat, u.env.Front50 = add("fiat", u.options.Fiat), add("front50", u.options.Fiat || u.options.Deck)
 	u.env.Orca, u.env.Gate = add("orca", u.options.Orca), add("gate", u.options.Gate)
 	return err
 }

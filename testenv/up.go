@@ -309,7 +309,7 @@ func (u *launcher) run(outer context.Context) error {
 	for _, c := range u.clouddrivers {
 		launch("clouddriver", func(ctx context.Context) error { return u.startClouddriver(ctx, c) })
 	}
-	if u.options.Fiat {
+	if u.env.Front50 != nil {
 		launch("front50", u.startFront50)
 	} else if u.options.Orca {
 		launch("fake-front50", u.startFakeFront50)
@@ -330,6 +330,11 @@ func (u *launcher) run(outer context.Context) error {
 	}
 	if err := group.Wait(); err != nil {
 		return err
+	}
+	if u.options.Deck {
+		if err := u.startDeck(outer); err != nil {
+			return fmt.Errorf("deck: %w", err)
+		}
 	}
 	return u.finish(outer)
 }

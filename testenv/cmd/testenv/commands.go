@@ -72,8 +72,9 @@ func upCommand(dir *string) *cobra.Command {
 		"add a second account for each cluster, NAME-stock, that uses the built-in provider")
 	flags.StringVar(&options.Cache, "cache", testenv.SQLCache,
 		"Clouddriver's cache: sql, or redis, which runs the bridges in polling mode")
-	flags.BoolVar(&options.Orca, "orca", false, "start a real Orca too, with Redis; Front50 is a fake without --fiat")
+	flags.BoolVar(&options.Orca, "orca", false, "start a real Orca too, with Redis and a fake Front50")
 	flags.BoolVar(&options.Gate, "gate", false, "start a real Gate too; implies --orca")
+	flags.BoolVar(&options.Deck, "deck", false, "start a real Deck and Front50 too; implies --gate")
 	flags.BoolVar(&options.Fiat, "fiat", false, "start a real Fiat and Front50 too, and enforce account permissions")
 	flags.IntVar(&options.Clusters, "clusters", 1, "number of clusters, each with an agent")
 	flags.IntVar(&options.Bridges, "bridges", 1,
@@ -129,7 +130,12 @@ func printEndpoints(out io.Writer, env *testenv.Env) {
 	}
 	if env.Fiat != nil {
 		row("Fiat "+env.Fiat.Version, env.Fiat.URL+" (users and roles in env.json)")
+	}
+	if env.Front50 != nil {
 		row("Front50 "+env.Front50.Version, env.Front50.URL)
+	}
+	if env.Deck != nil {
+		row("Deck", env.Deck.URL+" (add /?user=NAME or /?plugin=off)")
 	}
 	if env.Vault != nil {
 		row("Vault", env.Vault.URL+", "+env.Vault.TLSURL+" (token in "+env.Vault.TokenFile+")")

@@ -59,7 +59,8 @@ func Testenv() Program {
 	return Program{
 		Name:    "testenv",
 		Package: "./testenv/cmd/testenv",
-		Sources: []string{"testenv", "internal/release", "proto/gen", "go.mod", "go.sum"},
+		Sources: []string{"testenv", "internal/release", "proto/gen", "plugin-descriptor/deck/index.js",
+			"plugin-descriptor/deck/repository", "go.mod", "go.sum"},
 	}
 }
 

@@ -24,31 +24,40 @@ type Distribution struct {
 // or else a Docker image: FAIRLEAD_NAME_IMAGE, or the official one. It returns a MissingError if neither variable is
 // set and the official image is not available.
 func (c *Cache) Service(ctx context.Context, name string) (*Distribution, error) {
+	home, err := c.findServiceHome(ctx, name, func(home string) error {
+		_, err := readDistribution(name, home)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return readDistribution(name, home)
+}
+
+// findServiceHome returns the directory of a service, which has passed validate.
+func (c *Cache) findServiceHome(ctx context.Context, name string, validate func(home string) error) (string, error) {
 	prefix, title := "FAIRLEAD_"+strings.ToUpper(name), strings.ToUpper(name[:1])+name[1:]
 	homeVariable, imageVariable := prefix+"_HOME", prefix+"_IMAGE"
 	if home := os.Getenv(homeVariable); home != "" {
-		distribution, err := readDistribution(name, home)
-		if err != nil {
-			return nil, fmt.Errorf("%s=%s: %w; set it to an unpacked %s distribution (/opt/%s in official images)",
+		if err := validate(home); err != nil {
+			return "", fmt.Errorf("%s=%s: %w; set it to an unpacked %s distribution (/opt/%s in official images)",
 				homeVariable, home, err, title, name)
 		}
-		return distribution, nil
+		return home, nil
 	}
 	named := os.Getenv(imageVariable)
 	image := cmp.Or(named, strings.Replace(officialImage(""), "/clouddriver:", "/"+name+":", 1))
-	home, err := c.unpackImage(ctx, imageService{
-		name: title, homeVariable: homeVariable,
-		validate: func(home string) error { _, err := readDistribution(name, home); return err },
-	}, image, named != "")
+	home, err := c.unpackImage(ctx, imageService{name: title, homeVariable: homeVariable, validate: validate}, image,
+		named != "")
 	switch {
 	case err == nil:
-		return readDistribution(name, home)
+		return home, nil
 	case ctx.Err() != nil:
-		return nil, ctx.Err()
+		return "", ctx.Err()
 	case named != "":
-		return nil, fmt.Errorf("%s=%s: %w", imageVariable, named, err)
+		return "", fmt.Errorf("%s=%s: %w", imageVariable, named, err)
 	}
-	return nil, &MissingError{
+	return "", &MissingError{
 		Part:  name,
 		Cause: err,
 		Text: title + " is missing. Set " + homeVariable + " to an unpacked distribution or " + imageVariable +

@@ -51,3 +51,18 @@ func TestService_MissingWithoutHomeAndDocker(t *testing.T) {
 		}
 	}
 }
+
+func TestDeck_IsMissingOnlyWithoutHome(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	t.Setenv("FAIRLEAD_DECK_IMAGE", "")
+	t.Setenv("FAIRLEAD_DECK_HOME", "")
+	var missing *MissingError
+	if _, err := (&Cache{}).Deck(t.Context()); !errors.As(err, &missing) || missing.Part != "deck" {
+		t.Errorf("got %v, want a MissingError for deck", err)
+	}
+	t.Setenv("FAIRLEAD_DECK_HOME", t.TempDir())
+	_, err := (&Cache{}).Deck(t.Context())
+	if err == nil || errors.As(err, &missing) || !strings.Contains(err.Error(), "html/index.html") {
+		t.Errorf("got %v, want an error that names the page", err)
+	}
+}
