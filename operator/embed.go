@@ -5,5 +5,5 @@ import "embed"
 
 // Files are the manifests from which "fairlead install" generates its output.
 //
-//go:embed *.yml kustomize kustomize-bridges spinnakerservice monitoring/*.yml monitoring/dashboards
+//go:embed *.yml deck-plugin kustomize kustomize-bridges spinnakerservice monitoring/*.yml monitoring/dashboards
 var Files embed.FS

@@ -71,6 +71,13 @@ func TestRelease_FromCloneToRegistry(t *testing.T) {
 
 	t.Run("Programs", func(t *testing.T) { checkPrograms(t, c) })
 	t.Run("Plugin", func(t *testing.T) { checkPlugin(t, c) })
+	t.Run("DeckPlugin", func(t *testing.T) {
+		extract := func(name string) string {
+			return c.run(t, "tar", "-xzOf", "dist/fairlead-deck_"+release.Version+".tar.gz", "deck/"+name)
+		}
+		wantContains(t, extract("plugins.json"), `"id": "Fairlead.Deck"`,
+			fmt.Sprintf("%x", sha512.Sum512([]byte(extract("fairlead-deck.zip")))))
+	})
 	t.Run("Monitoring", func(t *testing.T) {
 		wantContains(t, c.run(t, "tar", "-tzf", "dist/fairlead-monitoring_"+release.Version+".tar.gz"),
 			"monitoring/podmonitor.yml", "monitoring/prometheusrule.yml", "monitoring/dashboards/fleet.json")

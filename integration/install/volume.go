@@ -218,6 +218,15 @@ func (p *Pod) objectData(kind, name string) (map[string][]byte, error) {
 			}
 			all[key] = content
 		}
+		binary, _, err := unstructured.NestedStringMap(o.Object, "binaryData")
+		if err != nil {
+			return nil, err
+		}
+		for key, value := range binary {
+			if all[key], err = base64.StdEncoding.DecodeString(value); err != nil {
+				return nil, err
+			}
+		}
 		written, _, err := unstructured.NestedStringMap(o.Object, "stringData")
 		for key, value := range written {
 			all[key] = []byte(value)

@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/images/internal/sbom"
 	"github.com/fairlead/fairlead/images/internal/source"
 	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/plugin-descriptor/deck/repository"
 )
 
 // Build writes the release of a tree to dir, replacing an earlier release there.
@@ -44,7 +45,8 @@ func Build(ctx context.Context, tree *source.Tree, dir string, platforms []Platf
 		return nil, fmt.Errorf("copy the source tree: %w", err)
 	}
 	for _, step := range []func(context.Context) error{
-		b.writePlugin, b.writeChart, b.writeMonitoring, b.writePlatforms, b.writeImages, b.writeMetadata,
+		b.writePlugin, b.writeDeckPlugin, b.writeChart, b.writeMonitoring, b.writePlatforms, b.writeImages,
+		b.writeMetadata,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -105,6 +107,26 @@ func (b *builder) writePlugin(ctx context.Context) (err error) {
 		return fmt.Errorf("bundle the plugin: %w", err)
 	}
 	return nil
+}
+
+// writeDeckPlugin writes an archive of the repository from which Gate serves the Deck plugin.
+func (b *builder) writeDeckPlugin(context.Context) error {
+	script, err := os.ReadFile(filepath.Join(b.tools.Dir, "plugin-descriptor", "deck", "index.js"))
+	if err != nil {
+		return err
+	}
+	files, err := repository.Files(script)
+	if err != nil {
+		return fmt.Errorf("bundle the Deck plugin: %w", err)
+	}
+	content, err := archive.TarGz([]archive.File{
+		{Name: "deck/" + repository.BundleFile, Mode: archive.Regular, Data: files[repository.BundleFile]},
+		{Name: "deck/" + repository.IndexFile, Mode: archive.Regular, Data: files[repository.IndexFile]},
+	}, b.release.Created)
+	if err != nil {
+		return err
+	}
+	return b.write("fairlead-deck_"+release.Version+".tar.gz", content)
 }
 
 func (b *builder) writeChart(context.Context) error {

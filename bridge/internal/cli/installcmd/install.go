@@ -17,7 +17,7 @@ import (
 // NewCommand returns the "install" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
 	var settings detect.Options
-	var offline, split, openShift, besideArmory bool
+	var offline, split, openShift, besideArmory, deckPlugin bool
 	c := &cobra.Command{
 		Use:   "install",
 		Short: "Write the files that install the plugin and the bridge",
@@ -29,8 +29,8 @@ source. Flags take precedence. With --offline, or without a kubeconfig, it reads
 lists the defaults that it assumed.
 
 A first install includes a new encryption key. An upgrade keeps the installed key, cache mode,
-database settings, agent address, load balancer, and bridge configuration. For an offline upgrade,
-pass --existing-key and --bridge-config along with the flags of the first install.
+database settings, agent address, load balancer, bridge configuration, and --deck-plugin. For an
+offline upgrade, pass --existing-key and --bridge-config along with the flags of the first install.
 
 Methods:
   kustomize    A sidecar, for spinnaker-kustomize
@@ -72,6 +72,7 @@ Cache modes:
 			settings.SplitClouddriver = ifChanged("split-clouddriver", &split)
 			settings.OpenShift = ifChanged("openshift", &openShift)
 			settings.CoexistWithArmory = ifChanged("beside-armory", &besideArmory)
+			settings.DeckPlugin = ifChanged("deck-plugin", &deckPlugin)
 			if settings.ClusterSelection, err = o.KubeFlags.ClusterSelection(); err != nil {
 				return err
 			}
@@ -142,6 +143,8 @@ Cache modes:
 	flags.BoolVar(&openShift, "openshift", false, "let OpenShift assign user and group IDs (default: detected)")
 	flags.BoolVar(&besideArmory, "beside-armory", false,
 		"leave port 9091 and its Service to the Armory Scale Agent (default: detected)")
+	flags.BoolVar(&deckPlugin, "deck-plugin", true,
+		"add the Deck plugin to Gate; --deck-plugin=false omits or removes it")
 	c.MarkFlagsMutuallyExclusive("database-password-file", "database-password-secret")
 	c.MarkFlagsMutuallyExclusive("database-ca-file", "database-ca-secret")
 	// Ignore the errors, which occur only if a flag does not exist.

@@ -78,7 +78,8 @@ func TestUpgrade_MovesToSQLModeOnlyWithClouddriversDatabase(t *testing.T) {
 	expectEqual(t, "mode", spinnaker.LiteralEnvValue(bridge, detect.CacheModeEnvVar), "sql")
 	expectEqual(t, "user", detect.DSNUser(spinnaker.LiteralEnvValue(bridge, detect.DSNEnvVar)), "clouddriver_migrate")
 	out.expectOnlyAddressWarning()
-	if strings.Contains(out.read(render.UninstallFile), detect.CacheModeEnvVar) || len(out.Notes) > 0 {
+	if strings.Contains(out.read(render.UninstallFile), detect.CacheModeEnvVar) ||
+		strings.Contains(fmt.Sprint(out.Notes), "polling") {
 		t.Errorf("polling mode remains: %v\n%s", out.Notes, out.read(render.UninstallFile))
 	}
 }

@@ -22,7 +22,8 @@ func profilesOf(t *testing.T, objects objectSet, deployment string) map[string]s
 	t.Helper()
 	files, err := spinnaker.MountedProfiles(decode[appsv1.Deployment](t, objects, "Deployment", deployment),
 		func(ref spinnaker.ObjectRef) (map[string][]byte, error) {
-			return spinnaker.MergeData(nil, decode[corev1.ConfigMap](t, objects, ref.Kind, ref.Name).Data), nil
+			configMap := decode[corev1.ConfigMap](t, objects, ref.Kind, ref.Name)
+			return spinnaker.MergeData(configMap.BinaryData, configMap.Data), nil
 		})
 	must.NoError(t, err)
 	return files

@@ -36,10 +36,15 @@ spec:
 // applyPatches applies the patches of a SpinnakerService to Clouddriver's Deployment, as the operator does.
 func applyPatches(t *testing.T, objects objectSet) *appsv1.Deployment {
 	t.Helper()
+	return applyServicePatches(t, objects, "clouddriver")
+}
+
+func applyServicePatches(t *testing.T, objects objectSet, service string) *appsv1.Deployment {
+	t.Helper()
 	patches, _, err := unstructured.NestedStringSlice(objects.find(spinnaker.SpinnakerServiceKind, "spinnaker").Object,
-		"spec", "kustomize", "clouddriver", "deployment", "patchesStrategicMerge")
+		"spec", "kustomize", service, "deployment", "patchesStrategicMerge")
 	must.NoError(t, err)
-	deployment := halyardService(t, "delivery", "clouddriver", "")[:1]
+	deployment := halyardService(t, "delivery", service, "")[:1]
 	for _, text := range patches {
 		var patch map[string]any
 		must.NoError(t, yaml.UnmarshalStrict([]byte(text), &patch))
@@ -47,7 +52,7 @@ func applyPatches(t *testing.T, objects objectSet) *appsv1.Deployment {
 			appsv1.Deployment{})
 		must.NoError(t, err)
 	}
-	return decode[appsv1.Deployment](t, deployment, "Deployment", "spin-clouddriver")
+	return decode[appsv1.Deployment](t, deployment, "Deployment", "spin-"+service)
 }
 
 func TestOperator_WrapsASpinnakerServiceFile(t *testing.T) {

@@ -62,6 +62,8 @@ type Options struct {
 	// cluster assigns user and group IDs. CoexistWithArmory means that the Armory Scale Agent keeps port 9091. Each
 	// field is nil unless the user set its flag.
 	SplitClouddriver, OpenShift, CoexistWithArmory *bool
+	// DeckPlugin selects whether Gate serves the Deck plugin. It is nil unless the user set its flag.
+	DeckPlugin *bool
 }
 
 // Validate checks the options without reading the base or the cluster.

@@ -38,6 +38,7 @@ type Plan struct {
 	Cache         CacheSettings
 	Database      DatabaseSettings
 	AgentAccess   AgentAccess
+	DeckPlugin    bool
 }
 
 // Target is the Spinnaker to which Fairlead is added.
@@ -82,6 +83,10 @@ func Run(ctx context.Context, options Options, result *report.Report) (Plan, err
 			p.Bridge.resolvePullSecret(s)
 			p.Bridge.resolveHealthFailAfter(s, p.EncryptionKey.AlreadyExists)
 			return p.AgentAccess.resolve(ctx, s, p.Bridge.Config)
+		},
+		func() (err error) {
+			p.DeckPlugin, err = s.resolveDeckPlugin()
+			return err
 		},
 		s.checkSpringConfigImport,
 	} {

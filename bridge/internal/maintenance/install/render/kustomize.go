@@ -137,7 +137,7 @@ func jarMount(directory string) *yaml.Node {
 // profilePatches returns the JSON patches that add Fairlead's profile to the configuration volume of each Deployment.
 // The template assumes that this volume has index 0, but the user's patches may have moved it. profilePatches therefore
 // returns one patch for each index that occurs.
-func (r kustomizeRenderer) profilePatches(template *yaml.Node) (patches []*yaml.Node, err error) {
+func (r kustomizeRenderer) profilePatches(template *yaml.Node) ([]*yaml.Node, error) {
 	services := strings.Split(yamledit.GetString(template, "target", "name"), "|")
 	byIndex := map[int][]string{}
 	if r.Spinnaker == nil {
@@ -162,6 +162,12 @@ func (r kustomizeRenderer) profilePatches(template *yaml.Node) (patches []*yaml.
 			}
 		}
 	}
+	return configVolumePatches(template, byIndex)
+}
+
+// configVolumePatches returns a copy of a JSON patch for each entry of byIndex, which lists Deployments by the index of
+// their configuration volume.
+func configVolumePatches(template *yaml.Node, byIndex map[int][]string) (patches []*yaml.Node, err error) {
 	for _, index := range slices.Sorted(maps.Keys(byIndex)) {
 		patch := yamledit.Clone(template)
 		yamledit.Set(patch, "target", deploymentTarget(byIndex[index]...))

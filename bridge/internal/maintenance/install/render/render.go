@@ -47,6 +47,9 @@ func Run(p detect.Plan, result *report.Report) (FileSet, error) {
 	if err := cmp.Or(render(files), r.renderOptionalManifests(files)); err != nil {
 		return nil, err
 	}
+	if err := r.addDeckPlugin(files); err != nil {
+		return nil, err
+	}
 	if r.Bridge.Config != nil {
 		files[componentDir+"/files/"+detect.BridgeConfigFile] = &File{RawContent: r.Bridge.Config}
 	}

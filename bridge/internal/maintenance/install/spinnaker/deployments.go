@@ -97,5 +97,15 @@ func FindInstallation(deployments []appsv1.Deployment, location string) (*Instal
 	return s, nil
 }
 
+// ServiceDeployments returns the Deployments that run a Spinnaker service, such as "gate".
+func (s *Installation) ServiceDeployments(service string) (found []*appsv1.Deployment) {
+	for i := range s.Deployments {
+		if ServiceName(&s.Deployments[i]) == service {
+			found = append(found, &s.Deployments[i])
+		}
+	}
+	return found
+}
+
 // PrimaryClouddriver returns the Deployment that agents connect to.
 func (s *Installation) PrimaryClouddriver() *appsv1.Deployment { return s.Clouddrivers[0] }

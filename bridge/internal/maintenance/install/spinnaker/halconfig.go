@@ -22,6 +22,7 @@ type HalyardConfig struct {
 	Profiles map[string]ProfileFile
 	// ServiceSettings holds the files in the service-settings directory, by service name.
 	ServiceSettings map[string]*yaml.Node
+	Gate            GateConfig
 }
 
 func (h *HalyardConfig) DeploymentEnvironment() *yaml.Node {
@@ -98,6 +99,7 @@ func readHalyardDirectory(directory string) (*HalyardConfig, error) {
 			}
 		}
 	}
+	h.Gate = readHalyardGate(filepath.Join(directory, h.DeploymentName))
 	return h, nil
 }
 

@@ -36,6 +36,7 @@ func readSpinnakerService(file string, service *yaml.Node) (*HalyardConfig, erro
 		h.Profiles[p.Name] = ProfileFile{content, p.Origin + " of the SpinnakerService"}
 	}
 	maps.Insert(h.ServiceSettings, yamledit.Entries(yamledit.Get(config, "service-settings")))
+	h.Gate.Err = checkOperatorGate(config)
 	return h, nil
 }
 
