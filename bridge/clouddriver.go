@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"github.com/fairlead/fairlead/bridge/internal/api/deckapi"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
@@ -28,6 +29,8 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 		Status:        b.statusMonitor.PluginStatus,
 		Metrics:       b.metricsRegistry,
 		Log:           b.log,
+		DeckViews: &deckapi.Views{Groups: b.groups.Directory, Rollouts: b.groups.Statuses, Accounts: b.accountRegistry,
+			FindFreeze: b.freezes.Lookup, RolloutURL: b.cfg.Admin.RolloutURL},
 	})
 }
 

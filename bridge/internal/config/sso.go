@@ -114,3 +114,11 @@ func (a *Admin) validateSSO() (problems []error) {
 	}
 	return problems
 }
+
+// RolloutURL returns the address of a rollout's page in the console, or "" without an external URL.
+func (a *Admin) RolloutURL(id string) string {
+	if a.ExternalURL == "" {
+		return ""
+	}
+	return strings.TrimSuffix(a.ExternalURL, "/") + "/console/rollouts/" + url.PathEscape(id)
+}

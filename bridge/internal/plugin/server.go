@@ -63,6 +63,7 @@ type Options struct {
 	Groups        GroupRunner
 	HealthChecker HealthChecker
 	TaskLeases    TaskLeases
+	DeckViews     DeckViews
 	// IsGroup reports whether an account is a group.
 	IsGroup func(account string) bool
 	// Polling is nil unless the bridge runs in polling mode.

@@ -32,7 +32,7 @@ func (g *GroupsHandler) PreviewGroup(ctx context.Context,
 		return nil, respond.Unavailable(err)
 	}
 	return connect.NewResponse(&adminv1.PreviewGroupResponse{
-		Group: stateToProto(preview.State), Exists: change.Exists, Added: preview.Added, Removed: preview.Removed,
+		Group: StateToProto(preview.State), Exists: change.Exists, Added: preview.Added, Removed: preview.Removed,
 		Warnings: preview.Warnings,
 	}), nil
 }

@@ -36,7 +36,7 @@ func (g *GroupsHandler) ListGroups(ctx context.Context,
 	response := &adminv1.ListGroupsResponse{Stopped: BreakerReason(ctx, g.Breaker)}
 	databaseAvailable := true
 	for _, s := range VisibleStates(ctx, g.Groups) {
-		msg := stateToProto(s)
+		msg := StateToProto(s)
 		if err := g.addSettings(ctx, msg); err != nil {
 			return nil, err
 		}
@@ -68,7 +68,8 @@ func (g *GroupsHandler) addSettings(ctx context.Context, msg *adminv1.Group) err
 	return err
 }
 
-func stateToProto(s registry.State) *adminv1.Group {
+// StateToProto returns the waves and problems of a group in the API's form.
+func StateToProto(s registry.State) *adminv1.Group {
 	msg := &adminv1.Group{Name: s.Name, Problem: s.HiddenProblem.Reason,
 		ProblemCode: string(s.HiddenProblem.ReasonCode),
 		WaveProblem: s.WaveProblem.Reason, WaveProblemCode: string(s.WaveProblem.ReasonCode)}

@@ -29,7 +29,7 @@ func (g *GroupsHandler) RollBackRollout(ctx context.Context,
 	if err != nil {
 		return nil, rolloutError(err)
 	}
-	result := rolloutToProto(ctx, status)
+	result := RolloutToProto(ctx, status)
 	if report := result.GetRollback(); m.GetId() == "" && journal.IsRoutineVerb(status.Verb) &&
 		report != nil && report.GetNextStep() == "" {
 		report.NextStep = fmt.Sprintf(`the newest rollout is only a %s, so the release stays; to roll back the `+

@@ -43,7 +43,7 @@ func (g *GroupsHandler) ListRollouts(ctx context.Context,
 	}
 	response := &adminv1.ListRolloutsResponse{HasMore: hasMore}
 	for _, status := range list {
-		message := rolloutToProto(ctx, status)
+		message := RolloutToProto(ctx, status)
 		spec, found := g.Registry.Find(status.Group)
 		message.CanManage, message.GroupDeleted = found && newGroupAuthorizer(ctx)(spec) == nil, !found
 		response.Rollouts = append(response.Rollouts, message)
@@ -64,7 +64,8 @@ func validateListRollouts(m *adminv1.ListRolloutsRequest) error {
 	return nil
 }
 
-func rolloutToProto(ctx context.Context, s rolloutstatus.Status) *adminv1.Rollout {
+// RolloutToProto returns the API's form of a rollout.
+func RolloutToProto(ctx context.Context, s rolloutstatus.Status) *adminv1.Rollout {
 	message := &adminv1.Rollout{
 		Id: s.ID, Group: s.Group, Verb: s.Verb, Target: s.Target, User: s.User, Execution: s.ExecutionID,
 		Started: timestamppb.New(s.StartedAt), Updated: timestamppb.New(s.UpdatedAt), State: s.State, Reason: s.Reason,

@@ -78,6 +78,15 @@ func IsCustomKindList(op *linkv1.Operation) bool {
 	return len(kinds) == 1 && plan.NormalizeKind(kinds[0]) == "customResourceDefinition"
 }
 
+// CanRead reports whether a user has the READ permission on an account. The permissions of a nil account, which has
+// been removed, are unknown.
+func CanRead(user *clouddriverv1.UserAccess, account *linkv1.Account) bool {
+	if account == nil {
+		return user.GetAdmin() || user.GetSource() == clouddriverv1.UserAccess_SOURCE_ACCOUNTS_HEADER
+	}
+	return isAllowed(user, ActionRead, account)
+}
+
 // isAllowed applies Spinnaker's rules to one account.
 func isAllowed(user *clouddriverv1.UserAccess, a Action, account *linkv1.Account) bool {
 	permissions := permission.FromAccount(account)

@@ -16,7 +16,8 @@ type Inspector struct{ Directory *Directory }
 
 // State lists the current members of a group, and whether Clouddriver can see the group.
 type State struct {
-	Name string
+	Name    string
+	Members []string
 	// Waves lists the members in rollout order. WaveSettings has the settings of each of these waves.
 	Waves        [][]string
 	WaveSettings []groupspec.Wave
@@ -38,16 +39,25 @@ func (in Inspector) States() (states []State) {
 	}
 	all, complete := in.Directory.Accounts.List()
 	for _, r := range specs {
-		_, problem := in.Directory.visibleAccount(&r, all)
-		if !complete {
-			// Report no problem yet, because accounts that are still loading may be members.
-			problem = rollout.Problem{}
-		}
-		state := State{Name: r.Name, HiddenProblem: problem}
-		state.setWaves(&r, MembersOf(&r, all), complete)
-		states = append(states, state)
+		states = append(states, in.newState(&r, all, complete))
 	}
 	return states
+}
+
+// State returns the state of one group.
+func (in Inspector) State(spec *groupspec.Spec) State {
+	all, complete := in.Directory.Accounts.List()
+	return in.newState(spec, all, complete)
+}
+
+func (in Inspector) newState(spec *groupspec.Spec, all []call.Account, complete bool) State {
+	members := MembersOf(spec, all)
+	state := State{Name: spec.Name, Members: AccountNames(members)}
+	if complete { // Report no problem before that, because accounts that are still loading may be members.
+		_, state.HiddenProblem = in.Directory.visibleAccount(spec, all)
+	}
+	state.setWaves(spec, members, complete)
+	return state
 }
 
 // Problems returns a message for each group that is hidden from Clouddriver.
@@ -84,7 +94,7 @@ func (s *State) setWaves(spec *groupspec.Spec, members []call.Account, accountsL
 	default:
 		s.WaveProblem = permissionProblem(members)
 	}
-	for _, wave := range assignment.Split(AccountNames(members)) {
+	for _, wave := range assignment.Split(s.Members) {
 		if len(s.Waves) == 0 {
 			wave.Soak += spec.DefaultSoak(wave.Wave)
 		}

@@ -10443,7 +10443,7 @@ type Diff struct {
 	HasChanges bool `protobuf:"varint,5,opt,name=has_changes,json=hasChanges,proto3" json:"has_changes,omitempty"`
 	// The result for at least one account or resource is unknown.
 	Incomplete bool `protobuf:"varint,6,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
-	// The diff as lines of plain text, as in the task log.
+	// The diff as lines of plain text.
 	Summary       []string `protobuf:"bytes,7,rep,name=summary,proto3" json:"summary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

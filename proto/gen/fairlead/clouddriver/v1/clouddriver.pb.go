@@ -989,7 +989,8 @@ func (x *RolloutRequest) GetAccess() *UserAccess {
 
 type RolloutResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A line for the task's log.
+	// A line for the task's log, which users can read without permission on the group. As in kubectl, a warning starts
+	// with "Warning: ".
 	Log string `protobuf:"bytes,1,opt,name=log,proto3" json:"log,omitempty"`
 	// The rollout is in the journal.
 	Recorded bool `protobuf:"varint,2,opt,name=recorded,proto3" json:"recorded,omitempty"`
@@ -1781,6 +1782,76 @@ func (*ReportStageResponse) Descriptor() ([]byte, []int) {
 	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{22}
 }
 
+// GetDeckViewRequest has the parts of the path in deck.proto. Clouddriver checks the account and the application, and
+// the bridge checks every other account that the view names.
+type GetDeckViewRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Account       string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	Application   string                 `protobuf:"bytes,2,opt,name=application,proto3" json:"application,omitempty"`
+	View          string                 `protobuf:"bytes,3,opt,name=view,proto3" json:"view,omitempty"`
+	Access        *UserAccess            `protobuf:"bytes,4,opt,name=access,proto3" json:"access,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetDeckViewRequest) Reset() {
+	*x = GetDeckViewRequest{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetDeckViewRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetDeckViewRequest) ProtoMessage() {}
+
+func (x *GetDeckViewRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetDeckViewRequest.ProtoReflect.Descriptor instead.
+func (*GetDeckViewRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *GetDeckViewRequest) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *GetDeckViewRequest) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
+func (x *GetDeckViewRequest) GetView() string {
+	if x != nil {
+		return x.View
+	}
+	return ""
+}
+
+func (x *GetDeckViewRequest) GetAccess() *UserAccess {
+	if x != nil {
+		return x.Access
+	}
+	return nil
+}
+
 type WatchAccountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The caller supports WatchAccountsResponse.unchanged.
@@ -1794,7 +1865,7 @@ type WatchAccountsRequest struct {
 
 func (x *WatchAccountsRequest) Reset() {
 	*x = WatchAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1806,7 +1877,7 @@ func (x *WatchAccountsRequest) String() string {
 func (*WatchAccountsRequest) ProtoMessage() {}
 
 func (x *WatchAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1819,7 +1890,7 @@ func (x *WatchAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAccountsRequest.ProtoReflect.Descriptor instead.
 func (*WatchAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{23}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *WatchAccountsRequest) GetUnchanged() bool {
@@ -1856,7 +1927,7 @@ type WatchAccountsResponse struct {
 
 func (x *WatchAccountsResponse) Reset() {
 	*x = WatchAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1868,7 +1939,7 @@ func (x *WatchAccountsResponse) String() string {
 func (*WatchAccountsResponse) ProtoMessage() {}
 
 func (x *WatchAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1881,7 +1952,7 @@ func (x *WatchAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAccountsResponse.ProtoReflect.Descriptor instead.
 func (*WatchAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{24}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *WatchAccountsResponse) GetRevision() string {
@@ -1943,7 +2014,7 @@ type Capture struct {
 
 func (x *Capture) Reset() {
 	*x = Capture{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1955,7 +2026,7 @@ func (x *Capture) String() string {
 func (*Capture) ProtoMessage() {}
 
 func (x *Capture) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1968,7 +2039,7 @@ func (x *Capture) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Capture.ProtoReflect.Descriptor instead.
 func (*Capture) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Capture) GetStored() []string {
@@ -2024,7 +2095,7 @@ type NoticeAccountRequest struct {
 
 func (x *NoticeAccountRequest) Reset() {
 	*x = NoticeAccountRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2036,7 +2107,7 @@ func (x *NoticeAccountRequest) String() string {
 func (*NoticeAccountRequest) ProtoMessage() {}
 
 func (x *NoticeAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2049,7 +2120,7 @@ func (x *NoticeAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeAccountRequest.ProtoReflect.Descriptor instead.
 func (*NoticeAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NoticeAccountRequest) GetName() string {
@@ -2078,7 +2149,7 @@ type NoticeAccountResponse struct {
 
 func (x *NoticeAccountResponse) Reset() {
 	*x = NoticeAccountResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2090,7 +2161,7 @@ func (x *NoticeAccountResponse) String() string {
 func (*NoticeAccountResponse) ProtoMessage() {}
 
 func (x *NoticeAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2103,7 +2174,7 @@ func (x *NoticeAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeAccountResponse.ProtoReflect.Descriptor instead.
 func (*NoticeAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{27}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *NoticeAccountResponse) GetTaken() bool {
@@ -2135,7 +2206,7 @@ type ReportAccountsRequest struct {
 
 func (x *ReportAccountsRequest) Reset() {
 	*x = ReportAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2147,7 +2218,7 @@ func (x *ReportAccountsRequest) String() string {
 func (*ReportAccountsRequest) ProtoMessage() {}
 
 func (x *ReportAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2160,7 +2231,7 @@ func (x *ReportAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ReportAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReportAccountsRequest) GetAccounts() []*structpb.Struct {
@@ -2201,7 +2272,7 @@ type Credentials struct {
 
 func (x *Credentials) Reset() {
 	*x = Credentials{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2213,7 +2284,7 @@ func (x *Credentials) String() string {
 func (*Credentials) ProtoMessage() {}
 
 func (x *Credentials) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2226,7 +2297,7 @@ func (x *Credentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credentials.ProtoReflect.Descriptor instead.
 func (*Credentials) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Credentials) GetAccount() string {
@@ -2275,7 +2346,7 @@ type ReportAccountsResponse struct {
 
 func (x *ReportAccountsResponse) Reset() {
 	*x = ReportAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2358,7 @@ func (x *ReportAccountsResponse) String() string {
 func (*ReportAccountsResponse) ProtoMessage() {}
 
 func (x *ReportAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2371,7 @@ func (x *ReportAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ReportAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReportAccountsResponse) GetMissing() []*MissingFiles {
@@ -2320,7 +2391,7 @@ type MissingFiles struct {
 
 func (x *MissingFiles) Reset() {
 	*x = MissingFiles{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2332,7 +2403,7 @@ func (x *MissingFiles) String() string {
 func (*MissingFiles) ProtoMessage() {}
 
 func (x *MissingFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2345,7 +2416,7 @@ func (x *MissingFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingFiles.ProtoReflect.Descriptor instead.
 func (*MissingFiles) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *MissingFiles) GetAccount() string {
@@ -2376,7 +2447,7 @@ type ReportBuiltInAccountsRequest struct {
 
 func (x *ReportBuiltInAccountsRequest) Reset() {
 	*x = ReportBuiltInAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2388,7 +2459,7 @@ func (x *ReportBuiltInAccountsRequest) String() string {
 func (*ReportBuiltInAccountsRequest) ProtoMessage() {}
 
 func (x *ReportBuiltInAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2401,7 +2472,7 @@ func (x *ReportBuiltInAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBuiltInAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ReportBuiltInAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReportBuiltInAccountsRequest) GetReplica() string {
@@ -2439,7 +2510,7 @@ type BuiltInAccount struct {
 
 func (x *BuiltInAccount) Reset() {
 	*x = BuiltInAccount{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2451,7 +2522,7 @@ func (x *BuiltInAccount) String() string {
 func (*BuiltInAccount) ProtoMessage() {}
 
 func (x *BuiltInAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2464,7 +2535,7 @@ func (x *BuiltInAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltInAccount.ProtoReflect.Descriptor instead.
 func (*BuiltInAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *BuiltInAccount) GetName() string {
@@ -2496,7 +2567,7 @@ type ReportBuiltInAccountsResponse struct {
 
 func (x *ReportBuiltInAccountsResponse) Reset() {
 	*x = ReportBuiltInAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2508,7 +2579,7 @@ func (x *ReportBuiltInAccountsResponse) String() string {
 func (*ReportBuiltInAccountsResponse) ProtoMessage() {}
 
 func (x *ReportBuiltInAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2521,7 +2592,7 @@ func (x *ReportBuiltInAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBuiltInAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ReportBuiltInAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{35}
 }
 
 type HoldNewAccountsRequest struct {
@@ -2532,7 +2603,7 @@ type HoldNewAccountsRequest struct {
 
 func (x *HoldNewAccountsRequest) Reset() {
 	*x = HoldNewAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2544,7 +2615,7 @@ func (x *HoldNewAccountsRequest) String() string {
 func (*HoldNewAccountsRequest) ProtoMessage() {}
 
 func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2557,7 +2628,7 @@ func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsRequest.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{36}
 }
 
 type HoldNewAccountsResponse struct {
@@ -2570,7 +2641,7 @@ type HoldNewAccountsResponse struct {
 
 func (x *HoldNewAccountsResponse) Reset() {
 	*x = HoldNewAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2582,7 +2653,7 @@ func (x *HoldNewAccountsResponse) String() string {
 func (*HoldNewAccountsResponse) ProtoMessage() {}
 
 func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2595,7 +2666,7 @@ func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsResponse.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *HoldNewAccountsResponse) GetComplete() bool {
@@ -2638,7 +2709,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2650,7 +2721,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2663,7 +2734,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Account) GetName() string {
@@ -2727,7 +2798,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2739,7 +2810,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2752,7 +2823,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *GetStatusRequest) GetSelfCheck() *SelfCheck {
@@ -2783,7 +2854,7 @@ type CacheProbe struct {
 
 func (x *CacheProbe) Reset() {
 	*x = CacheProbe{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2795,7 +2866,7 @@ func (x *CacheProbe) String() string {
 func (*CacheProbe) ProtoMessage() {}
 
 func (x *CacheProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2808,7 +2879,7 @@ func (x *CacheProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbe.ProtoReflect.Descriptor instead.
 func (*CacheProbe) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CacheProbe) GetId() string {
@@ -2843,7 +2914,7 @@ type CacheProbeResult struct {
 
 func (x *CacheProbeResult) Reset() {
 	*x = CacheProbeResult{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2855,7 +2926,7 @@ func (x *CacheProbeResult) String() string {
 func (*CacheProbeResult) ProtoMessage() {}
 
 func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2868,7 +2939,7 @@ func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbeResult.ProtoReflect.Descriptor instead.
 func (*CacheProbeResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CacheProbeResult) GetProbeId() string {
@@ -2908,7 +2979,7 @@ type SelfCheck struct {
 
 func (x *SelfCheck) Reset() {
 	*x = SelfCheck{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +2991,7 @@ func (x *SelfCheck) String() string {
 func (*SelfCheck) ProtoMessage() {}
 
 func (x *SelfCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +3004,7 @@ func (x *SelfCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck.ProtoReflect.Descriptor instead.
 func (*SelfCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SelfCheck) GetCommandsVerified() bool {
@@ -3001,7 +3072,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3013,7 +3084,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3026,7 +3097,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetStatusResponse) GetVersion() string {
@@ -3082,7 +3153,7 @@ type RolloutRequest_Command struct {
 
 func (x *RolloutRequest_Command) Reset() {
 	*x = RolloutRequest_Command{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3094,7 +3165,7 @@ func (x *RolloutRequest_Command) String() string {
 func (*RolloutRequest_Command) ProtoMessage() {}
 
 func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3140,7 +3211,7 @@ type RolloutRequest_Plan struct {
 
 func (x *RolloutRequest_Plan) Reset() {
 	*x = RolloutRequest_Plan{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3152,7 +3223,7 @@ func (x *RolloutRequest_Plan) String() string {
 func (*RolloutRequest_Plan) ProtoMessage() {}
 
 func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3208,7 +3279,7 @@ type RolloutResponse_PlanRequest struct {
 
 func (x *RolloutResponse_PlanRequest) Reset() {
 	*x = RolloutResponse_PlanRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3220,7 +3291,7 @@ func (x *RolloutResponse_PlanRequest) String() string {
 func (*RolloutResponse_PlanRequest) ProtoMessage() {}
 
 func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3264,7 +3335,7 @@ type RolloutResponse_Result struct {
 
 func (x *RolloutResponse_Result) Reset() {
 	*x = RolloutResponse_Result{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3276,7 +3347,7 @@ func (x *RolloutResponse_Result) String() string {
 func (*RolloutResponse_Result) ProtoMessage() {}
 
 func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3325,7 +3396,7 @@ type RolloutResponse_Output struct {
 
 func (x *RolloutResponse_Output) Reset() {
 	*x = RolloutResponse_Output{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3337,7 +3408,7 @@ func (x *RolloutResponse_Output) String() string {
 func (*RolloutResponse_Output) ProtoMessage() {}
 
 func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3391,7 +3462,7 @@ type SyncTasksResponse_Claim struct {
 
 func (x *SyncTasksResponse_Claim) Reset() {
 	*x = SyncTasksResponse_Claim{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3403,7 +3474,7 @@ func (x *SyncTasksResponse_Claim) String() string {
 func (*SyncTasksResponse_Claim) ProtoMessage() {}
 
 func (x *SyncTasksResponse_Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3477,7 +3548,7 @@ type ListOverdueStagesResponse_Stage struct {
 
 func (x *ListOverdueStagesResponse_Stage) Reset() {
 	*x = ListOverdueStagesResponse_Stage{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3489,7 +3560,7 @@ func (x *ListOverdueStagesResponse_Stage) String() string {
 func (*ListOverdueStagesResponse_Stage) ProtoMessage() {}
 
 func (x *ListOverdueStagesResponse_Stage) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3544,7 +3615,7 @@ var File_fairlead_clouddriver_v1_clouddriver_proto protoreflect.FileDescriptor
 
 const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\n" +
-	")fairlead/clouddriver/v1/clouddriver.proto\x12\x17fairlead.clouddriver.v1\x1a\x1cgoogle/protobuf/struct.proto\"\xc2\x03\n" +
+	")fairlead/clouddriver/v1/clouddriver.proto\x12\x17fairlead.clouddriver.v1\x1a\"fairlead/clouddriver/v1/deck.proto\x1a\x1cgoogle/protobuf/struct.proto\"\xc2\x03\n" +
 	"\x0eExecuteRequest\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1c\n" +
 	"\targuments\x18\x02 \x03(\tR\targuments\x12\x14\n" +
@@ -3705,7 +3776,12 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x12submit_task_status\x18\a \x01(\tR\x10submitTaskStatus\x12)\n" +
 	"\x10clouddriver_task\x18\b \x01(\tR\x0fclouddriverTask\x12\x15\n" +
 	"\x06age_ms\x18\t \x01(\rR\x05ageMs\"\x15\n" +
-	"\x13ReportStageResponse\"P\n" +
+	"\x13ReportStageResponse\"\xa1\x01\n" +
+	"\x12GetDeckViewRequest\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12 \n" +
+	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x12\n" +
+	"\x04view\x18\x03 \x01(\tR\x04view\x12;\n" +
+	"\x06access\x18\x04 \x01(\v2#.fairlead.clouddriver.v1.UserAccessR\x06access\"P\n" +
 	"\x14WatchAccountsRequest\x12\x1c\n" +
 	"\tunchanged\x18\x01 \x01(\bR\tunchanged\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\tR\brevision\"\xe7\x01\n" +
@@ -3805,7 +3881,7 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x12accounts_connected\x18\x04 \x01(\rR\x11accountsConnected\x12\x1a\n" +
 	"\bproblems\x18\x05 \x03(\tR\bproblems\x12D\n" +
 	"\vcache_probe\x18\x06 \x01(\v2#.fairlead.clouddriver.v1.CacheProbeR\n" +
-	"cacheProbe2\x9e\r\n" +
+	"cacheProbe2\x88\x0e\n" +
 	"\x12ClouddriverService\x12^\n" +
 	"\aExecute\x12'.fairlead.clouddriver.v1.ExecuteRequest\x1a(.fairlead.clouddriver.v1.ExecuteResponse0\x01\x12^\n" +
 	"\aRollout\x12'.fairlead.clouddriver.v1.RolloutRequest\x1a(.fairlead.clouddriver.v1.RolloutResponse0\x01\x12_\n" +
@@ -3815,7 +3891,8 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x11ValidateManifests\x121.fairlead.clouddriver.v1.ValidateManifestsRequest\x1a2.fairlead.clouddriver.v1.ValidateManifestsResponse\x12t\n" +
 	"\x0fReportTaskPolls\x12/.fairlead.clouddriver.v1.ReportTaskPollsRequest\x1a0.fairlead.clouddriver.v1.ReportTaskPollsResponse\x12z\n" +
 	"\x11ListOverdueStages\x121.fairlead.clouddriver.v1.ListOverdueStagesRequest\x1a2.fairlead.clouddriver.v1.ListOverdueStagesResponse\x12h\n" +
-	"\vReportStage\x12+.fairlead.clouddriver.v1.ReportStageRequest\x1a,.fairlead.clouddriver.v1.ReportStageResponse\x12p\n" +
+	"\vReportStage\x12+.fairlead.clouddriver.v1.ReportStageRequest\x1a,.fairlead.clouddriver.v1.ReportStageResponse\x12h\n" +
+	"\vGetDeckView\x12+.fairlead.clouddriver.v1.GetDeckViewRequest\x1a,.fairlead.clouddriver.v1.GetDeckViewResponse\x12p\n" +
 	"\rWatchAccounts\x12-.fairlead.clouddriver.v1.WatchAccountsRequest\x1a..fairlead.clouddriver.v1.WatchAccountsResponse0\x01\x12v\n" +
 	"\x0fHoldNewAccounts\x12/.fairlead.clouddriver.v1.HoldNewAccountsRequest\x1a0.fairlead.clouddriver.v1.HoldNewAccountsResponse0\x01\x12n\n" +
 	"\rNoticeAccount\x12-.fairlead.clouddriver.v1.NoticeAccountRequest\x1a..fairlead.clouddriver.v1.NoticeAccountResponse\x12q\n" +
@@ -3836,7 +3913,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(UserAccess_Source)(0),                  // 0: fairlead.clouddriver.v1.UserAccess.Source
 	(Health_State)(0),                       // 1: fairlead.clouddriver.v1.Health.State
@@ -3863,35 +3940,37 @@ var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(*ListOverdueStagesResponse)(nil),       // 22: fairlead.clouddriver.v1.ListOverdueStagesResponse
 	(*ReportStageRequest)(nil),              // 23: fairlead.clouddriver.v1.ReportStageRequest
 	(*ReportStageResponse)(nil),             // 24: fairlead.clouddriver.v1.ReportStageResponse
-	(*WatchAccountsRequest)(nil),            // 25: fairlead.clouddriver.v1.WatchAccountsRequest
-	(*WatchAccountsResponse)(nil),           // 26: fairlead.clouddriver.v1.WatchAccountsResponse
-	(*Capture)(nil),                         // 27: fairlead.clouddriver.v1.Capture
-	(*NoticeAccountRequest)(nil),            // 28: fairlead.clouddriver.v1.NoticeAccountRequest
-	(*NoticeAccountResponse)(nil),           // 29: fairlead.clouddriver.v1.NoticeAccountResponse
-	(*ReportAccountsRequest)(nil),           // 30: fairlead.clouddriver.v1.ReportAccountsRequest
-	(*Credentials)(nil),                     // 31: fairlead.clouddriver.v1.Credentials
-	(*ReportAccountsResponse)(nil),          // 32: fairlead.clouddriver.v1.ReportAccountsResponse
-	(*MissingFiles)(nil),                    // 33: fairlead.clouddriver.v1.MissingFiles
-	(*ReportBuiltInAccountsRequest)(nil),    // 34: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	(*BuiltInAccount)(nil),                  // 35: fairlead.clouddriver.v1.BuiltInAccount
-	(*ReportBuiltInAccountsResponse)(nil),   // 36: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	(*HoldNewAccountsRequest)(nil),          // 37: fairlead.clouddriver.v1.HoldNewAccountsRequest
-	(*HoldNewAccountsResponse)(nil),         // 38: fairlead.clouddriver.v1.HoldNewAccountsResponse
-	(*Account)(nil),                         // 39: fairlead.clouddriver.v1.Account
-	(*GetStatusRequest)(nil),                // 40: fairlead.clouddriver.v1.GetStatusRequest
-	(*CacheProbe)(nil),                      // 41: fairlead.clouddriver.v1.CacheProbe
-	(*CacheProbeResult)(nil),                // 42: fairlead.clouddriver.v1.CacheProbeResult
-	(*SelfCheck)(nil),                       // 43: fairlead.clouddriver.v1.SelfCheck
-	(*GetStatusResponse)(nil),               // 44: fairlead.clouddriver.v1.GetStatusResponse
-	(*RolloutRequest_Command)(nil),          // 45: fairlead.clouddriver.v1.RolloutRequest.Command
-	(*RolloutRequest_Plan)(nil),             // 46: fairlead.clouddriver.v1.RolloutRequest.Plan
-	(*RolloutResponse_PlanRequest)(nil),     // 47: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	(*RolloutResponse_Result)(nil),          // 48: fairlead.clouddriver.v1.RolloutResponse.Result
-	(*RolloutResponse_Output)(nil),          // 49: fairlead.clouddriver.v1.RolloutResponse.Output
-	(*SyncTasksResponse_Claim)(nil),         // 50: fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	(*ListOverdueStagesResponse_Stage)(nil), // 51: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	nil,                                     // 52: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*structpb.Struct)(nil),                 // 53: google.protobuf.Struct
+	(*GetDeckViewRequest)(nil),              // 25: fairlead.clouddriver.v1.GetDeckViewRequest
+	(*WatchAccountsRequest)(nil),            // 26: fairlead.clouddriver.v1.WatchAccountsRequest
+	(*WatchAccountsResponse)(nil),           // 27: fairlead.clouddriver.v1.WatchAccountsResponse
+	(*Capture)(nil),                         // 28: fairlead.clouddriver.v1.Capture
+	(*NoticeAccountRequest)(nil),            // 29: fairlead.clouddriver.v1.NoticeAccountRequest
+	(*NoticeAccountResponse)(nil),           // 30: fairlead.clouddriver.v1.NoticeAccountResponse
+	(*ReportAccountsRequest)(nil),           // 31: fairlead.clouddriver.v1.ReportAccountsRequest
+	(*Credentials)(nil),                     // 32: fairlead.clouddriver.v1.Credentials
+	(*ReportAccountsResponse)(nil),          // 33: fairlead.clouddriver.v1.ReportAccountsResponse
+	(*MissingFiles)(nil),                    // 34: fairlead.clouddriver.v1.MissingFiles
+	(*ReportBuiltInAccountsRequest)(nil),    // 35: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	(*BuiltInAccount)(nil),                  // 36: fairlead.clouddriver.v1.BuiltInAccount
+	(*ReportBuiltInAccountsResponse)(nil),   // 37: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	(*HoldNewAccountsRequest)(nil),          // 38: fairlead.clouddriver.v1.HoldNewAccountsRequest
+	(*HoldNewAccountsResponse)(nil),         // 39: fairlead.clouddriver.v1.HoldNewAccountsResponse
+	(*Account)(nil),                         // 40: fairlead.clouddriver.v1.Account
+	(*GetStatusRequest)(nil),                // 41: fairlead.clouddriver.v1.GetStatusRequest
+	(*CacheProbe)(nil),                      // 42: fairlead.clouddriver.v1.CacheProbe
+	(*CacheProbeResult)(nil),                // 43: fairlead.clouddriver.v1.CacheProbeResult
+	(*SelfCheck)(nil),                       // 44: fairlead.clouddriver.v1.SelfCheck
+	(*GetStatusResponse)(nil),               // 45: fairlead.clouddriver.v1.GetStatusResponse
+	(*RolloutRequest_Command)(nil),          // 46: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),             // 47: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil),     // 48: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Result)(nil),          // 49: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Output)(nil),          // 50: fairlead.clouddriver.v1.RolloutResponse.Output
+	(*SyncTasksResponse_Claim)(nil),         // 51: fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	(*ListOverdueStagesResponse_Stage)(nil), // 52: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	nil,                                     // 53: fairlead.clouddriver.v1.Credentials.FilesEntry
+	(*structpb.Struct)(nil),                 // 54: google.protobuf.Struct
+	(*GetDeckViewResponse)(nil),             // 55: fairlead.clouddriver.v1.GetDeckViewResponse
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
 	8,  // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
@@ -3899,65 +3978,68 @@ var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
 	3,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
 	0,  // 3: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
 	1,  // 4: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
-	53, // 5: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
+	54, // 5: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
 	10, // 6: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
 	5,  // 7: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
-	45, // 8: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
-	46, // 9: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	46, // 8: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	47, // 9: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
 	3,  // 10: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	47, // 11: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	48, // 12: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
-	50, // 13: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	51, // 14: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	39, // 15: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	27, // 16: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	53, // 17: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
-	31, // 18: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	52, // 19: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
-	33, // 20: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
-	35, // 21: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
-	53, // 22: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
-	39, // 23: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	53, // 24: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
-	43, // 25: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
-	42, // 26: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
-	41, // 27: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
-	49, // 28: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
-	2,  // 29: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	11, // 30: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
-	13, // 31: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
-	15, // 32: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
-	17, // 33: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
-	6,  // 34: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
-	19, // 35: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
-	21, // 36: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
-	23, // 37: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
-	25, // 38: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	37, // 39: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	28, // 40: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	30, // 41: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	34, // 42: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	40, // 43: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	9,  // 44: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	12, // 45: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
-	14, // 46: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
-	16, // 47: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
-	18, // 48: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
-	7,  // 49: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
-	20, // 50: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
-	22, // 51: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
-	24, // 52: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
-	26, // 53: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	38, // 54: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	29, // 55: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	32, // 56: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	36, // 57: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	44, // 58: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	44, // [44:59] is the sub-list for method output_type
-	29, // [29:44] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	48, // 11: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	49, // 12: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	51, // 13: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	52, // 14: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	3,  // 15: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	40, // 16: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	28, // 17: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
+	54, // 18: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	32, // 19: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
+	53, // 20: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	34, // 21: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
+	36, // 22: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
+	54, // 23: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
+	40, // 24: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	54, // 25: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	44, // 26: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
+	43, // 27: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
+	42, // 28: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
+	50, // 29: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	2,  // 30: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	11, // 31: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	13, // 32: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
+	15, // 33: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
+	17, // 34: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
+	6,  // 35: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
+	19, // 36: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	21, // 37: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
+	23, // 38: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
+	25, // 39: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
+	26, // 40: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	38, // 41: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	29, // 42: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	31, // 43: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	35, // 44: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	41, // 45: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	9,  // 46: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	12, // 47: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	14, // 48: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
+	16, // 49: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
+	18, // 50: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
+	7,  // 51: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
+	20, // 52: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	22, // 53: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
+	24, // 54: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
+	55, // 55: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
+	27, // 56: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	39, // 57: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	30, // 58: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	33, // 59: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	37, // 60: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	45, // 61: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	46, // [46:62] is the sub-list for method output_type
+	30, // [30:46] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -3965,6 +4047,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 	if File_fairlead_clouddriver_v1_clouddriver_proto != nil {
 		return
 	}
+	file_fairlead_clouddriver_v1_deck_proto_init()
 	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7].OneofWrappers = []any{
 		(*ExecuteResponse_Stdout)(nil),
 		(*ExecuteResponse_Stderr)(nil),
@@ -3974,14 +4057,14 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 		(*RolloutResponse_Plan)(nil),
 		(*RolloutResponse_Result_)(nil),
 	}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   51,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -69,6 +69,9 @@ const (
 	// ClouddriverServiceReportStageProcedure is the fully-qualified name of the ClouddriverService's
 	// ReportStage RPC.
 	ClouddriverServiceReportStageProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ReportStage"
+	// ClouddriverServiceGetDeckViewProcedure is the fully-qualified name of the ClouddriverService's
+	// GetDeckView RPC.
+	ClouddriverServiceGetDeckViewProcedure = "/fairlead.clouddriver.v1.ClouddriverService/GetDeckView"
 	// ClouddriverServiceWatchAccountsProcedure is the fully-qualified name of the ClouddriverService's
 	// WatchAccounts RPC.
 	ClouddriverServiceWatchAccountsProcedure = "/fairlead.clouddriver.v1.ClouddriverService/WatchAccounts"
@@ -118,6 +121,8 @@ type ClouddriverServiceClient interface {
 	ListOverdueStages(context.Context, *connect.Request[v1.ListOverdueStagesRequest]) (*connect.Response[v1.ListOverdueStagesResponse], error)
 	// ReportStage reports the status of a rollout's stage. The bridge continues, pauses or stops the rollout.
 	ReportStage(context.Context, *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error)
+	// GetDeckView returns data for the Deck plugin. It contacts no cluster.
+	GetDeckView(context.Context, *connect.Request[v1.GetDeckViewRequest]) (*connect.Response[v1.GetDeckViewResponse], error)
 	// WatchAccounts streams the full account list, immediately and after every change. It sends a message at least every
 	// 10 s, so that the plugin can detect a dead stream.
 	WatchAccounts(context.Context, *connect.Request[v1.WatchAccountsRequest]) (*connect.ServerStreamForClient[v1.WatchAccountsResponse], error)
@@ -203,6 +208,12 @@ func NewClouddriverServiceClient(httpClient connect.HTTPClient, baseURL string, 
 			connect.WithSchema(clouddriverServiceMethods.ByName("ReportStage")),
 			connect.WithClientOptions(opts...),
 		),
+		getDeckView: connect.NewClient[v1.GetDeckViewRequest, v1.GetDeckViewResponse](
+			httpClient,
+			baseURL+ClouddriverServiceGetDeckViewProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("GetDeckView")),
+			connect.WithClientOptions(opts...),
+		),
 		watchAccounts: connect.NewClient[v1.WatchAccountsRequest, v1.WatchAccountsResponse](
 			httpClient,
 			baseURL+ClouddriverServiceWatchAccountsProcedure,
@@ -253,6 +264,7 @@ type clouddriverServiceClient struct {
 	reportTaskPolls       *connect.Client[v1.ReportTaskPollsRequest, v1.ReportTaskPollsResponse]
 	listOverdueStages     *connect.Client[v1.ListOverdueStagesRequest, v1.ListOverdueStagesResponse]
 	reportStage           *connect.Client[v1.ReportStageRequest, v1.ReportStageResponse]
+	getDeckView           *connect.Client[v1.GetDeckViewRequest, v1.GetDeckViewResponse]
 	watchAccounts         *connect.Client[v1.WatchAccountsRequest, v1.WatchAccountsResponse]
 	holdNewAccounts       *connect.Client[v1.HoldNewAccountsRequest, v1.HoldNewAccountsResponse]
 	noticeAccount         *connect.Client[v1.NoticeAccountRequest, v1.NoticeAccountResponse]
@@ -304,6 +316,11 @@ func (c *clouddriverServiceClient) ListOverdueStages(ctx context.Context, req *c
 // ReportStage calls fairlead.clouddriver.v1.ClouddriverService.ReportStage.
 func (c *clouddriverServiceClient) ReportStage(ctx context.Context, req *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error) {
 	return c.reportStage.CallUnary(ctx, req)
+}
+
+// GetDeckView calls fairlead.clouddriver.v1.ClouddriverService.GetDeckView.
+func (c *clouddriverServiceClient) GetDeckView(ctx context.Context, req *connect.Request[v1.GetDeckViewRequest]) (*connect.Response[v1.GetDeckViewResponse], error) {
+	return c.getDeckView.CallUnary(ctx, req)
 }
 
 // WatchAccounts calls fairlead.clouddriver.v1.ClouddriverService.WatchAccounts.
@@ -366,6 +383,8 @@ type ClouddriverServiceHandler interface {
 	ListOverdueStages(context.Context, *connect.Request[v1.ListOverdueStagesRequest]) (*connect.Response[v1.ListOverdueStagesResponse], error)
 	// ReportStage reports the status of a rollout's stage. The bridge continues, pauses or stops the rollout.
 	ReportStage(context.Context, *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error)
+	// GetDeckView returns data for the Deck plugin. It contacts no cluster.
+	GetDeckView(context.Context, *connect.Request[v1.GetDeckViewRequest]) (*connect.Response[v1.GetDeckViewResponse], error)
 	// WatchAccounts streams the full account list, immediately and after every change. It sends a message at least every
 	// 10 s, so that the plugin can detect a dead stream.
 	WatchAccounts(context.Context, *connect.Request[v1.WatchAccountsRequest], *connect.ServerStream[v1.WatchAccountsResponse]) error
@@ -447,6 +466,12 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 		connect.WithSchema(clouddriverServiceMethods.ByName("ReportStage")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clouddriverServiceGetDeckViewHandler := connect.NewUnaryHandler(
+		ClouddriverServiceGetDeckViewProcedure,
+		svc.GetDeckView,
+		connect.WithSchema(clouddriverServiceMethods.ByName("GetDeckView")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clouddriverServiceWatchAccountsHandler := connect.NewServerStreamHandler(
 		ClouddriverServiceWatchAccountsProcedure,
 		svc.WatchAccounts,
@@ -503,6 +528,8 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 			clouddriverServiceListOverdueStagesHandler.ServeHTTP(w, r)
 		case ClouddriverServiceReportStageProcedure:
 			clouddriverServiceReportStageHandler.ServeHTTP(w, r)
+		case ClouddriverServiceGetDeckViewProcedure:
+			clouddriverServiceGetDeckViewHandler.ServeHTTP(w, r)
 		case ClouddriverServiceWatchAccountsProcedure:
 			clouddriverServiceWatchAccountsHandler.ServeHTTP(w, r)
 		case ClouddriverServiceHoldNewAccountsProcedure:
@@ -558,6 +585,10 @@ func (UnimplementedClouddriverServiceHandler) ListOverdueStages(context.Context,
 
 func (UnimplementedClouddriverServiceHandler) ReportStage(context.Context, *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ReportStage is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) GetDeckView(context.Context, *connect.Request[v1.GetDeckViewRequest]) (*connect.Response[v1.GetDeckViewResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.GetDeckView is not implemented"))
 }
 
 func (UnimplementedClouddriverServiceHandler) WatchAccounts(context.Context, *connect.Request[v1.WatchAccountsRequest], *connect.ServerStream[v1.WatchAccountsResponse]) error {

@@ -60,7 +60,8 @@ import org.springframework.util.ReflectionUtils;
  *                       KubernetesJobStatus (getJob, getMessage, setMessage, setReason), KubernetesManifestProvider
  *                       (its field executorService), OrchestrationProcessor (process), OperationsService (its field
  *                       atomicOperationsRegistry), AtomicOperationsRegistry (getAtomicOperationConverter),
- *                       AtomicOperationConverter (convertOperation)
+ *                       AtomicOperationConverter (convertOperation), ManifestController (its field manifestProvider,
+ *                       and its getManifest), KubernetesManifestContainer (builder), Moniker (setApp)
  *          Fiat         FiatStatus (isEnabled), FiatPermissionEvaluator (getPermission), UserPermission.View (isAdmin,
  *                       isLegacyFallback, getRoles), Role.View (getName)
  *          Kubernetes   V1Job (getStatus, setStatus), V1JobStatus (setSucceeded, addConditionsItem), V1JobCondition
@@ -90,6 +91,7 @@ final class Clouddriver {
   static final String OPERATIONS_SERVICE = "com.netflix.spinnaker.clouddriver.orchestration.OperationsService";
   static final String MANIFEST_CONTROLLER = KUBERNETES + "controllers.ManifestController";
   static final String MANIFEST_PROVIDER = KUBERNETES + "caching.view.provider.KubernetesManifestProvider";
+  static final String MANIFEST_CONTAINER = KUBERNETES + "caching.view.model.KubernetesManifestContainer";
   static final String FIAT_STATUS = "com.netflix.spinnaker.fiat.shared.FiatStatus";
   static final String FIAT_EVALUATOR = "com.netflix.spinnaker.fiat.shared.FiatPermissionEvaluator";
   static final String JOB_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.JobController";

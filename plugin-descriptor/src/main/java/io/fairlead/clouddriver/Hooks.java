@@ -119,6 +119,9 @@ final class Hooks implements BeanPostProcessor {
       } else if (type.equals(Clouddriver.MANIFEST_CONTROLLER)) {
         propagateUser(bean, "requestQueue");
         new StatusInterceptor(limiter, isAgentAccount).installForManifests(bean);
+        if (!new DeckViews(bridge, userAccess).install(bean)) {
+          selfCheck.addWarning("the plugin cannot extend " + type + ", so Deck shows no rollouts or banners");
+        }
       } else if (type.equals(Clouddriver.MANIFEST_PROVIDER)) {
         propagateUser(bean, "executorService");
       } else if (type.equals(Clouddriver.JOB_CONTROLLER)) {

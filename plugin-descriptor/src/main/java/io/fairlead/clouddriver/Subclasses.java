@@ -10,10 +10,23 @@ final class Subclasses {
 
   /** Returns a proxy in which a function of the arguments and the result replaces the result of one method. */
   static Object afterCall(Object target, String method, BiFunction<Object[], Object, Object> replace) {
+    return around(target, method, (arguments, original) -> replace.apply(arguments, original.proceed()));
+  }
+
+  /** Returns a proxy in which an interceptor handles the calls of one method. */
+  static Object around(Object target, String method, Interceptor interceptor) {
     ProxyFactory factory = new ProxyFactory(target);
     factory.setProxyTargetClass(true);
     factory.addAdvice((MethodInterceptor) call -> call.getMethod().getName().equals(method)
-        ? replace.apply(call.getArguments(), call.proceed()) : call.proceed());
+        ? interceptor.intercept(call.getArguments(), call::proceed) : call.proceed());
     return factory.getProxy(target.getClass().getClassLoader());
+  }
+
+  interface Original {
+    Object proceed() throws Throwable;
+  }
+
+  interface Interceptor {
+    Object intercept(Object[] arguments, Original original) throws Throwable;
   }
 }

@@ -55,7 +55,12 @@ final class UserAccess {
 
   /** Returns the message for a request on an account. Only groups need a lookup. */
   Map<String, Object> lookUp(String account) {
-    if (fiatStatus == null || !isGroup.test(account)) {
+    return isGroup.test(account) ? lookUp() : UNKNOWN;
+  }
+
+  /** Returns the message for the current user. */
+  Map<String, Object> lookUp() {
+    if (fiatStatus == null) {
       return UNKNOWN;
     }
     try {
@@ -65,7 +70,7 @@ final class UserAccess {
       return Map.of("source", "SOURCE_ACCOUNTS_HEADER",
           "accounts", List.of(Objects.toString(MDC.get(RequestContext.ACCOUNTS), "").split(",")));
     } catch (ReflectiveOperationException | RuntimeException e) {
-      log.warn("Fairlead: cannot look up the user's roles for group \"{}\"", account, e);
+      log.warn("Fairlead: cannot look up the user's roles", e);
       return UNKNOWN;
     }
   }

@@ -165,6 +165,11 @@ final class FakeBridge implements AutoCloseable {
     server.start();
   }
 
+  /** Adds a unary method. */
+  void handle(String method, Function<JsonNode, String> responder) {
+    server.createContext("/fairlead.clouddriver.v1.ClouddriverService/" + method, e -> unary(e, responder));
+  }
+
   private void unary(HttpExchange e, Function<JsonNode, String> responder) throws IOException {
     byte[] body = responder.apply(BridgeClient.JSON.readTree(e.getRequestBody().readAllBytes()))
         .getBytes(StandardCharsets.UTF_8);

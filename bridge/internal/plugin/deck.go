@@ -1,0 +1,20 @@
+package plugin
+
+import (
+	"context"
+
+	"connectrpc.com/connect"
+
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+)
+
+// DeckViews provides the data of the Deck plugin.
+type DeckViews interface {
+	Get(ctx context.Context, request *clouddriverv1.GetDeckViewRequest) *clouddriverv1.GetDeckViewResponse
+}
+
+// GetDeckView returns a view, or the reason why it cannot be shown.
+func (s *Server) GetDeckView(ctx context.Context, request *connect.Request[clouddriverv1.GetDeckViewRequest],
+) (*connect.Response[clouddriverv1.GetDeckViewResponse], error) {
+	return connect.NewResponse(s.opts.DeckViews.Get(ctx, request.Msg)), nil
+}
