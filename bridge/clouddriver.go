@@ -21,6 +21,7 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 		CacheProber:   b.cacheProber,
 		Runner:        b.groupRunner(),
 		Groups:        b.groups,
+		RolloutURL:    b.cfg.Admin.RolloutURL,
 		IsGroup:       b.groups.Directory.IsGroup,
 		HealthChecker: b.groups.Reader,
 		Scanner:       b.accountScanner,

@@ -142,7 +142,7 @@ func (c *testCase) readStatus(ctx context.Context, rest *testenv.REST, account, 
 	return manifest.Status, err
 }
 
-// awaitDetails waits until the context of a running pipeline's first stage, which Deck shows, matches a pattern.
+// awaitDetails waits until the context of a running pipeline's first stage matches a pattern.
 func (c *testCase) awaitDetails(id, pattern string) {
 	c.t.Helper()
 	matcher := regexp.MustCompile(pattern)

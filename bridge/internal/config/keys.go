@@ -184,7 +184,7 @@ var keys = []Key{
 		func(c *Config) any { return &c.Admin.TokenFile }},
 	{"admin.oidc", "", "Rules that map OIDC tokens to user roles. See [identity providers](people.md#openid-connect).",
 		func(c *Config) any { return &c.Admin.OIDC }},
-	{"admin.externalURL", "", "URL at which users open the console, such as `https://fairlead.example.com`. Required with `admin.sso.clientID`.",
+	{"admin.externalURL", "", "URL at which users open the console, such as `https://fairlead.example.com`. Stages link to their rollouts there. Required with `admin.sso.clientID`.",
 		func(c *Config) any { return &c.Admin.ExternalURL }},
 	{"admin.sso.clientID", "", "The console's client at the identity provider. Enables [single sign-on](people.md#single-sign-on). Must be an audience in `admin.oidc`.",
 		func(c *Config) any { return &c.Admin.SSO.ClientID }},

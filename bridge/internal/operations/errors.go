@@ -13,6 +13,8 @@ var ErrUnknownAccount = errors.New("no agent has declared this account")
 // DisconnectedError means that an operation did not start because no agent for its account connected in time.
 type DisconnectedError struct {
 	Account string
+	// Agent is the agent that last declared the account.
+	Agent string
 	// LastSeen is when an agent of the account was last connected. It is zero if no session of the account has ended
 	// yet.
 	LastSeen time.Time
@@ -22,11 +24,22 @@ type DisconnectedError struct {
 	SinceLastSeen, WaitDuration time.Duration
 }
 
-func (e *DisconnectedError) Error() string {
-	seen := "never seen"
-	if !e.LastSeen.IsZero() {
-		seen = fmt.Sprintf("last seen %s ago", e.SinceLastSeen.Round(time.Second))
+func (e *DisconnectedError) describeLastSeen() string {
+	if e.LastSeen.IsZero() {
+		return "never seen"
 	}
+	return fmt.Sprintf("last seen %s ago", e.SinceLastSeen.Round(time.Second))
+}
+
+// DescribeAgent returns a sentence about the agent for a user who has not requested a change.
+func (e *DisconnectedError) DescribeAgent() string {
+	if len(e.OtherBridgesWithAgent) > 0 {
+		return fmt.Sprintf("Agent %q of account %q is connected to an unreachable bridge.", e.Agent, e.Account)
+	}
+	return fmt.Sprintf("Agent %q of account %q is disconnected (%s).", e.Agent, e.Account, e.describeLastSeen())
+}
+
+func (e *DisconnectedError) Error() string {
 	waited := "; did not wait"
 	if e.WaitDuration >= time.Second {
 		waited = fmt.Sprintf("; waited %s", e.WaitDuration.Round(time.Second))
@@ -36,7 +49,8 @@ func (e *DisconnectedError) Error() string {
 			"nothing was changed. Check peers.address and peers.advertise on that bridge",
 			e.Account, strings.Join(e.OtherBridgesWithAgent, ", "), waited)
 	}
-	return fmt.Sprintf("agent for account %q is not connected (%s)%s; nothing was changed", e.Account, seen, waited)
+	return fmt.Sprintf("agent for account %q is not connected (%s)%s; nothing was changed", e.Account,
+		e.describeLastSeen(), waited)
 }
 
 // NotStarted returns true, because the operation is safe to retry.

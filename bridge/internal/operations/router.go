@@ -261,7 +261,8 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	}
 	start := time.Now()
 	wait := r.cfg.AgentWaitTimeout
-	if !mutation && !status.IsConnected() && start.Sub(status.LastSeen) > recentDisconnectPeriod {
+	if !mutation && !status.IsConnected() &&
+		(call.CallerOf(ctx).IsDeck || start.Sub(status.LastSeen) > recentDisconnectPeriod) {
 		wait = 0
 	}
 	deadline, ok := ctx.Deadline()
@@ -337,6 +338,7 @@ func (r *Router) disconnectedError(account string, start time.Time) error {
 	status, _ := r.cfg.Accounts.Get(account)
 	return &DisconnectedError{
 		Account:               account,
+		Agent:                 status.DeclaringAgent,
 		LastSeen:              status.LastSeen,
 		OtherBridgesWithAgent: status.OtherBridges,
 		SinceLastSeen:         time.Since(status.LastSeen),

@@ -73,9 +73,14 @@ func testReadSkipsLongDisconnectedAgent(t *testing.T, d *storetest.DB) {
 		r.outcome.GetState() != linkv1.Outcome_STATE_DONE {
 		t.Errorf("%v %v", r.outcome, r.err)
 	}
-	// A read does wait for an agent that disconnected recently.
+	// A read does wait for an agent that disconnected recently, unless the read is Deck's.
 	w.CloseStream("s")
 	w.directory.RemoveSession("s")
+	fromDeck := w.runAsync(call.WithCaller(t.Context(), call.Caller{IsDeck: true}), "a", newGet("x"), asRead,
+		io.Discard)
+	if r := must.Receive(t, waitTimeout, "Deck's read", fromDeck); !errors.As(r.err, new(*DisconnectedError)) {
+		t.Errorf("Deck's read: %v", r.err)
+	}
 	read := w.runAsync(t.Context(), "a", newGet("x"), asRead, io.Discard)
 	a = w.connect("s2", "i", "a")
 	id, _ = a.expectStart("the read, which has waited")

@@ -73,8 +73,9 @@ func (s *Server) runCommand(ctx context.Context, m *clouddriverv1.ExecuteRequest
 		return serveNamespaces(account, op, out)
 	}
 	op.Caller = &linkv1.Caller{User: m.GetUser(), Execution: m.GetExecution()}
+	isDeck := isDeckRead(m, op, mutation)
 	ctx, cancel := context.WithTimeout(call.WithCaller(ctx, call.Caller{User: m.GetUser(),
-		Execution: m.GetExecution(), Application: m.GetApplication(), Access: m.GetAccess()}), timeout)
+		Execution: m.GetExecution(), Application: m.GetApplication(), Access: m.GetAccess(), IsDeck: isDeck}), timeout)
 	defer cancel()
 	if m.GetPlanning() != nil {
 		return s.planningRead(ctx, m, op, mutation, out)
@@ -83,7 +84,12 @@ func (s *Server) runCommand(ctx context.Context, m *clouddriverv1.ExecuteRequest
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = &timeoutError{account: m.GetAccount(), timeout: timeout, isMutation: mutation, err: err}
 	}
-	return commandResult{op: op, isMutation: mutation, outcome: outcome, health: health, err: err}
+	s.completeLink(health.GetRollout(), m.GetAccount())
+	result := commandResult{op: op, isMutation: mutation, outcome: outcome, health: health, err: err}
+	if isDeck {
+		return replaceDisconnectedResult(m, result, out)
+	}
+	return result
 }
 
 // waitForAccount looks up an account, and waits up to timeout while the bridge is still loading accounts. complete

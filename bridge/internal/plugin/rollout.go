@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/shell"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -55,6 +56,7 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 	}
 	var sendMu sync.Mutex
 	send := func(frame *clouddriverv1.RolloutResponse) {
+		s.completeLink(frame.GetResult().GetRollout(), m.GetAccount())
 		sendMu.Lock()
 		defer sendMu.Unlock()
 		_ = stream.Send(frame) // Ignore the error: if the plugin has disconnected, ctx is canceled.
@@ -84,6 +86,14 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 		return connect.NewError(connect.CodeUnavailable, err)
 	}
 	return nil
+}
+
+// completeLink adds the URL and the command to a link that has only an ID. link may be nil.
+func (s *Server) completeLink(link *clouddriverv1.RolloutLink, group string) {
+	if link != nil {
+		link.Url = s.opts.RolloutURL(link.GetId())
+		link.Command = fmt.Sprintf("fairlead group status %s --rollout %s", shell.Quote(group), link.GetId())
+	}
 }
 
 // planningRead handles a command that Clouddriver runs while the plugin plans a rollout. It rejects mutations.

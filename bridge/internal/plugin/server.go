@@ -66,6 +66,8 @@ type Options struct {
 	DeckViews     DeckViews
 	// IsGroup reports whether an account is a group.
 	IsGroup func(account string) bool
+	// RolloutURL returns the address of a rollout in the console, or "".
+	RolloutURL func(id string) string
 	// Polling is nil unless the bridge runs in polling mode.
 	Polling *Polling
 	// CacheProber, if set, exchanges its probes and their results in the status calls.

@@ -14,7 +14,7 @@ import (
 )
 
 // getAccounts lists the groups, and the accounts and groups that are stale or frozen.
-func (v *Views) getAccounts(user *clouddriverv1.UserAccess) *response {
+func (v *Views) getAccounts(user *clouddriverv1.UserAccess, listMembers bool) *response {
 	view, pausedAt := &clouddriverv1.AccountsView{}, v.Accounts.PausedAccounts()
 	isHidden := func(a call.Account) bool { return !registry.CanRead(user, a.Declaration) }
 	all, _ := v.Groups.Accounts.List()
@@ -24,8 +24,11 @@ func (v *Views) getAccounts(user *clouddriverv1.UserAccess) *response {
 		members := registry.MembersOf(&spec, all)
 		if slices.Contains(groupNames, spec.Name) && !slices.ContainsFunc(members, isHidden) {
 			names = append(names, spec.Name)
-			view.Groups = append(view.Groups,
-				&clouddriverv1.AccountsView_GroupSummary{Name: spec.Name, MemberCount: uint32(len(members))})
+			group := &clouddriverv1.AccountsView_GroupSummary{Name: spec.Name, MemberCount: uint32(len(members))}
+			if listMembers {
+				group.Members = registry.AccountNames(members)
+			}
+			view.Groups = append(view.Groups, group)
 		}
 	}
 	for _, name := range names {

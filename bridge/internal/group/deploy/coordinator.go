@@ -216,7 +216,7 @@ func (c *coordinator) resume(ctx context.Context, r *journal.Record) (executionR
 		defer c.verifier.awaitCleanup()()
 		c.detail.AutoRollback = r.Detail.AutoRollback
 		return c.rollBackIfStopped(ctx, executionResult{state: r.State, errorMessage: r.Summary.Error,
-			warnings: r.Summary.Warnings, outputs: outputs})
+			warnings: r.Summary.Warnings, outputs: outputs, isRecorded: true})
 	}
 	c.lease.Row, c.saver.excludedMembers, c.saver.inJournal = r.Row, r.Summary.ExcludedMembers, true
 	c.outputs, c.saver.outputsSaved = outputs, outputs != nil

@@ -27,6 +27,10 @@ type executionResult struct {
 	state         rollout.State
 	errorMessage  string
 	warnings      []string
+	// rollbackMessage is the part of errorMessage that describes the automatic rollback, if there is one.
+	rollbackMessage string
+	// isRecorded reports whether the rollout is in the journal.
+	isRecorded bool
 	// outputs holds the command output of one member. It is nil if no step ran.
 	outputs *journal.Outputs
 }
@@ -46,7 +50,7 @@ func (c *coordinator) finish(ctx context.Context, state rollout.State) execution
 		"duration", time.Since(c.requestedAt))
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := executionResult{state: state, outputs: c.outputs}
+	r := executionResult{state: state, outputs: c.outputs, isRecorded: c.saver.inJournal}
 	r.errorMessage, r.warnings = journal.ResultMessages(c.Spec.Name, state, !c.isSync)
 	return r
 }
@@ -70,8 +74,25 @@ func (r *rolloutRequest) respond(res executionResult, send func(*clouddriverv1.R
 				res.state.CountMembers(rollout.Healthy, rollout.Applied), n))
 		}
 		end.Member, end.Outputs = r.renderOutputs(res.outputs)
+	} else {
+		end.ErrorSections = res.errorSections(r.Spec.Name)
+		if res.isRecorded {
+			end.Rollout = &clouddriverv1.RolloutLink{Id: r.id}
+		}
 	}
 	send(resultFrame(end))
+}
+
+// errorSections returns the error of a rollout as a headline, the cause, and the outcome for the changed members.
+func (res executionResult) errorSections(group string) []*clouddriverv1.RolloutResponse_Section {
+	headline, cause := res.state.SplitError()
+	outcome := res.rollbackMessage
+	if changed := res.state.ChangedNames(); outcome == "" && len(changed) > 0 {
+		outcome = "changed " + rollout.FormatNames(changed) + "; no automatic rollback"
+	}
+	return slices.DeleteFunc([]*clouddriverv1.RolloutResponse_Section{
+		{Text: "group " + group + ": " + headline}, {Title: "Cause", Text: cause}, {Title: "Outcome", Text: outcome},
+	}, func(s *clouddriverv1.RolloutResponse_Section) bool { return s.GetText() == "" })
 }
 
 // renderOutputs returns kubectl's output for each command in the plan of one member, and the name of that member.
@@ -122,13 +143,14 @@ func (c *coordinator) rollBackIfStopped(ctx context.Context, res executionResult
 	case errors.Is(ctx.Err(), context.Canceled) && c.resumable:
 		return executionResult{}, ctx.Err()
 	case err != nil:
-		res.errorMessage += fmt.Sprintf("\nthe rollback has not finished (%s); a bridge will resume it; "+
+		res.rollbackMessage = fmt.Sprintf("the rollback has not finished (%s); a bridge will resume it; "+
 			`see "fairlead group status %s --rollout %s"`, err, group, c.id)
 	case !report.HasUndoneRollout():
-		res.errorMessage += "\n" + report.Message() + "\n" + report.NextStep(rollback.Command(c.Spec.Name, c.id))
+		res.rollbackMessage = report.Message() + "\n" + report.NextStep(rollback.Command(c.Spec.Name, c.id))
 	default:
-		res.errorMessage += "\n" + report.Message()
+		res.rollbackMessage = report.Message()
 	}
+	res.errorMessage += "\n" + res.rollbackMessage
 	if c.skipLastWaveHealthCheck { // Only a plugin that sends single commands sets this field.
 		res.errorMessage += fmt.Sprintf("\nearlier commands of this stage were not rolled back, such as the "+
 			`delete of a recreated resource; see "fairlead group show %s", and upgrade the plugin to roll back `+

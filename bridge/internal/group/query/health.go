@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/internal/limits"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -56,6 +57,10 @@ func (q *Reader) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 			return member.GroupFailure(r, err), nil, nil
 		}
 	}
+	if get := op.GetGet(); call.CallerOf(ctx).IsDeck && status.object != nil {
+		status.health = q.withNotices(ctx, r.Name,
+			plan.Ref{Kind: get.GetKind(), Namespace: get.GetNamespace(), Name: get.GetName()}, status)
+	}
 	_, _ = output.Write(status.object) // A write error means that the caller has disconnected.
 	return status.outcome, status.health, nil
 }
@@ -67,6 +72,8 @@ type mergedStatus struct {
 	// object is the least healthy copy. health is that copy's health with the reasons of all members in the same state.
 	object []byte
 	health *clouddriverv1.Health
+	// disconnected lists the members that could not be read, and that the status omits.
+	disconnected []string
 }
 
 // checkMembers reads an object with its causes from the members (see verified.go), and holds the read for up to
@@ -78,7 +85,7 @@ func (q *Reader) checkMembers(ctx context.Context, r *groupspec.Spec, members []
 		wait.SetNamespace(account, op.GetGet())
 		return op
 	}
-	found, failure, release := q.readMembers(ctx, time.Time{}, r, members, op, adapt,
+	found, disconnected, failure, release := q.readMembers(ctx, time.Time{}, r, members, op, adapt,
 		q.readVerifiedMember(ctx, r.Name, members, op))
 	defer release()
 	if failure != nil {
@@ -107,7 +114,7 @@ func (q *Reader) checkMembers(ctx context.Context, r *groupspec.Spec, members []
 		health.FailsInMs = healthcheck.MillisUntilFailure(readings...)
 	}
 	return mergedStatus{outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, readings: readings, object: merged,
-		health: health}
+		health: health, disconnected: disconnected}
 }
 
 // mergeObjects returns the least healthy of the members' objects.

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/limits"
@@ -57,6 +58,9 @@ func (q *Reader) readMergedWithRetry(ctx context.Context, deadline time.Time, r 
 		merge = q.mergeObjects
 	case *linkv1.Operation_List:
 		merge = q.listMerger(ctx, r)
+		if call.CallerOf(ctx).IsDeck { // Deck lists only events.
+			merge = mergeEvents
+		}
 	case *linkv1.Operation_Logs:
 		merge = joinLogs
 	case *linkv1.Operation_RolloutHistory:
@@ -64,7 +68,7 @@ func (q *Reader) readMergedWithRetry(ctx context.Context, deadline time.Time, r 
 	default:
 		return member.FailedOutcome(fmt.Sprintf("group %s: this command is not supported for a group; run it on a member", r.Name))
 	}
-	found, failure, release := q.readMembers(ctx, deadline, r, members, op, nil, sharedResult{})
+	found, _, failure, release := q.readMembers(ctx, deadline, r, members, op, nil, sharedResult{})
 	defer release()
 	if failure != nil {
 		return failure
@@ -80,10 +84,10 @@ func (q *Reader) readMergedWithRetry(ctx context.Context, deadline time.Time, r 
 // readMembers runs a read-only operation on all members, and retries disconnected agents until the deadline. If adapt
 // is not nil, it returns the operation for each member. readMembers returns either at least one successful response or
 // the outcome of the failed read. In both cases, the caller must call release when it no longer needs the responses.
-// The members for which known already stands are not read.
+// The members for which known already stands are not read. disconnected lists the members that the result omits.
 func (q *Reader) readMembers(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
 	op *linkv1.Operation, adapt func(account string, op *linkv1.Operation) *linkv1.Operation, known sharedResult,
-) (found []member.Result, failure *linkv1.Outcome, release func()) {
+) (found []member.Result, disconnected []string, failure *linkv1.Outcome, release func()) {
 	// If the journal is unavailable, no member is excluded, and the read needs a response from every member.
 	pipeline, journalErr := q.Journal.LoadPipelineState(ctx, r.Name, "")
 	if op.GetRolloutHistory() == nil {
@@ -117,7 +121,9 @@ func (q *Reader) readMembers(ctx context.Context, deadline time.Time, r *groupsp
 			found = append(found, a)
 		case a.IsNotFound():
 			missing = append(missing, a)
-		case a.IsDisconnected() && r.SkipAbsent && journalErr == nil && !pipeline.NotYetHealthy[a.Member]:
+		case a.IsDisconnected() && (call.CallerOf(ctx).IsDeck && op.GetLogs() == nil ||
+			r.SkipAbsent && journalErr == nil && !pipeline.NotYetHealthy[a.Member]):
+			disconnected = append(disconnected, a.Member)
 		default:
 			problems = append(problems, a.Member+": "+a.ErrorMessage(nil))
 		}
@@ -131,7 +137,7 @@ func (q *Reader) readMembers(ctx context.Context, deadline time.Time, r *groupsp
 	case len(found) == 0:
 		failure = member.GroupFailure(r, errors.New("no member is connected"))
 	}
-	return found, failure, func() { q.BufferedBytes.Add(-bufferedBytes) }
+	return found, disconnected, failure, func() { q.BufferedBytes.Add(-bufferedBytes) }
 }
 
 // membersForRevisionHistory returns the members on which to run "rollout history". After an incomplete rollout, these

@@ -29,7 +29,7 @@ func summarizeWithSuffix(members []Member, suffix func(Member) string) []string 
 		case len(names) <= 1:
 			lines = append(lines, m.Name+": "+m.Reason+suffix(m))
 		case names[0] == m.Name:
-			lines = append(lines, m.Summary+" in "+formatNames(names)+suffix(m))
+			lines = append(lines, m.Summary+" in "+FormatNames(names)+suffix(m))
 		}
 	}
 	return lines
@@ -43,8 +43,8 @@ func LimitReasons(lines []string, limit int) []string {
 	return append(lines[:limit:limit], fmt.Sprintf("… and %d more", len(lines)-limit))
 }
 
-// formatNames lists one or more names, and counts those that exceed maxNamedMembers.
-func formatNames(names []string) string {
+// FormatNames lists one or more names, and counts those that exceed maxNamedMembers.
+func FormatNames(names []string) string {
 	if len(names) == 1 {
 		return names[0]
 	}

@@ -48,22 +48,40 @@ func (s State) describePreflightFailures() string {
 
 // DescribeStop returns where and why a rollout stopped, such as "in wave 1 of 2 (…): the group is frozen".
 func (s State) DescribeStop() string {
-	changed := 0
-	for _, m := range s.Members {
-		if m.Changed {
-			changed++
-		}
-	}
 	text := fmt.Sprintf("in wave %d of %d (%d of %d clusters changed, %d not started)",
-		s.StartedWaveCount, s.WaveCount(), changed, len(s.Members), s.CountMembers(Pending))
+		s.StartedWaveCount, s.WaveCount(), len(s.ChangedNames()), len(s.Members), s.CountMembers(Pending))
 	if s.Reason != "" {
 		text += ": " + s.Reason
 	}
 	return text
 }
 
+// ChangedNames returns the names of the members that the rollout has changed.
+func (s State) ChangedNames() (names []string) {
+	for _, m := range s.Members {
+		if m.Changed {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
 // Error returns the message for a rollout that did not succeed. If detailed is true, the message may quote Secrets.
 func (s State) Error(detailed bool) string {
+	return s.Headline() + s.formatMembers(s.causePhase(), detailed)
+}
+
+// SplitError returns the content of a detailed Error in two parts: how far the rollout got, and why it ended. The cause
+// is empty if the headline is the whole message.
+func (s State) SplitError() (headline, cause string) {
+	if s.Outcome != Rejected {
+		cause, s.Reason = s.Reason, ""
+	}
+	return s.Headline(), strings.TrimPrefix(cause+s.formatMembers(s.causePhase(), true), ":\n")
+}
+
+// causePhase returns the phase of the members that explain why a rollout did not succeed.
+func (s State) causePhase() Phase {
 	phase := Failed
 	if s.CountMembers(Failed) == 0 {
 		phase = Progressing
@@ -71,7 +89,7 @@ func (s State) Error(detailed bool) string {
 	if s.CountMembers(Skipped) == len(s.Members) {
 		phase = Skipped
 	}
-	return s.Headline() + s.formatMembers(phase, detailed)
+	return phase
 }
 
 // Warnings returns the messages about the waves and members that were skipped or failed in a successful rollout.
@@ -177,7 +195,7 @@ func (s State) formatSameReason(failed Member) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return "; same reason in " + formatNames(names)
+	return "; same reason in " + FormatNames(names)
 }
 
 // FormatList formats lines as a suffix for a message: a colon, followed by at most maxListedMembers indented lines. It

@@ -103,7 +103,7 @@ func (w *StageWait) failedHealth(cause *clouddriverv1.Health) *clouddriverv1.Hea
 			`"fairlead group status %s --rollout %s"`, shell.Quote(w.Row.Group), w.Row.ID)
 	}
 	return &clouddriverv1.Health{State: clouddriverv1.Health_STATE_FAILED, Reason: reason,
-		LogLines: cause.GetLogLines()}
+		LogLines: cause.GetLogLines(), Rollout: &clouddriverv1.RolloutLink{Id: w.Row.ID}}
 }
 
 // Observe stores what the members' readings mean for the rollout, and returns the health to report. There are no

@@ -16,6 +16,9 @@ type Caller struct {
 	// Access limits the members that a Spinnaker user can reach through a group. It is nil for users of the admin API,
 	// which has its own roles, and for older plugins. It is not stored, because each call brings the current value.
 	Access *clouddriverv1.UserAccess `json:"-"`
+	// IsDeck is true for a read whose result is only displayed. Such a read does not wait for a disconnected agent, and
+	// its result may omit clusters.
+	IsDeck bool `json:"-"`
 }
 
 // Actor returns the name under which the caller's operations are recorded.

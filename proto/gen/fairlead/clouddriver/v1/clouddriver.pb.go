@@ -161,7 +161,11 @@ type ExecuteRequest struct {
 	// kinds that the cluster does not serve, does not wait for a disconnected agent, and has no history entry.
 	Poll bool `protobuf:"varint,11,opt,name=poll,proto3" json:"poll,omitempty"`
 	// What the user may do. Ignored unless the account is a group. Unset for plugins of release 0.3.0 or earlier.
-	Access        *UserAccess `protobuf:"bytes,12,opt,name=access,proto3" json:"access,omitempty"`
+	Access *UserAccess `protobuf:"bytes,12,opt,name=access,proto3" json:"access,omitempty"`
+	// Gate has marked the request as Deck's, so the result is only displayed. Such a read does not wait for a
+	// disconnected agent, and can return incomplete data with Health.notices. A missing execution ID is no substitute:
+	// Clouddriver runs some of Orca's reads on threads without that ID.
+	FromDeck      bool `protobuf:"varint,13,opt,name=from_deck,json=fromDeck,proto3" json:"from_deck,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -278,6 +282,13 @@ func (x *ExecuteRequest) GetAccess() *UserAccess {
 		return x.Access
 	}
 	return nil
+}
+
+func (x *ExecuteRequest) GetFromDeck() bool {
+	if x != nil {
+		return x.FromDeck
+	}
+	return false
 }
 
 // UserAccess is what Spinnaker knows about a user. The bridge compares it with the current permissions of each member of
@@ -408,7 +419,14 @@ type Health struct {
 	// Container log lines, if the account's policy enables them.
 	LogLines []string `protobuf:"bytes,3,rep,name=log_lines,json=logLines,proto3" json:"log_lines,omitempty"`
 	// The time until the resource fails if its current causes persist. Zero if no fail-after limit is running.
-	FailsInMs     uint64 `protobuf:"varint,4,opt,name=fails_in_ms,json=failsInMs,proto3" json:"fails_in_ms,omitempty"`
+	FailsInMs uint64 `protobuf:"varint,4,opt,name=fails_in_ms,json=failsInMs,proto3" json:"fails_in_ms,omitempty"`
+	// Why the status does not cover every cluster. Set only with ExecuteRequest.from_deck.
+	Notices []*Health_Notice `protobuf:"bytes,5,rep,name=notices,proto3" json:"notices,omitempty"`
+	// Set if the output is a placeholder without annotations. The plugin takes the resource's application, on which
+	// Clouddriver checks the user's permission, from this row of Clouddriver's cache.
+	ApplicationRow *Health_CacheRow `protobuf:"bytes,6,opt,name=application_row,json=applicationRow,proto3" json:"application_row,omitempty"`
+	// The rollout that has failed, if any.
+	Rollout       *RolloutLink `protobuf:"bytes,7,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -471,6 +489,90 @@ func (x *Health) GetFailsInMs() uint64 {
 	return 0
 }
 
+func (x *Health) GetNotices() []*Health_Notice {
+	if x != nil {
+		return x.Notices
+	}
+	return nil
+}
+
+func (x *Health) GetApplicationRow() *Health_CacheRow {
+	if x != nil {
+		return x.ApplicationRow
+	}
+	return nil
+}
+
+func (x *Health) GetRollout() *RolloutLink {
+	if x != nil {
+		return x.Rollout
+	}
+	return nil
+}
+
+// RolloutLink leads from a stage's error to its rollout.
+type RolloutLink struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The rollout's page in the console. Empty without the setting admin.externalURL.
+	Url string `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	// The CLI command that shows the rollout.
+	Command       string `protobuf:"bytes,3,opt,name=command,proto3" json:"command,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutLink) Reset() {
+	*x = RolloutLink{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutLink) ProtoMessage() {}
+
+func (x *RolloutLink) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutLink.ProtoReflect.Descriptor instead.
+func (*RolloutLink) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RolloutLink) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *RolloutLink) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *RolloutLink) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
 type ValidateManifestsRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
@@ -483,7 +585,7 @@ type ValidateManifestsRequest struct {
 
 func (x *ValidateManifestsRequest) Reset() {
 	*x = ValidateManifestsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[4]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -495,7 +597,7 @@ func (x *ValidateManifestsRequest) String() string {
 func (*ValidateManifestsRequest) ProtoMessage() {}
 
 func (x *ValidateManifestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[4]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -508,7 +610,7 @@ func (x *ValidateManifestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateManifestsRequest.ProtoReflect.Descriptor instead.
 func (*ValidateManifestsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{4}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ValidateManifestsRequest) GetAccount() string {
@@ -537,7 +639,7 @@ type ValidateManifestsResponse struct {
 
 func (x *ValidateManifestsResponse) Reset() {
 	*x = ValidateManifestsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[5]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -549,7 +651,7 @@ func (x *ValidateManifestsResponse) String() string {
 func (*ValidateManifestsResponse) ProtoMessage() {}
 
 func (x *ValidateManifestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[5]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -562,7 +664,7 @@ func (x *ValidateManifestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateManifestsResponse.ProtoReflect.Descriptor instead.
 func (*ValidateManifestsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{5}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ValidateManifestsResponse) GetProblems() []string {
@@ -592,7 +694,7 @@ type Planning struct {
 
 func (x *Planning) Reset() {
 	*x = Planning{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[6]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -604,7 +706,7 @@ func (x *Planning) String() string {
 func (*Planning) ProtoMessage() {}
 
 func (x *Planning) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[6]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -617,7 +719,7 @@ func (x *Planning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Planning.ProtoReflect.Descriptor instead.
 func (*Planning) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{6}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Planning) GetOperation() string {
@@ -651,7 +753,7 @@ type ExecuteResponse struct {
 
 func (x *ExecuteResponse) Reset() {
 	*x = ExecuteResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -663,7 +765,7 @@ func (x *ExecuteResponse) String() string {
 func (*ExecuteResponse) ProtoMessage() {}
 
 func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -676,7 +778,7 @@ func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteResponse.ProtoReflect.Descriptor instead.
 func (*ExecuteResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{7}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ExecuteResponse) GetFrame() isExecuteResponse_Frame {
@@ -766,7 +868,7 @@ type Exit struct {
 
 func (x *Exit) Reset() {
 	*x = Exit{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -778,7 +880,7 @@ func (x *Exit) String() string {
 func (*Exit) ProtoMessage() {}
 
 func (x *Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -791,7 +893,7 @@ func (x *Exit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Exit.ProtoReflect.Descriptor instead.
 func (*Exit) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{8}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Exit) GetCode() int32 {
@@ -868,7 +970,7 @@ type RolloutRequest struct {
 
 func (x *RolloutRequest) Reset() {
 	*x = RolloutRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[9]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -880,7 +982,7 @@ func (x *RolloutRequest) String() string {
 func (*RolloutRequest) ProtoMessage() {}
 
 func (x *RolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[9]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -893,7 +995,7 @@ func (x *RolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutRequest.ProtoReflect.Descriptor instead.
 func (*RolloutRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{9}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RolloutRequest) GetId() string {
@@ -1005,7 +1107,7 @@ type RolloutResponse struct {
 
 func (x *RolloutResponse) Reset() {
 	*x = RolloutResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[10]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1017,7 +1119,7 @@ func (x *RolloutResponse) String() string {
 func (*RolloutResponse) ProtoMessage() {}
 
 func (x *RolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[10]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1030,7 +1132,7 @@ func (x *RolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse.ProtoReflect.Descriptor instead.
 func (*RolloutResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{10}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RolloutResponse) GetLog() string {
@@ -1107,7 +1209,7 @@ type SaveTaskRequest struct {
 
 func (x *SaveTaskRequest) Reset() {
 	*x = SaveTaskRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1119,7 +1221,7 @@ func (x *SaveTaskRequest) String() string {
 func (*SaveTaskRequest) ProtoMessage() {}
 
 func (x *SaveTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1132,7 +1234,7 @@ func (x *SaveTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveTaskRequest.ProtoReflect.Descriptor instead.
 func (*SaveTaskRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SaveTaskRequest) GetTask() string {
@@ -1189,7 +1291,7 @@ type SaveTaskResponse struct {
 
 func (x *SaveTaskResponse) Reset() {
 	*x = SaveTaskResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1201,7 +1303,7 @@ func (x *SaveTaskResponse) String() string {
 func (*SaveTaskResponse) ProtoMessage() {}
 
 func (x *SaveTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1214,7 +1316,7 @@ func (x *SaveTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveTaskResponse.ProtoReflect.Descriptor instead.
 func (*SaveTaskResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SaveTaskResponse) GetHeld() bool {
@@ -1249,7 +1351,7 @@ type SyncTasksRequest struct {
 
 func (x *SyncTasksRequest) Reset() {
 	*x = SyncTasksRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1261,7 +1363,7 @@ func (x *SyncTasksRequest) String() string {
 func (*SyncTasksRequest) ProtoMessage() {}
 
 func (x *SyncTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1274,7 +1376,7 @@ func (x *SyncTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncTasksRequest.ProtoReflect.Descriptor instead.
 func (*SyncTasksRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{13}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SyncTasksRequest) GetHolder() string {
@@ -1323,7 +1425,7 @@ type SyncTasksResponse struct {
 
 func (x *SyncTasksResponse) Reset() {
 	*x = SyncTasksResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1335,7 +1437,7 @@ func (x *SyncTasksResponse) String() string {
 func (*SyncTasksResponse) ProtoMessage() {}
 
 func (x *SyncTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1348,7 +1450,7 @@ func (x *SyncTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncTasksResponse.ProtoReflect.Descriptor instead.
 func (*SyncTasksResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SyncTasksResponse) GetRenewed() []string {
@@ -1376,7 +1478,7 @@ type AbandonRolloutRequest struct {
 
 func (x *AbandonRolloutRequest) Reset() {
 	*x = AbandonRolloutRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1388,7 +1490,7 @@ func (x *AbandonRolloutRequest) String() string {
 func (*AbandonRolloutRequest) ProtoMessage() {}
 
 func (x *AbandonRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1401,7 +1503,7 @@ func (x *AbandonRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRolloutRequest.ProtoReflect.Descriptor instead.
 func (*AbandonRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AbandonRolloutRequest) GetRollout() string {
@@ -1428,7 +1530,7 @@ type AbandonRolloutResponse struct {
 
 func (x *AbandonRolloutResponse) Reset() {
 	*x = AbandonRolloutResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1440,7 +1542,7 @@ func (x *AbandonRolloutResponse) String() string {
 func (*AbandonRolloutResponse) ProtoMessage() {}
 
 func (x *AbandonRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1453,7 +1555,7 @@ func (x *AbandonRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRolloutResponse.ProtoReflect.Descriptor instead.
 func (*AbandonRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AbandonRolloutResponse) GetError() string {
@@ -1473,7 +1575,7 @@ type ReportTaskPollsRequest struct {
 
 func (x *ReportTaskPollsRequest) Reset() {
 	*x = ReportTaskPollsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1485,7 +1587,7 @@ func (x *ReportTaskPollsRequest) String() string {
 func (*ReportTaskPollsRequest) ProtoMessage() {}
 
 func (x *ReportTaskPollsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1498,7 +1600,7 @@ func (x *ReportTaskPollsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportTaskPollsRequest.ProtoReflect.Descriptor instead.
 func (*ReportTaskPollsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{17}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReportTaskPollsRequest) GetTasks() []string {
@@ -1516,7 +1618,7 @@ type ReportTaskPollsResponse struct {
 
 func (x *ReportTaskPollsResponse) Reset() {
 	*x = ReportTaskPollsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1528,7 +1630,7 @@ func (x *ReportTaskPollsResponse) String() string {
 func (*ReportTaskPollsResponse) ProtoMessage() {}
 
 func (x *ReportTaskPollsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1541,7 +1643,7 @@ func (x *ReportTaskPollsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportTaskPollsResponse.ProtoReflect.Descriptor instead.
 func (*ReportTaskPollsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{18}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{19}
 }
 
 type ListOverdueStagesRequest struct {
@@ -1552,7 +1654,7 @@ type ListOverdueStagesRequest struct {
 
 func (x *ListOverdueStagesRequest) Reset() {
 	*x = ListOverdueStagesRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1666,7 @@ func (x *ListOverdueStagesRequest) String() string {
 func (*ListOverdueStagesRequest) ProtoMessage() {}
 
 func (x *ListOverdueStagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1679,7 @@ func (x *ListOverdueStagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOverdueStagesRequest.ProtoReflect.Descriptor instead.
 func (*ListOverdueStagesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{19}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{20}
 }
 
 type ListOverdueStagesResponse struct {
@@ -1591,7 +1693,7 @@ type ListOverdueStagesResponse struct {
 
 func (x *ListOverdueStagesResponse) Reset() {
 	*x = ListOverdueStagesResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1603,7 +1705,7 @@ func (x *ListOverdueStagesResponse) String() string {
 func (*ListOverdueStagesResponse) ProtoMessage() {}
 
 func (x *ListOverdueStagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1616,7 +1718,7 @@ func (x *ListOverdueStagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOverdueStagesResponse.ProtoReflect.Descriptor instead.
 func (*ListOverdueStagesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{20}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListOverdueStagesResponse) GetStages() []*ListOverdueStagesResponse_Stage {
@@ -1655,7 +1757,7 @@ type ReportStageRequest struct {
 
 func (x *ReportStageRequest) Reset() {
 	*x = ReportStageRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1667,7 +1769,7 @@ func (x *ReportStageRequest) String() string {
 func (*ReportStageRequest) ProtoMessage() {}
 
 func (x *ReportStageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1680,7 +1782,7 @@ func (x *ReportStageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStageRequest.ProtoReflect.Descriptor instead.
 func (*ReportStageRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{21}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReportStageRequest) GetRolloutId() string {
@@ -1754,7 +1856,7 @@ type ReportStageResponse struct {
 
 func (x *ReportStageResponse) Reset() {
 	*x = ReportStageResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1766,7 +1868,7 @@ func (x *ReportStageResponse) String() string {
 func (*ReportStageResponse) ProtoMessage() {}
 
 func (x *ReportStageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1779,7 +1881,7 @@ func (x *ReportStageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStageResponse.ProtoReflect.Descriptor instead.
 func (*ReportStageResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{22}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{23}
 }
 
 // GetDeckViewRequest has the parts of the path in deck.proto. Clouddriver checks the account and the application, and
@@ -1796,7 +1898,7 @@ type GetDeckViewRequest struct {
 
 func (x *GetDeckViewRequest) Reset() {
 	*x = GetDeckViewRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1808,7 +1910,7 @@ func (x *GetDeckViewRequest) String() string {
 func (*GetDeckViewRequest) ProtoMessage() {}
 
 func (x *GetDeckViewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1821,7 +1923,7 @@ func (x *GetDeckViewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDeckViewRequest.ProtoReflect.Descriptor instead.
 func (*GetDeckViewRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{23}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetDeckViewRequest) GetAccount() string {
@@ -1865,7 +1967,7 @@ type WatchAccountsRequest struct {
 
 func (x *WatchAccountsRequest) Reset() {
 	*x = WatchAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1877,7 +1979,7 @@ func (x *WatchAccountsRequest) String() string {
 func (*WatchAccountsRequest) ProtoMessage() {}
 
 func (x *WatchAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1890,7 +1992,7 @@ func (x *WatchAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAccountsRequest.ProtoReflect.Descriptor instead.
 func (*WatchAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{24}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *WatchAccountsRequest) GetUnchanged() bool {
@@ -1927,7 +2029,7 @@ type WatchAccountsResponse struct {
 
 func (x *WatchAccountsResponse) Reset() {
 	*x = WatchAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1939,7 +2041,7 @@ func (x *WatchAccountsResponse) String() string {
 func (*WatchAccountsResponse) ProtoMessage() {}
 
 func (x *WatchAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1952,7 +2054,7 @@ func (x *WatchAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAccountsResponse.ProtoReflect.Descriptor instead.
 func (*WatchAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *WatchAccountsResponse) GetRevision() string {
@@ -2014,7 +2116,7 @@ type Capture struct {
 
 func (x *Capture) Reset() {
 	*x = Capture{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2026,7 +2128,7 @@ func (x *Capture) String() string {
 func (*Capture) ProtoMessage() {}
 
 func (x *Capture) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2039,7 +2141,7 @@ func (x *Capture) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Capture.ProtoReflect.Descriptor instead.
 func (*Capture) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Capture) GetStored() []string {
@@ -2095,7 +2197,7 @@ type NoticeAccountRequest struct {
 
 func (x *NoticeAccountRequest) Reset() {
 	*x = NoticeAccountRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2209,7 @@ func (x *NoticeAccountRequest) String() string {
 func (*NoticeAccountRequest) ProtoMessage() {}
 
 func (x *NoticeAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2222,7 @@ func (x *NoticeAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeAccountRequest.ProtoReflect.Descriptor instead.
 func (*NoticeAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{27}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *NoticeAccountRequest) GetName() string {
@@ -2149,7 +2251,7 @@ type NoticeAccountResponse struct {
 
 func (x *NoticeAccountResponse) Reset() {
 	*x = NoticeAccountResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2263,7 @@ func (x *NoticeAccountResponse) String() string {
 func (*NoticeAccountResponse) ProtoMessage() {}
 
 func (x *NoticeAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2276,7 @@ func (x *NoticeAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeAccountResponse.ProtoReflect.Descriptor instead.
 func (*NoticeAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *NoticeAccountResponse) GetTaken() bool {
@@ -2206,7 +2308,7 @@ type ReportAccountsRequest struct {
 
 func (x *ReportAccountsRequest) Reset() {
 	*x = ReportAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2218,7 +2320,7 @@ func (x *ReportAccountsRequest) String() string {
 func (*ReportAccountsRequest) ProtoMessage() {}
 
 func (x *ReportAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2231,7 +2333,7 @@ func (x *ReportAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ReportAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReportAccountsRequest) GetAccounts() []*structpb.Struct {
@@ -2272,7 +2374,7 @@ type Credentials struct {
 
 func (x *Credentials) Reset() {
 	*x = Credentials{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2284,7 +2386,7 @@ func (x *Credentials) String() string {
 func (*Credentials) ProtoMessage() {}
 
 func (x *Credentials) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2297,7 +2399,7 @@ func (x *Credentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credentials.ProtoReflect.Descriptor instead.
 func (*Credentials) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Credentials) GetAccount() string {
@@ -2346,7 +2448,7 @@ type ReportAccountsResponse struct {
 
 func (x *ReportAccountsResponse) Reset() {
 	*x = ReportAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2358,7 +2460,7 @@ func (x *ReportAccountsResponse) String() string {
 func (*ReportAccountsResponse) ProtoMessage() {}
 
 func (x *ReportAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2371,7 +2473,7 @@ func (x *ReportAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ReportAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReportAccountsResponse) GetMissing() []*MissingFiles {
@@ -2391,7 +2493,7 @@ type MissingFiles struct {
 
 func (x *MissingFiles) Reset() {
 	*x = MissingFiles{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2403,7 +2505,7 @@ func (x *MissingFiles) String() string {
 func (*MissingFiles) ProtoMessage() {}
 
 func (x *MissingFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2416,7 +2518,7 @@ func (x *MissingFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingFiles.ProtoReflect.Descriptor instead.
 func (*MissingFiles) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *MissingFiles) GetAccount() string {
@@ -2447,7 +2549,7 @@ type ReportBuiltInAccountsRequest struct {
 
 func (x *ReportBuiltInAccountsRequest) Reset() {
 	*x = ReportBuiltInAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2459,7 +2561,7 @@ func (x *ReportBuiltInAccountsRequest) String() string {
 func (*ReportBuiltInAccountsRequest) ProtoMessage() {}
 
 func (x *ReportBuiltInAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2472,7 +2574,7 @@ func (x *ReportBuiltInAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBuiltInAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ReportBuiltInAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReportBuiltInAccountsRequest) GetReplica() string {
@@ -2510,7 +2612,7 @@ type BuiltInAccount struct {
 
 func (x *BuiltInAccount) Reset() {
 	*x = BuiltInAccount{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2522,7 +2624,7 @@ func (x *BuiltInAccount) String() string {
 func (*BuiltInAccount) ProtoMessage() {}
 
 func (x *BuiltInAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2637,7 @@ func (x *BuiltInAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltInAccount.ProtoReflect.Descriptor instead.
 func (*BuiltInAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *BuiltInAccount) GetName() string {
@@ -2567,7 +2669,7 @@ type ReportBuiltInAccountsResponse struct {
 
 func (x *ReportBuiltInAccountsResponse) Reset() {
 	*x = ReportBuiltInAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2579,7 +2681,7 @@ func (x *ReportBuiltInAccountsResponse) String() string {
 func (*ReportBuiltInAccountsResponse) ProtoMessage() {}
 
 func (x *ReportBuiltInAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2592,7 +2694,7 @@ func (x *ReportBuiltInAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBuiltInAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ReportBuiltInAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{36}
 }
 
 type HoldNewAccountsRequest struct {
@@ -2603,7 +2705,7 @@ type HoldNewAccountsRequest struct {
 
 func (x *HoldNewAccountsRequest) Reset() {
 	*x = HoldNewAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2615,7 +2717,7 @@ func (x *HoldNewAccountsRequest) String() string {
 func (*HoldNewAccountsRequest) ProtoMessage() {}
 
 func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2628,7 +2730,7 @@ func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsRequest.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{37}
 }
 
 type HoldNewAccountsResponse struct {
@@ -2641,7 +2743,7 @@ type HoldNewAccountsResponse struct {
 
 func (x *HoldNewAccountsResponse) Reset() {
 	*x = HoldNewAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2653,7 +2755,7 @@ func (x *HoldNewAccountsResponse) String() string {
 func (*HoldNewAccountsResponse) ProtoMessage() {}
 
 func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2666,7 +2768,7 @@ func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsResponse.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *HoldNewAccountsResponse) GetComplete() bool {
@@ -2709,7 +2811,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +2823,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +2836,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Account) GetName() string {
@@ -2798,7 +2900,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2810,7 +2912,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2823,7 +2925,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetStatusRequest) GetSelfCheck() *SelfCheck {
@@ -2854,7 +2956,7 @@ type CacheProbe struct {
 
 func (x *CacheProbe) Reset() {
 	*x = CacheProbe{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2866,7 +2968,7 @@ func (x *CacheProbe) String() string {
 func (*CacheProbe) ProtoMessage() {}
 
 func (x *CacheProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2879,7 +2981,7 @@ func (x *CacheProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbe.ProtoReflect.Descriptor instead.
 func (*CacheProbe) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CacheProbe) GetId() string {
@@ -2914,7 +3016,7 @@ type CacheProbeResult struct {
 
 func (x *CacheProbeResult) Reset() {
 	*x = CacheProbeResult{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2926,7 +3028,7 @@ func (x *CacheProbeResult) String() string {
 func (*CacheProbeResult) ProtoMessage() {}
 
 func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2939,7 +3041,7 @@ func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbeResult.ProtoReflect.Descriptor instead.
 func (*CacheProbeResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CacheProbeResult) GetProbeId() string {
@@ -2979,7 +3081,7 @@ type SelfCheck struct {
 
 func (x *SelfCheck) Reset() {
 	*x = SelfCheck{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2991,7 +3093,7 @@ func (x *SelfCheck) String() string {
 func (*SelfCheck) ProtoMessage() {}
 
 func (x *SelfCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3004,7 +3106,7 @@ func (x *SelfCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck.ProtoReflect.Descriptor instead.
 func (*SelfCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SelfCheck) GetCommandsVerified() bool {
@@ -3072,7 +3174,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3084,7 +3186,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3097,7 +3199,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GetStatusResponse) GetVersion() string {
@@ -3142,6 +3244,112 @@ func (x *GetStatusResponse) GetCacheProbe() *CacheProbe {
 	return nil
 }
 
+// Notice is displayed as a Kubernetes event of the type Warning.
+type Health_Notice struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One word, such as "AgentDisconnected".
+	Reason        string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Health_Notice) Reset() {
+	*x = Health_Notice{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Health_Notice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Health_Notice) ProtoMessage() {}
+
+func (x *Health_Notice) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Health_Notice.ProtoReflect.Descriptor instead.
+func (*Health_Notice) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{3, 0}
+}
+
+func (x *Health_Notice) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Health_Notice) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+type Health_CacheRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Type          string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Health_CacheRow) Reset() {
+	*x = Health_CacheRow{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Health_CacheRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Health_CacheRow) ProtoMessage() {}
+
+func (x *Health_CacheRow) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Health_CacheRow.ProtoReflect.Descriptor instead.
+func (*Health_CacheRow) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{3, 1}
+}
+
+func (x *Health_CacheRow) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *Health_CacheRow) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 // Command is a write that Clouddriver would run, as in ExecuteRequest.
 type RolloutRequest_Command struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3153,7 +3361,7 @@ type RolloutRequest_Command struct {
 
 func (x *RolloutRequest_Command) Reset() {
 	*x = RolloutRequest_Command{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3165,7 +3373,7 @@ func (x *RolloutRequest_Command) String() string {
 func (*RolloutRequest_Command) ProtoMessage() {}
 
 func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3178,7 +3386,7 @@ func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutRequest_Command.ProtoReflect.Descriptor instead.
 func (*RolloutRequest_Command) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{9, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{10, 0}
 }
 
 func (x *RolloutRequest_Command) GetArguments() []string {
@@ -3211,7 +3419,7 @@ type RolloutRequest_Plan struct {
 
 func (x *RolloutRequest_Plan) Reset() {
 	*x = RolloutRequest_Plan{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3223,7 +3431,7 @@ func (x *RolloutRequest_Plan) String() string {
 func (*RolloutRequest_Plan) ProtoMessage() {}
 
 func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3236,7 +3444,7 @@ func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutRequest_Plan.ProtoReflect.Descriptor instead.
 func (*RolloutRequest_Plan) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{9, 1}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{10, 1}
 }
 
 func (x *RolloutRequest_Plan) GetMember() string {
@@ -3279,7 +3487,7 @@ type RolloutResponse_PlanRequest struct {
 
 func (x *RolloutResponse_PlanRequest) Reset() {
 	*x = RolloutResponse_PlanRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3291,7 +3499,7 @@ func (x *RolloutResponse_PlanRequest) String() string {
 func (*RolloutResponse_PlanRequest) ProtoMessage() {}
 
 func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3304,7 +3512,7 @@ func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse_PlanRequest.ProtoReflect.Descriptor instead.
 func (*RolloutResponse_PlanRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{10, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 0}
 }
 
 func (x *RolloutResponse_PlanRequest) GetMembers() []string {
@@ -3328,14 +3536,18 @@ type RolloutResponse_Result struct {
 	// The member that outputs are from.
 	Member string `protobuf:"bytes,2,opt,name=member,proto3" json:"member,omitempty"`
 	// One for each command of the member's plan. Empty if no command ran.
-	Outputs       []*RolloutResponse_Output `protobuf:"bytes,3,rep,name=outputs,proto3" json:"outputs,omitempty"`
+	Outputs []*RolloutResponse_Output `protobuf:"bytes,3,rep,name=outputs,proto3" json:"outputs,omitempty"`
+	// If set, the plugin displays these sections instead of error.
+	ErrorSections []*RolloutResponse_Section `protobuf:"bytes,4,rep,name=error_sections,json=errorSections,proto3" json:"error_sections,omitempty"`
+	// Set if the rollout has failed and is in the journal.
+	Rollout       *RolloutLink `protobuf:"bytes,5,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RolloutResponse_Result) Reset() {
 	*x = RolloutResponse_Result{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3347,7 +3559,7 @@ func (x *RolloutResponse_Result) String() string {
 func (*RolloutResponse_Result) ProtoMessage() {}
 
 func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3360,7 +3572,7 @@ func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse_Result.ProtoReflect.Descriptor instead.
 func (*RolloutResponse_Result) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{10, 1}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 1}
 }
 
 func (x *RolloutResponse_Result) GetError() string {
@@ -3384,6 +3596,74 @@ func (x *RolloutResponse_Result) GetOutputs() []*RolloutResponse_Output {
 	return nil
 }
 
+func (x *RolloutResponse_Result) GetErrorSections() []*RolloutResponse_Section {
+	if x != nil {
+		return x.ErrorSections
+	}
+	return nil
+}
+
+func (x *RolloutResponse_Result) GetRollout() *RolloutLink {
+	if x != nil {
+		return x.Rollout
+	}
+	return nil
+}
+
+type RolloutResponse_Section struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// May be empty.
+	Title string `protobuf:"bytes,1,opt,name=title,proto3" json:"title,omitempty"`
+	// Plain text, in which an indented line is a list item.
+	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutResponse_Section) Reset() {
+	*x = RolloutResponse_Section{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutResponse_Section) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutResponse_Section) ProtoMessage() {}
+
+func (x *RolloutResponse_Section) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutResponse_Section.ProtoReflect.Descriptor instead.
+func (*RolloutResponse_Section) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 2}
+}
+
+func (x *RolloutResponse_Section) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *RolloutResponse_Section) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 // Output is what kubectl would have returned.
 type RolloutResponse_Output struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3396,7 +3676,7 @@ type RolloutResponse_Output struct {
 
 func (x *RolloutResponse_Output) Reset() {
 	*x = RolloutResponse_Output{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3408,7 +3688,7 @@ func (x *RolloutResponse_Output) String() string {
 func (*RolloutResponse_Output) ProtoMessage() {}
 
 func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3421,7 +3701,7 @@ func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse_Output.ProtoReflect.Descriptor instead.
 func (*RolloutResponse_Output) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{10, 2}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 3}
 }
 
 func (x *RolloutResponse_Output) GetStdout() []byte {
@@ -3462,7 +3742,7 @@ type SyncTasksResponse_Claim struct {
 
 func (x *SyncTasksResponse_Claim) Reset() {
 	*x = SyncTasksResponse_Claim{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3474,7 +3754,7 @@ func (x *SyncTasksResponse_Claim) String() string {
 func (*SyncTasksResponse_Claim) ProtoMessage() {}
 
 func (x *SyncTasksResponse_Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3487,7 +3767,7 @@ func (x *SyncTasksResponse_Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncTasksResponse_Claim.ProtoReflect.Descriptor instead.
 func (*SyncTasksResponse_Claim) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{14, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{15, 0}
 }
 
 func (x *SyncTasksResponse_Claim) GetTask() string {
@@ -3548,7 +3828,7 @@ type ListOverdueStagesResponse_Stage struct {
 
 func (x *ListOverdueStagesResponse_Stage) Reset() {
 	*x = ListOverdueStagesResponse_Stage{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3560,7 +3840,7 @@ func (x *ListOverdueStagesResponse_Stage) String() string {
 func (*ListOverdueStagesResponse_Stage) ProtoMessage() {}
 
 func (x *ListOverdueStagesResponse_Stage) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3573,7 +3853,7 @@ func (x *ListOverdueStagesResponse_Stage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOverdueStagesResponse_Stage.ProtoReflect.Descriptor instead.
 func (*ListOverdueStagesResponse_Stage) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{20, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{21, 0}
 }
 
 func (x *ListOverdueStagesResponse_Stage) GetRolloutId() string {
@@ -3615,7 +3895,7 @@ var File_fairlead_clouddriver_v1_clouddriver_proto protoreflect.FileDescriptor
 
 const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\n" +
-	")fairlead/clouddriver/v1/clouddriver.proto\x12\x17fairlead.clouddriver.v1\x1a\"fairlead/clouddriver/v1/deck.proto\x1a\x1cgoogle/protobuf/struct.proto\"\xc2\x03\n" +
+	")fairlead/clouddriver/v1/clouddriver.proto\x12\x17fairlead.clouddriver.v1\x1a\"fairlead/clouddriver/v1/deck.proto\x1a\x1cgoogle/protobuf/struct.proto\"\xdf\x03\n" +
 	"\x0eExecuteRequest\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1c\n" +
 	"\targuments\x18\x02 \x03(\tR\targuments\x12\x14\n" +
@@ -3630,7 +3910,8 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\fhealth_check\x18\n" +
 	" \x01(\v2$.fairlead.clouddriver.v1.HealthCheckR\vhealthCheck\x12\x12\n" +
 	"\x04poll\x18\v \x01(\bR\x04poll\x12;\n" +
-	"\x06access\x18\f \x01(\v2#.fairlead.clouddriver.v1.UserAccessR\x06access\"\xe7\x01\n" +
+	"\x06access\x18\f \x01(\v2#.fairlead.clouddriver.v1.UserAccessR\x06access\x12\x1b\n" +
+	"\tfrom_deck\x18\r \x01(\bR\bfromDeck\"\xe7\x01\n" +
 	"\n" +
 	"UserAccess\x12B\n" +
 	"\x06source\x18\x01 \x01(\x0e2*.fairlead.clouddriver.v1.UserAccess.SourceR\x06source\x12\x14\n" +
@@ -3642,16 +3923,29 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\vSOURCE_FIAT\x10\x01\x12\x1a\n" +
 	"\x16SOURCE_ACCOUNTS_HEADER\x10\x02\"&\n" +
 	"\vHealthCheck\x12\x17\n" +
-	"\ahold_ms\x18\x01 \x01(\rR\x06holdMs\"\xe3\x01\n" +
+	"\ahold_ms\x18\x01 \x01(\rR\x06holdMs\"\xa4\x04\n" +
 	"\x06Health\x12;\n" +
 	"\x05state\x18\x01 \x01(\x0e2%.fairlead.clouddriver.v1.Health.StateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1b\n" +
 	"\tlog_lines\x18\x03 \x03(\tR\blogLines\x12\x1e\n" +
-	"\vfails_in_ms\x18\x04 \x01(\x04R\tfailsInMs\"G\n" +
+	"\vfails_in_ms\x18\x04 \x01(\x04R\tfailsInMs\x12@\n" +
+	"\anotices\x18\x05 \x03(\v2&.fairlead.clouddriver.v1.Health.NoticeR\anotices\x12Q\n" +
+	"\x0fapplication_row\x18\x06 \x01(\v2(.fairlead.clouddriver.v1.Health.CacheRowR\x0eapplicationRow\x12>\n" +
+	"\arollout\x18\a \x01(\v2$.fairlead.clouddriver.v1.RolloutLinkR\arollout\x1a:\n" +
+	"\x06Notice\x12\x16\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x1a.\n" +
+	"\bCacheRow\x12\x12\n" +
+	"\x04type\x18\x01 \x01(\tR\x04type\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"G\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11STATE_PROGRESSING\x10\x01\x12\x10\n" +
-	"\fSTATE_FAILED\x10\x02\"k\n" +
+	"\fSTATE_FAILED\x10\x02\"I\n" +
+	"\vRolloutLink\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\x12\x18\n" +
+	"\acommand\x18\x03 \x01(\tR\acommand\"k\n" +
 	"\x18ValidateManifestsRequest\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x125\n" +
 	"\tmanifests\x18\x02 \x03(\v2\x17.google.protobuf.StructR\tmanifests\"l\n" +
@@ -3696,7 +3990,7 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x1a\n" +
 	"\bcommands\x18\x02 \x03(\rR\bcommands\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12\"\n" +
-	"\fdisconnected\x18\x04 \x01(\bR\fdisconnected\"\xec\x03\n" +
+	"\fdisconnected\x18\x04 \x01(\bR\fdisconnected\"\xba\x05\n" +
 	"\x0fRolloutResponse\x12\x10\n" +
 	"\x03log\x18\x01 \x01(\tR\x03log\x12\x1a\n" +
 	"\brecorded\x18\x02 \x01(\bR\brecorded\x12J\n" +
@@ -3704,11 +3998,16 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x06result\x18\x04 \x01(\v2/.fairlead.clouddriver.v1.RolloutResponse.ResultH\x00R\x06result\x1a;\n" +
 	"\vPlanRequest\x12\x18\n" +
 	"\amembers\x18\x01 \x03(\tR\amembers\x12\x12\n" +
-	"\x04wave\x18\x02 \x01(\rR\x04wave\x1a\x81\x01\n" +
+	"\x04wave\x18\x02 \x01(\rR\x04wave\x1a\x9a\x02\n" +
 	"\x06Result\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\tR\x06member\x12I\n" +
-	"\aoutputs\x18\x03 \x03(\v2/.fairlead.clouddriver.v1.RolloutResponse.OutputR\aoutputs\x1aL\n" +
+	"\aoutputs\x18\x03 \x03(\v2/.fairlead.clouddriver.v1.RolloutResponse.OutputR\aoutputs\x12W\n" +
+	"\x0eerror_sections\x18\x04 \x03(\v20.fairlead.clouddriver.v1.RolloutResponse.SectionR\rerrorSections\x12>\n" +
+	"\arollout\x18\x05 \x01(\v2$.fairlead.clouddriver.v1.RolloutLinkR\arollout\x1a3\n" +
+	"\aSection\x12\x14\n" +
+	"\x05title\x18\x01 \x01(\tR\x05title\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x1aL\n" +
 	"\x06Output\x12\x16\n" +
 	"\x06stdout\x18\x01 \x01(\fR\x06stdout\x12\x16\n" +
 	"\x06stderr\x18\x02 \x01(\fR\x06stderr\x12\x12\n" +
@@ -3913,7 +4212,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(UserAccess_Source)(0),                  // 0: fairlead.clouddriver.v1.UserAccess.Source
 	(Health_State)(0),                       // 1: fairlead.clouddriver.v1.Health.State
@@ -3921,125 +4220,134 @@ var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(*UserAccess)(nil),                      // 3: fairlead.clouddriver.v1.UserAccess
 	(*HealthCheck)(nil),                     // 4: fairlead.clouddriver.v1.HealthCheck
 	(*Health)(nil),                          // 5: fairlead.clouddriver.v1.Health
-	(*ValidateManifestsRequest)(nil),        // 6: fairlead.clouddriver.v1.ValidateManifestsRequest
-	(*ValidateManifestsResponse)(nil),       // 7: fairlead.clouddriver.v1.ValidateManifestsResponse
-	(*Planning)(nil),                        // 8: fairlead.clouddriver.v1.Planning
-	(*ExecuteResponse)(nil),                 // 9: fairlead.clouddriver.v1.ExecuteResponse
-	(*Exit)(nil),                            // 10: fairlead.clouddriver.v1.Exit
-	(*RolloutRequest)(nil),                  // 11: fairlead.clouddriver.v1.RolloutRequest
-	(*RolloutResponse)(nil),                 // 12: fairlead.clouddriver.v1.RolloutResponse
-	(*SaveTaskRequest)(nil),                 // 13: fairlead.clouddriver.v1.SaveTaskRequest
-	(*SaveTaskResponse)(nil),                // 14: fairlead.clouddriver.v1.SaveTaskResponse
-	(*SyncTasksRequest)(nil),                // 15: fairlead.clouddriver.v1.SyncTasksRequest
-	(*SyncTasksResponse)(nil),               // 16: fairlead.clouddriver.v1.SyncTasksResponse
-	(*AbandonRolloutRequest)(nil),           // 17: fairlead.clouddriver.v1.AbandonRolloutRequest
-	(*AbandonRolloutResponse)(nil),          // 18: fairlead.clouddriver.v1.AbandonRolloutResponse
-	(*ReportTaskPollsRequest)(nil),          // 19: fairlead.clouddriver.v1.ReportTaskPollsRequest
-	(*ReportTaskPollsResponse)(nil),         // 20: fairlead.clouddriver.v1.ReportTaskPollsResponse
-	(*ListOverdueStagesRequest)(nil),        // 21: fairlead.clouddriver.v1.ListOverdueStagesRequest
-	(*ListOverdueStagesResponse)(nil),       // 22: fairlead.clouddriver.v1.ListOverdueStagesResponse
-	(*ReportStageRequest)(nil),              // 23: fairlead.clouddriver.v1.ReportStageRequest
-	(*ReportStageResponse)(nil),             // 24: fairlead.clouddriver.v1.ReportStageResponse
-	(*GetDeckViewRequest)(nil),              // 25: fairlead.clouddriver.v1.GetDeckViewRequest
-	(*WatchAccountsRequest)(nil),            // 26: fairlead.clouddriver.v1.WatchAccountsRequest
-	(*WatchAccountsResponse)(nil),           // 27: fairlead.clouddriver.v1.WatchAccountsResponse
-	(*Capture)(nil),                         // 28: fairlead.clouddriver.v1.Capture
-	(*NoticeAccountRequest)(nil),            // 29: fairlead.clouddriver.v1.NoticeAccountRequest
-	(*NoticeAccountResponse)(nil),           // 30: fairlead.clouddriver.v1.NoticeAccountResponse
-	(*ReportAccountsRequest)(nil),           // 31: fairlead.clouddriver.v1.ReportAccountsRequest
-	(*Credentials)(nil),                     // 32: fairlead.clouddriver.v1.Credentials
-	(*ReportAccountsResponse)(nil),          // 33: fairlead.clouddriver.v1.ReportAccountsResponse
-	(*MissingFiles)(nil),                    // 34: fairlead.clouddriver.v1.MissingFiles
-	(*ReportBuiltInAccountsRequest)(nil),    // 35: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	(*BuiltInAccount)(nil),                  // 36: fairlead.clouddriver.v1.BuiltInAccount
-	(*ReportBuiltInAccountsResponse)(nil),   // 37: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	(*HoldNewAccountsRequest)(nil),          // 38: fairlead.clouddriver.v1.HoldNewAccountsRequest
-	(*HoldNewAccountsResponse)(nil),         // 39: fairlead.clouddriver.v1.HoldNewAccountsResponse
-	(*Account)(nil),                         // 40: fairlead.clouddriver.v1.Account
-	(*GetStatusRequest)(nil),                // 41: fairlead.clouddriver.v1.GetStatusRequest
-	(*CacheProbe)(nil),                      // 42: fairlead.clouddriver.v1.CacheProbe
-	(*CacheProbeResult)(nil),                // 43: fairlead.clouddriver.v1.CacheProbeResult
-	(*SelfCheck)(nil),                       // 44: fairlead.clouddriver.v1.SelfCheck
-	(*GetStatusResponse)(nil),               // 45: fairlead.clouddriver.v1.GetStatusResponse
-	(*RolloutRequest_Command)(nil),          // 46: fairlead.clouddriver.v1.RolloutRequest.Command
-	(*RolloutRequest_Plan)(nil),             // 47: fairlead.clouddriver.v1.RolloutRequest.Plan
-	(*RolloutResponse_PlanRequest)(nil),     // 48: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	(*RolloutResponse_Result)(nil),          // 49: fairlead.clouddriver.v1.RolloutResponse.Result
-	(*RolloutResponse_Output)(nil),          // 50: fairlead.clouddriver.v1.RolloutResponse.Output
-	(*SyncTasksResponse_Claim)(nil),         // 51: fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	(*ListOverdueStagesResponse_Stage)(nil), // 52: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	nil,                                     // 53: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*structpb.Struct)(nil),                 // 54: google.protobuf.Struct
-	(*GetDeckViewResponse)(nil),             // 55: fairlead.clouddriver.v1.GetDeckViewResponse
+	(*RolloutLink)(nil),                     // 6: fairlead.clouddriver.v1.RolloutLink
+	(*ValidateManifestsRequest)(nil),        // 7: fairlead.clouddriver.v1.ValidateManifestsRequest
+	(*ValidateManifestsResponse)(nil),       // 8: fairlead.clouddriver.v1.ValidateManifestsResponse
+	(*Planning)(nil),                        // 9: fairlead.clouddriver.v1.Planning
+	(*ExecuteResponse)(nil),                 // 10: fairlead.clouddriver.v1.ExecuteResponse
+	(*Exit)(nil),                            // 11: fairlead.clouddriver.v1.Exit
+	(*RolloutRequest)(nil),                  // 12: fairlead.clouddriver.v1.RolloutRequest
+	(*RolloutResponse)(nil),                 // 13: fairlead.clouddriver.v1.RolloutResponse
+	(*SaveTaskRequest)(nil),                 // 14: fairlead.clouddriver.v1.SaveTaskRequest
+	(*SaveTaskResponse)(nil),                // 15: fairlead.clouddriver.v1.SaveTaskResponse
+	(*SyncTasksRequest)(nil),                // 16: fairlead.clouddriver.v1.SyncTasksRequest
+	(*SyncTasksResponse)(nil),               // 17: fairlead.clouddriver.v1.SyncTasksResponse
+	(*AbandonRolloutRequest)(nil),           // 18: fairlead.clouddriver.v1.AbandonRolloutRequest
+	(*AbandonRolloutResponse)(nil),          // 19: fairlead.clouddriver.v1.AbandonRolloutResponse
+	(*ReportTaskPollsRequest)(nil),          // 20: fairlead.clouddriver.v1.ReportTaskPollsRequest
+	(*ReportTaskPollsResponse)(nil),         // 21: fairlead.clouddriver.v1.ReportTaskPollsResponse
+	(*ListOverdueStagesRequest)(nil),        // 22: fairlead.clouddriver.v1.ListOverdueStagesRequest
+	(*ListOverdueStagesResponse)(nil),       // 23: fairlead.clouddriver.v1.ListOverdueStagesResponse
+	(*ReportStageRequest)(nil),              // 24: fairlead.clouddriver.v1.ReportStageRequest
+	(*ReportStageResponse)(nil),             // 25: fairlead.clouddriver.v1.ReportStageResponse
+	(*GetDeckViewRequest)(nil),              // 26: fairlead.clouddriver.v1.GetDeckViewRequest
+	(*WatchAccountsRequest)(nil),            // 27: fairlead.clouddriver.v1.WatchAccountsRequest
+	(*WatchAccountsResponse)(nil),           // 28: fairlead.clouddriver.v1.WatchAccountsResponse
+	(*Capture)(nil),                         // 29: fairlead.clouddriver.v1.Capture
+	(*NoticeAccountRequest)(nil),            // 30: fairlead.clouddriver.v1.NoticeAccountRequest
+	(*NoticeAccountResponse)(nil),           // 31: fairlead.clouddriver.v1.NoticeAccountResponse
+	(*ReportAccountsRequest)(nil),           // 32: fairlead.clouddriver.v1.ReportAccountsRequest
+	(*Credentials)(nil),                     // 33: fairlead.clouddriver.v1.Credentials
+	(*ReportAccountsResponse)(nil),          // 34: fairlead.clouddriver.v1.ReportAccountsResponse
+	(*MissingFiles)(nil),                    // 35: fairlead.clouddriver.v1.MissingFiles
+	(*ReportBuiltInAccountsRequest)(nil),    // 36: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	(*BuiltInAccount)(nil),                  // 37: fairlead.clouddriver.v1.BuiltInAccount
+	(*ReportBuiltInAccountsResponse)(nil),   // 38: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	(*HoldNewAccountsRequest)(nil),          // 39: fairlead.clouddriver.v1.HoldNewAccountsRequest
+	(*HoldNewAccountsResponse)(nil),         // 40: fairlead.clouddriver.v1.HoldNewAccountsResponse
+	(*Account)(nil),                         // 41: fairlead.clouddriver.v1.Account
+	(*GetStatusRequest)(nil),                // 42: fairlead.clouddriver.v1.GetStatusRequest
+	(*CacheProbe)(nil),                      // 43: fairlead.clouddriver.v1.CacheProbe
+	(*CacheProbeResult)(nil),                // 44: fairlead.clouddriver.v1.CacheProbeResult
+	(*SelfCheck)(nil),                       // 45: fairlead.clouddriver.v1.SelfCheck
+	(*GetStatusResponse)(nil),               // 46: fairlead.clouddriver.v1.GetStatusResponse
+	(*Health_Notice)(nil),                   // 47: fairlead.clouddriver.v1.Health.Notice
+	(*Health_CacheRow)(nil),                 // 48: fairlead.clouddriver.v1.Health.CacheRow
+	(*RolloutRequest_Command)(nil),          // 49: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),             // 50: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil),     // 51: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Result)(nil),          // 52: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Section)(nil),         // 53: fairlead.clouddriver.v1.RolloutResponse.Section
+	(*RolloutResponse_Output)(nil),          // 54: fairlead.clouddriver.v1.RolloutResponse.Output
+	(*SyncTasksResponse_Claim)(nil),         // 55: fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	(*ListOverdueStagesResponse_Stage)(nil), // 56: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	nil,                                     // 57: fairlead.clouddriver.v1.Credentials.FilesEntry
+	(*structpb.Struct)(nil),                 // 58: google.protobuf.Struct
+	(*GetDeckViewResponse)(nil),             // 59: fairlead.clouddriver.v1.GetDeckViewResponse
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
-	8,  // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
+	9,  // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
 	4,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
 	3,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
 	0,  // 3: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
 	1,  // 4: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
-	54, // 5: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
-	10, // 6: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
-	5,  // 7: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
-	46, // 8: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
-	47, // 9: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
-	3,  // 10: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	48, // 11: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	49, // 12: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
-	51, // 13: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	52, // 14: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	3,  // 15: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	40, // 16: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	28, // 17: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	54, // 18: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
-	32, // 19: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	53, // 20: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
-	34, // 21: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
-	36, // 22: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
-	54, // 23: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
-	40, // 24: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	54, // 25: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
-	44, // 26: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
-	43, // 27: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
-	42, // 28: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
-	50, // 29: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
-	2,  // 30: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	11, // 31: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
-	13, // 32: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
-	15, // 33: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
-	17, // 34: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
-	6,  // 35: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
-	19, // 36: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
-	21, // 37: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
-	23, // 38: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
-	25, // 39: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
-	26, // 40: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	38, // 41: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	29, // 42: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	31, // 43: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	35, // 44: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	41, // 45: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	9,  // 46: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	12, // 47: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
-	14, // 48: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
-	16, // 49: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
-	18, // 50: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
-	7,  // 51: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
-	20, // 52: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
-	22, // 53: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
-	24, // 54: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
-	55, // 55: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
-	27, // 56: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	39, // 57: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	30, // 58: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	33, // 59: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	37, // 60: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	45, // 61: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	46, // [46:62] is the sub-list for method output_type
-	30, // [30:46] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	47, // 5: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
+	48, // 6: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
+	6,  // 7: fairlead.clouddriver.v1.Health.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	58, // 8: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
+	11, // 9: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
+	5,  // 10: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
+	49, // 11: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	50, // 12: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	3,  // 13: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	51, // 14: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	52, // 15: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	55, // 16: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	56, // 17: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	3,  // 18: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	41, // 19: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	29, // 20: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
+	58, // 21: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	33, // 22: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
+	57, // 23: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	35, // 24: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
+	37, // 25: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
+	58, // 26: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
+	41, // 27: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	58, // 28: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	45, // 29: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
+	44, // 30: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
+	43, // 31: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
+	54, // 32: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	53, // 33: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
+	6,  // 34: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	2,  // 35: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	12, // 36: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	14, // 37: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
+	16, // 38: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
+	18, // 39: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
+	7,  // 40: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
+	20, // 41: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	22, // 42: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
+	24, // 43: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
+	26, // 44: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
+	27, // 45: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	39, // 46: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	30, // 47: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	32, // 48: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	36, // 49: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	42, // 50: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	10, // 51: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	13, // 52: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	15, // 53: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
+	17, // 54: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
+	19, // 55: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
+	8,  // 56: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
+	21, // 57: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	23, // 58: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
+	25, // 59: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
+	59, // 60: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
+	28, // 61: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	40, // 62: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	31, // 63: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	34, // 64: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	38, // 65: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	46, // 66: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	51, // [51:67] is the sub-list for method output_type
+	35, // [35:51] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -4048,23 +4356,23 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 		return
 	}
 	file_fairlead_clouddriver_v1_deck_proto_init()
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7].OneofWrappers = []any{
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8].OneofWrappers = []any{
 		(*ExecuteResponse_Stdout)(nil),
 		(*ExecuteResponse_Stderr)(nil),
 		(*ExecuteResponse_Exit)(nil),
 	}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[10].OneofWrappers = []any{
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11].OneofWrappers = []any{
 		(*RolloutResponse_Plan)(nil),
 		(*RolloutResponse_Result_)(nil),
 	}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   52,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

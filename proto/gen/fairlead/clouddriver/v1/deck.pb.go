@@ -389,9 +389,11 @@ func (x *GroupView) GetProblem() string {
 }
 
 type AccountsView_GroupSummary struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	MemberCount   uint32                 `protobuf:"varint,2,opt,name=member_count,json=memberCount,proto3" json:"member_count,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Name        string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	MemberCount uint32                 `protobuf:"varint,2,opt,name=member_count,json=memberCount,proto3" json:"member_count,omitempty"`
+	// Set only in the view "fairlead-members", from which Clouddriver fills Deck's resource pickers.
+	Members       []string `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -438,6 +440,13 @@ func (x *AccountsView_GroupSummary) GetMemberCount() uint32 {
 		return x.MemberCount
 	}
 	return 0
+}
+
+func (x *AccountsView_GroupSummary) GetMembers() []string {
+	if x != nil {
+		return x.Members
+	}
+	return nil
 }
 
 type AccountsView_Notice struct {
@@ -555,13 +564,14 @@ const file_fairlead_clouddriver_v1_deck_proto_rawDesc = "" +
 	"\arollout\x18\x01 \x01(\v2\x1a.fairlead.admin.v1.RolloutR\arollout\x12\x1f\n" +
 	"\vconsole_url\x18\x02 \x01(\tR\n" +
 	"consoleUrl\x12)\n" +
-	"\x10has_verification\x18\x03 \x01(\bR\x0fhasVerification\"\x81\x04\n" +
+	"\x10has_verification\x18\x03 \x01(\bR\x0fhasVerification\"\x9b\x04\n" +
 	"\fAccountsView\x12J\n" +
 	"\x06groups\x18\x01 \x03(\v22.fairlead.clouddriver.v1.AccountsView.GroupSummaryR\x06groups\x12F\n" +
-	"\anotices\x18\x02 \x03(\v2,.fairlead.clouddriver.v1.AccountsView.NoticeR\anotices\x1aE\n" +
+	"\anotices\x18\x02 \x03(\v2,.fairlead.clouddriver.v1.AccountsView.NoticeR\anotices\x1a_\n" +
 	"\fGroupSummary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
-	"\fmember_count\x18\x02 \x01(\rR\vmemberCount\x1a\x95\x02\n" +
+	"\fmember_count\x18\x02 \x01(\rR\vmemberCount\x12\x18\n" +
+	"\amembers\x18\x03 \x03(\tR\amembers\x1a\x95\x02\n" +
 	"\x06Notice\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1d\n" +
 	"\n" +

@@ -233,6 +233,9 @@ final class AgentJobExecutor implements JobExecutor {
     if (check != null) {
       message.put("healthCheck", check.toMessage());
     }
+    if (RequestContext.isFromDeck()) {
+      message.put("fromDeck", true);
+    }
     if (Polls.isPolling()) {
       message.put("poll", true);
     }

@@ -1,5 +1,6 @@
 package io.fairlead.clouddriver;
 
+import com.netflix.spinnaker.cats.cache.CacheData;
 import com.netflix.spinnaker.cats.provider.ProviderRegistry;
 import com.netflix.spinnaker.clouddriver.data.task.Task;
 import com.netflix.spinnaker.credentials.Credentials;
@@ -40,7 +41,7 @@ import org.springframework.util.ReflectionUtils;
  *          clouddriver  JobExecutor, JobRequest, JobResult, JobExecutionException, ReaderConsumer, AtomicOperation,
  *                       OperationEvent, Task, Status, TaskRepository, JobProvider, JobStatus, JobState
  *          cats         Provider, ProviderRegistry, ProviderCache, Agent, CachingAgent, AgentDataType, AgentExecution,
- *                       CacheResult
+ *                       CacheResult, CacheData
  *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment, ProxyFactory
  *          others       Jackson's ObjectMapper, slf4j with its MDC, jOOQ's DSLContext and execute listeners, OkHttp
  * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its
@@ -61,7 +62,9 @@ import org.springframework.util.ReflectionUtils;
  *                       (its field executorService), OrchestrationProcessor (process), OperationsService (its field
  *                       atomicOperationsRegistry), AtomicOperationsRegistry (getAtomicOperationConverter),
  *                       AtomicOperationConverter (convertOperation), ManifestController (its field manifestProvider,
- *                       and its getManifest), KubernetesManifestContainer (builder), Moniker (setApp)
+ *                       and its getManifest), KubernetesManifestContainer (builder, getEvents, getMoniker), Moniker
+ *                       (setApp), Manifest.Status (unavailable), SearchController (its field searchProviders),
+ *                       SearchProvider (search), SearchResultSet (its accessors)
  *          Fiat         FiatStatus (isEnabled), FiatPermissionEvaluator (getPermission), UserPermission.View (isAdmin,
  *                       isLegacyFallback, getRoles), Role.View (getName)
  *          Kubernetes   V1Job (getStatus, setStatus), V1JobStatus (setSucceeded, addConditionsItem), V1JobCondition
@@ -95,6 +98,7 @@ final class Clouddriver {
   static final String FIAT_STATUS = "com.netflix.spinnaker.fiat.shared.FiatStatus";
   static final String FIAT_EVALUATOR = "com.netflix.spinnaker.fiat.shared.FiatPermissionEvaluator";
   static final String JOB_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.JobController";
+  static final String SEARCH_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.SearchController";
   static final String SQL_CONTEXT = "org.jooq.impl.DefaultDSLContext";
   private static final String DEPLOY_DESCRIPTION =
       KUBERNETES + "description.manifest.KubernetesDeployManifestDescription";
@@ -349,6 +353,13 @@ final class Clouddriver {
   boolean hasCacheRow(String type, String id) {
     return !beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME)
         .existingIdentifiers(type, new ArrayList<>(List.of(id))).isEmpty();
+  }
+
+  /** Returns the application of a cached Kubernetes resource, or null if the resource is not cached. */
+  String cachedApplication(String type, String id) {
+    CacheData row = beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME).get(type, id);
+    Object moniker = row == null ? null : row.getAttributes().get("moniker");
+    return moniker == null ? null : BridgeClient.JSON.valueToTree(moniker).path("app").textValue();
   }
 
   /** Reports whether Clouddriver has loaded Kubernetes credentials with this name. */

@@ -25,22 +25,37 @@ final class DisplayText {
 
   /** Returns the text in a form that Deck and Orca display literally. Long text is truncated. */
   static String format(String text) {
-    String bounded = text;
-    if (text.codePointCount(0, text.length()) > MAX_LENGTH) {
-      bounded = text.substring(0, text.offsetByCodePoints(0, MAX_LENGTH)) + "…";
-    }
-    return bounded.lines().map(DisplayText::formatLine).filter(line -> !line.isEmpty())
+    return truncate(text).lines().map(DisplayText::formatLine).filter(line -> !line.isEmpty())
         .collect(Collectors.joining(LINE_BREAK));
   }
 
-  /** Returns the text without pipeline expressions. This is enough for a task's log, which Deck shows as plain text. */
+  /** Like {@link #format}, but makes each indented line a list item, and each other line a paragraph. */
+  static String formatWithLists(String text) {
+    return truncate(text).lines().filter(line -> !formatLine(line).isEmpty())
+        .map(line -> (line.startsWith(" ") ? "- " : "\n") + formatLine(line)).collect(Collectors.joining("\n")).strip();
+  }
+
+  /** Returns the text as one code span. */
+  static String formatCode(String text) {
+    return "`" + sanitize(text) + "`";
+  }
+
+  /** Returns the text without pipeline expressions. This is enough for a task's log, which is not Markdown. */
   static String disableExpressions(String text) {
     return text.replace("${", "$ {");
   }
 
+  private static String truncate(String text) {
+    return text.codePointCount(0, text.length()) > MAX_LENGTH
+        ? text.substring(0, text.offsetByCodePoints(0, MAX_LENGTH)) + "…" : text;
+  }
+
+  private static String sanitize(String line) {
+    return disableExpressions(CONTROL_CHARACTER.matcher(line).replaceAll(" ").replace('`', '\'').strip());
+  }
+
   private static String formatLine(String line) {
-    String text = CONTROL_CHARACTER.matcher(line).replaceAll(" ").replace('`', '\'').strip();
-    text = disableExpressions(text);
+    String text = sanitize(line);
     return MARKUP.matcher(text).find() ? "`" + text + "`" : text;
   }
 }

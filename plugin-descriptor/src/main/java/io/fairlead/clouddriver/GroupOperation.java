@@ -156,7 +156,7 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   private Object finish(Plans plans, JsonNode result) {
     if (result.has("error")) {
-      throw new IllegalStateException(DisplayText.format(result.get("error").asText()));
+      throw new IllegalStateException(StageError.format(result));
     }
     List<CommandResult> outputs = new ArrayList<>();
     result.path("outputs").forEach(o -> outputs.add(new CommandResult(decodeBase64(o.path("stdout")),

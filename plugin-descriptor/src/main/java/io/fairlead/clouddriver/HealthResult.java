@@ -13,7 +13,8 @@ final class HealthResult {
   final String reason;
   /** The time until the resource fails: zero if it has failed, or null if no fail-after limit is running. */
   final Duration failsIn;
-  private final JsonNode logLines;
+  final JsonNode notices, applicationRow;
+  private final JsonNode logLines, rollout;
 
   HealthResult(JsonNode health) {
     this.progressing = health.path("state").asText().equals("STATE_PROGRESSING");
@@ -22,6 +23,9 @@ final class HealthResult {
     long millis = Math.min(health.path("failsInMs").asLong(), MAX_FAILS_IN.toMillis());
     this.failsIn = failed ? Duration.ZERO : millis > 0 ? Duration.ofMillis(millis) : null;
     this.logLines = health.path("logLines");
+    this.notices = health.path("notices");
+    this.applicationRow = health.path("applicationRow");
+    this.rollout = health.path("rollout");
   }
 
   /** Reports whether the bridge has nothing to add to Clouddriver's status. */
@@ -37,6 +41,6 @@ final class HealthResult {
       text.append("\nContainer log:");
       logLines.forEach(line -> text.append('\n').append(line.asText()));
     }
-    return DisplayText.format(text.toString());
+    return DisplayText.format(text.toString()) + StageError.formatLink(rollout);
   }
 }

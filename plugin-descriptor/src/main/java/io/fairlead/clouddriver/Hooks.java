@@ -118,12 +118,16 @@ final class Hooks implements BeanPostProcessor {
         selfCheck.addWarning("the plugin cannot extend " + type + ", so rollouts fail when Clouddriver restarts");
       } else if (type.equals(Clouddriver.MANIFEST_CONTROLLER)) {
         propagateUser(bean, "requestQueue");
-        new StatusInterceptor(limiter, isAgentAccount).installForManifests(bean);
+        new StatusInterceptor(limiter, isAgentAccount)
+            .installForManifests(bean, new DeckStatus(clouddriver::cachedApplication));
         if (!new DeckViews(bridge, userAccess).install(bean)) {
           selfCheck.addWarning("the plugin cannot extend " + type + ", so Deck shows no rollouts or banners");
         }
       } else if (type.equals(Clouddriver.MANIFEST_PROVIDER)) {
         propagateUser(bean, "executorService");
+      } else if (type.equals(Clouddriver.SEARCH_CONTROLLER)
+          && !new GroupSearch(new DeckViews(bridge, userAccess), userAccess).install(bean)) {
+        selfCheck.addWarning("the plugin cannot extend " + type + ", so Deck's resource pickers are empty for groups");
       } else if (type.equals(Clouddriver.JOB_CONTROLLER)) {
         new StatusInterceptor(limiter, isAgentAccount).installForJobs(bean);
       } else if (type.equals(Clouddriver.SQL_CONTEXT)) {

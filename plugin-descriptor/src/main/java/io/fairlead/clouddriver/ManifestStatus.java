@@ -30,11 +30,11 @@ final class ManifestStatus {
     ((List<Object>) Clouddriver.call(manifest, "getWarnings")).add(warning);
   }
 
-  private static boolean isTrue(Object condition) throws ReflectiveOperationException {
+  static boolean isTrue(Object condition) throws ReflectiveOperationException {
     return (Boolean) Clouddriver.call(condition, "isState");
   }
 
-  private static String messageOf(Object condition) throws ReflectiveOperationException {
+  static String messageOf(Object condition) throws ReflectiveOperationException {
     return (String) Clouddriver.call(condition, "getMessage");
   }
 }

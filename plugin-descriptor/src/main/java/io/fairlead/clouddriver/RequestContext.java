@@ -2,6 +2,7 @@ package io.fairlead.clouddriver;
 
 import java.util.HashMap;
 import java.util.Map;
+import java.util.concurrent.Callable;
 import java.util.stream.Stream;
 import org.slf4j.MDC;
 
@@ -9,6 +10,9 @@ import org.slf4j.MDC;
 final class RequestContext {
   static final String USER = "X-SPINNAKER-USER", EXECUTION = "X-SPINNAKER-EXECUTION-ID";
   static final String APPLICATION = "X-SPINNAKER-APPLICATION", ACCOUNTS = "X-SPINNAKER-ACCOUNTS";
+  static final String ORIGIN = "X-SPINNAKER-USER-ORIGIN";
+  /** Whether a pool thread is working for Deck. Its logging context is empty or belongs to an earlier request. */
+  private static final ThreadLocal<Boolean> PROPAGATED_FROM_DECK = new ThreadLocal<>();
   private static final Map<String, String> HEADERS_BY_FIELD =
       Map.of("user", USER, "execution", EXECUTION, "application", APPLICATION);
 
@@ -34,6 +38,26 @@ final class RequestContext {
   static String executionId() {
     String id = MDC.get(EXECUTION);
     return id == null || id.isEmpty() ? null : id;
+  }
+
+  /** Reports whether Gate has marked the request as Deck's. Scripts and webhook stages have the origin "api". */
+  static boolean isFromDeck() {
+    Boolean propagated = PROPAGATED_FROM_DECK.get();
+    return propagated == null ? "deck".equals(MDC.get(ORIGIN)) && executionId() == null : propagated;
+  }
+
+  /** Returns a task in which {@link #isFromDeck} has its current result, on any thread. */
+  static <T> Callable<T> keepOrigin(Callable<T> task) {
+    boolean fromDeck = isFromDeck();
+    return () -> {
+      Boolean previous = PROPAGATED_FROM_DECK.get();
+      PROPAGATED_FROM_DECK.set(fromDeck);
+      try {
+        return task.call();
+      } finally {
+        PROPAGATED_FROM_DECK.set(previous);
+      }
+    };
   }
 
   /** Reports whether Orca sent the request while it planned a stage, in which case the ID names no task. */

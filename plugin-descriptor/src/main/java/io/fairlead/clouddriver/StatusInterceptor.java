@@ -55,7 +55,7 @@ final class StatusInterceptor {
   }
 
   /** Replaces the request queue of ManifestController, which passes the account and the read to that queue. */
-  void installForManifests(Object controller) {
+  void installForManifests(Object controller, DeckStatus deckStatus) {
     Field field = ReflectionUtils.findField(controller.getClass(), "requestQueue");
     if (field == null || !field.getType().isInterface()) {
       warnUnsupported(controller.getClass(), "it has no request queue");
@@ -72,7 +72,7 @@ final class StatusInterceptor {
       return readStatus((String) arguments[0], read, checkedRead -> {
         arguments[1] = checkedRead;
         return method.invoke(queue, arguments);
-      }, ManifestStatus::apply, MANIFEST_WINDOW, true);
+      }, RequestContext.isFromDeck() ? deckStatus::apply : ManifestStatus::apply, MANIFEST_WINDOW, true);
     }));
   }
 

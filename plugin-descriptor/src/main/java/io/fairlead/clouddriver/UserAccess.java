@@ -102,7 +102,7 @@ final class UserAccess {
   }
 
   /**
-   * Replaces an executor in a bean's field with one whose tasks keep the user who submitted them. Clouddriver reads a
+   * Replaces an executor in a bean's field with one whose tasks keep their user and origin. Clouddriver reads a
    * manifest's events on a thread without the request's context. Returns false if the bean has no such field.
    */
   boolean propagateThrough(Object bean, String fieldName) {
@@ -115,7 +115,7 @@ final class UserAccess {
     ReflectionUtils.setField(field, bean, Proxies.wrap(field.getType(), (method, arguments) -> {
       for (int i = 0; i < method.getParameterCount(); i++) {
         if (method.getParameterTypes()[i] == Callable.class) {
-          arguments[i] = runAs(currentUser(), (Callable<?>) arguments[i]);
+          arguments[i] = keepUser(RequestContext.keepOrigin((Callable<?>) arguments[i]));
         }
       }
       return method.invoke(executor, arguments);
@@ -123,7 +123,9 @@ final class UserAccess {
     return true;
   }
 
-  private Callable<?> runAs(String user, Callable<?> task) {
+  /** Returns a task that runs as the current user, on any thread. */
+  <T> Callable<T> keepUser(Callable<T> task) {
+    String user = currentUser();
     return () -> {
       String previous = propagatedUser.get();
       propagatedUser.set(user);

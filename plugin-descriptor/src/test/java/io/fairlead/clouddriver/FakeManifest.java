@@ -2,6 +2,7 @@ package io.fairlead.clouddriver;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 
 /** A fake with the methods of Clouddriver's KubernetesManifestContainer. */
 final class FakeManifest {
@@ -24,6 +25,7 @@ final class FakeManifest {
   }
 
   static final class Status {
+    public Condition available = new Condition(true, null);
     private Condition stable = new Condition(true, null), failed = new Condition(false, null);
 
     public Condition getStable() {
@@ -38,6 +40,10 @@ final class FakeManifest {
       stable = new Condition(false, message);
     }
 
+    public void unavailable(String message) {
+      available = new Condition(false, message);
+    }
+
     public void failed(String message) {
       failed = new Condition(true, message);
     }
@@ -46,6 +52,16 @@ final class FakeManifest {
   /** Like Clouddriver's class, this one is not final, so Jackson serializes each warning by its runtime type. */
   static class Warning {}
 
+  static final class Moniker {
+    public String app = "web";
+
+    public void setApp(String app) {
+      this.app = app;
+    }
+  }
+
+  private final Moniker moniker = new Moniker();
+  private final List<Object> events = new ArrayList<>(List.of(Map.of("reason", "Scaled", "message", "to 2")));
   private final Status status = new Status();
   private final List<Warning> warnings = new ArrayList<>();
 
@@ -56,6 +72,14 @@ final class FakeManifest {
     } else if (state.equals("failed")) {
       status.failed("Deadline exceeded");
     }
+  }
+
+  public Moniker getMoniker() {
+    return moniker;
+  }
+
+  public List<Object> getEvents() {
+    return events;
   }
 
   public Status getStatus() {

@@ -83,7 +83,8 @@ class StatusInterceptorTest {
       return status;
     });
     controller.jobProviders = List.of(kubernetes, otherProvider);
-    interceptor.installForManifests(controller);
+    executor.userAccess.propagateThrough(controller, "requestQueue");
+    interceptor.installForManifests(controller, new DeckStatus((type, id) -> type + "/" + id));
     interceptor.installForJobs(controller);
   }
 
@@ -142,6 +143,43 @@ class StatusInterceptorTest {
   /** Returns the holdMs of each request, or an empty string for a request without a health check. */
   List<String> holds() {
     return bridge.requests.stream().map(r -> r.at("/healthCheck/holdMs").asText()).collect(Collectors.toList());
+  }
+
+  String events(String state, String health) throws Throwable {
+    bridge.execute = response(state, health);
+    JsonNode events = readManifest("prod", "web").get("events");
+    return events.findValuesAsText("reason") + " " + events.findValuesAsText("message");
+  }
+
+  @Test
+  void showsReasonsAsEventsInDeck() throws Throwable {
+    MDC.put(RequestContext.ORIGIN, "deck");
+    assertEquals("[Scaled] [to 2]", events("stable", null));
+    assertEquals("[Waiting, Waiting, Scaled] [a: <b>, c, to 2]", events("unstable", "{'reason':'a: <b>\\nc'}"));
+    assertEquals("[Failed, Scaled] [crash loop, to 2]", events("stable", FAILED));
+    assertEquals("[Failed, Scaled] [Deadline exceeded, to 2]", events("failed", null));
+    assertTrue(bridge.requests.stream().allMatch(request -> request.path("fromDeck").asBoolean()));
+  }
+
+  @Test
+  void treatsNoOtherCallerAsDeck() throws Throwable {
+    for (Map<String, String> headers : List.of(Map.<String, String>of(), Map.of(RequestContext.ORIGIN, "api"),
+        Map.of(RequestContext.ORIGIN, "deck", RequestContext.EXECUTION, "execution:stage:task"))) {
+      MDC.setContextMap(headers);
+      assertEquals("[Scaled] [to 2]", events("stable", FAILED));
+    }
+    assertTrue(bridge.requests.stream().noneMatch(request -> request.has("fromDeck")));
+  }
+
+  @Test
+  void marksAPlaceholderAsUnavailableUnderItsCachedApplication() throws Throwable {
+    MDC.put(RequestContext.ORIGIN, "deck");
+    assertEquals("[AgentDisconnected, Scaled] [<a>, to 2]", events("stable", "{'state':'STATE_PROGRESSING',"
+        + "'notices':[{'reason':'AgentDisconnected','message':'<a>'}],'applicationRow':{'type':'pod','id':'1'}}"));
+    JsonNode manifest = readManifest("prod", "web");
+    assertEquals(List.of("false", "false", "false"), manifest.get("status").findValuesAsText("state"));
+    assertEquals("`<a>`", manifest.at("/status/available/message").asText());
+    assertEquals("pod/1", manifest.at("/moniker/app").asText());
   }
 
   @Test
@@ -273,7 +311,7 @@ class StatusInterceptorTest {
       final Object requestQueue = queue;
       final Object jobProviders = otherProvider;
     };
-    interceptor.installForManifests(unsupported);
+    interceptor.installForManifests(unsupported, null);
     interceptor.installForJobs(unsupported);
     assertSame(queue, unsupported.requestQueue);
     assertSame(otherProvider, unsupported.jobProviders);

@@ -1,0 +1,112 @@
+package query
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+)
+
+// This file names the members in the events of a group's object. Events are the only text that Deck shows for a stage
+// that has not failed.
+
+// createdPodPrefix starts the events from which Deck builds the link to a Job's logs. The pod's name must follow the
+// first colon.
+const createdPodPrefix = "Created pod"
+
+// mergeEvents returns the events of all members, each with its member's name in the message.
+func mergeEvents(results []member.Result) ([]byte, error) {
+	items := []json.RawMessage{}
+	for _, a := range results {
+		var list struct{ Items []plan.Object }
+		if err := json.Unmarshal(a.Output, &list); err != nil {
+			return nil, fmt.Errorf("%s: the response is not a list: %w", a.Member, err)
+		}
+		for _, event := range list.Items {
+			if event == nil {
+				return nil, fmt.Errorf("%s: %w", a.Member, member.ErrNotAnObject)
+			}
+			message, _ := event["message"].(string)
+			event["message"] = a.Member + ": " + message
+			if pod, found := strings.CutPrefix(message, createdPodPrefix+":"); found {
+				event["message"] = createdPodPrefix + " in " + a.Member + ":" + pod
+			}
+			item, err := plan.EncodeJSON(event)
+			if err != nil {
+				return nil, err
+			}
+			items = append(items, item)
+		}
+	}
+	return plan.EncodeList(items)
+}
+
+// findPartialRollout returns the last rollout of an object if that rollout is partial, or else nil. Deck's read does
+// not identify a stage, so no earlier rollout can be reported.
+func (q *Reader) findPartialRollout(ctx context.Context, group string, ref plan.Ref) (r *journal.Record, err error) {
+	ctx, cancel := context.WithTimeout(ctx, verificationTimeout)
+	defer cancel()
+	rows, err := q.Journal.RolloutsOfObject(ctx, group, ref.Key(), 1)
+	if err == nil && len(rows) == 0 { // The manifest may have had no namespace.
+		rows, err = q.Journal.RolloutsOfObject(ctx, group, plan.Ref{Kind: ref.Kind, Name: ref.Name}.Key(), 1)
+	}
+	if err == nil && len(rows) > 0 && rollout.Outcome(rows[0].State) == rollout.Partial {
+		r, err = q.Journal.DecodeRecord(ctx, rows[0])
+	}
+	return r, err
+}
+
+// partialRolloutNotices names the members that a partial rollout of an object skipped, or in which it failed.
+func (q *Reader) partialRolloutNotices(ctx context.Context, group string, ref plan.Ref) []*clouddriverv1.Health_Notice {
+	r, err := q.findPartialRollout(ctx, group, ref)
+	if err != nil {
+		return []*clouddriverv1.Health_Notice{{Reason: "RolloutUnknown",
+			Message: "The latest rollout of this resource cannot be read, so some clusters may not have its change."}}
+	}
+	if r == nil || !slices.ContainsFunc(r.State.Members, func(m rollout.Member) bool {
+		_, tracked := r.Detail.Members[m.Name].FindObject(ref.Key())
+		return tracked
+	}) {
+		return nil
+	}
+	notices := []*clouddriverv1.Health_Notice{{Reason: "PartialRollout",
+		Message: fmt.Sprintf("The latest rollout of this resource succeeded in %d of %d clusters (rollout %s).",
+			r.State.CountMembers(rollout.Healthy, rollout.Applied), len(r.State.Members), r.Row.ID)}}
+	add := func(reason string, phase rollout.Phase) {
+		// A member may have left the group, in which case the caller has not been authorized for it yet.
+		members := slices.DeleteFunc(slices.Clone(r.State.Members), func(m rollout.Member) bool {
+			return m.Phase != phase || q.Directory.Authorize(ctx, registry.ActionRead, m.Name) != nil
+		})
+		for _, line := range rollout.LimitReasons(rollout.SummarizeReasons(members), maxStatusReasons) {
+			notices = append(notices, &clouddriverv1.Health_Notice{Reason: reason, Message: line})
+		}
+	}
+	add("ClusterFailed", rollout.Failed)
+	add("ClusterSkipped", rollout.Skipped)
+	return notices
+}
+
+// withNotices returns the health of a group's object with the notices for Deck, or nil if there is nothing to report.
+func (q *Reader) withNotices(ctx context.Context, group string, ref plan.Ref, s mergedStatus) *clouddriverv1.Health {
+	notices := q.partialRolloutNotices(ctx, group, ref)
+	if len(s.disconnected) > 0 {
+		notices = append(notices, &clouddriverv1.Health_Notice{Reason: "AgentDisconnected",
+			Message: "The current state is unknown in " + rollout.FormatNames(s.disconnected) + "."})
+	}
+	if len(notices) == 0 {
+		return s.health
+	}
+	if s.health == nil {
+		s.health = &clouddriverv1.Health{}
+	}
+	s.health.Notices = notices
+	return s.health
+}
