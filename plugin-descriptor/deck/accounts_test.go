@@ -1,0 +1,62 @@
+package deck_test
+
+import (
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+)
+
+func TestBanner_ShowsAccountsOfApplication(t *testing.T) {
+	type notice = clouddriverv1.AccountsView_Notice
+	noon := timestamppb.New(time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC))
+	startBrowser(t).test("stale, frozen, unknown and recovered", func(b browser) {
+		b.serve(accountsPath, accountsResponse(
+			&notice{Account: "eu-1", StaleCode: "Disconnected", StaleSince: noon, Agent: "agent-eu"},
+			&notice{Account: "shops", FrozenUntil: noon, FrozenBy: "admin", FreezeReason: markup},
+			&notice{Account: "unrelated", StaleCode: "Paused"}))
+		b.do(`application.dataSources.push({}, {data: [null, {cloudProvider: "aws", account: "ec2"}]}); showBanners()`)
+		b.wantValue("requests", "")
+		b.do(`const use = (account) => ({cloudProvider: "kubernetes", account});
+			application.dataSources.push({data: [use("deleted"), use("eu-1"), {stages: [use("shops")]}]})`)
+		b.advanceClock(time.Second)
+		b.wantText("Deck's banners", "Stale data in eu-1 Agent agent-eu is disconnected (since 2026-01-02T12:00",
+			"Changes are frozen in shops Until 2026-01-02T12:00", "by admin: "+markup)
+		b.wantNoText("unrelated")
+		b.wantAccessible()
+
+		b.serveRaw(accountsPath, "{accounts: {notices: 1}}")
+		b.advanceClock(time.Minute)
+		b.wantText("Account status unknown.", "Last checked", "Stale data")
+		b.serve(accountsPath, accountsResponse())
+		b.advanceClock(time.Minute)
+		b.wantElements(".fl-banner", 0)
+		b.serve(accountsPath, problemResponse("Unreachable"))
+		b.advanceClock(time.Minute)
+		b.wantText("Account status unknown.")
+	})
+}
+
+func TestGroupPreview_FollowsSelectedAccount(t *testing.T) {
+	startBrowser(t).test("expression, group and other account", func(b browser) {
+		b.serve(groupPath, &clouddriverv1.GetDeckViewResponse{View: &clouddriverv1.GetDeckViewResponse_Group{
+			Group: &clouddriverv1.GroupView{AutoRollback: true, Problem: markup, Waves: []*adminv1.Group_Wave{
+				{Accounts: []string{"canary"}, SoakMs: 60_000}, {Accounts: []string{"eu-1", "eu-2"}, MaxConcurrent: 1},
+			}},
+		}})
+		b.do(`editedStage.account = "${parameters.account}"; showEditor()`)
+		b.wantValue("requests", "")
+		b.do(`document.querySelector("input").value = "unsaved"; editedStage.account = "shops"`)
+		b.wantRequests(time.Minute, 1)
+		b.wantText("shops is a group of 3 clusters in 2 waves. Automatic rollback is on.", "Wave 1 canary soak 1m",
+			"Wave 2 eu-1 eu-2 1 at a time", markup, "Deck's form")
+		b.wantAccessible()
+		b.do(`editedStage.account = "eu-1"; showEditor()`)
+		b.advanceClock(time.Second)
+		b.wantElements(".fl-group", 0)
+		b.wantValue(`document.querySelector("input").value`, "unsaved")
+	})
+}
