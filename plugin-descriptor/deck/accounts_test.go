@@ -58,5 +58,12 @@ func TestGroupPreview_FollowsSelectedAccount(t *testing.T) {
 		b.advanceClock(time.Second)
 		b.wantElements(".fl-group", 0)
 		b.wantValue(`document.querySelector("input").value`, "unsaved")
+
+		// Deck removes the editor without unmounting it.
+		b.serveRaw(groupPath, "503")
+		b.do(`editedStage.account = "shops"`)
+		b.wantRequests(time.Second, 1)
+		b.do(`document.querySelector("main").remove()`)
+		b.wantRequests(time.Minute, 0)
 	})
 }

@@ -9,8 +9,9 @@ const readAccount = ({ account }: EditorProps['stage']) => (isAccountName(accoun
 
 /** Shows the members and waves above a stage's form, if the selected account is a group. */
 export function GroupPreview({ application, stage }: EditorProps) {
-  const account = useSampled(stage, readAccount);
-  return account ? <Group key={account} account={account} application={application.name} /> : null;
+  const element = React.useRef<HTMLDivElement>(null);
+  const account = useSampled(stage, readAccount, element);
+  return <div ref={element}>{account && <Group key={account} account={account} application={application.name} />}</div>;
 }
 
 function Group({ account, application }: { account: string; application: string }) {
@@ -30,12 +31,16 @@ function Group({ account, application }: { account: string; application: string 
         </p>
         <Truncated limit={6}>
           {view.waves.map(({ accounts, maxConcurrent, soakMs }, i) => (
-            <p key={i}>
-              <b>Wave {i + 1}</b> <Names names={accounts} />{' '}
-              {joinParts(
-                describeConcurrency(maxConcurrent, accounts.length),
-                soakMs > 0 && `soak ${formatDuration(soakMs)}`,
-              )}
+            <p key={i} className="fl-line">
+              <span>
+                <b>Wave {i + 1}</b> <Names names={accounts} />
+              </span>
+              <span>
+                {joinParts(
+                  describeConcurrency(maxConcurrent, accounts.length),
+                  soakMs > 0 && `soak ${formatDuration(soakMs)}`,
+                )}
+              </span>
             </p>
           ))}
         </Truncated>

@@ -34,8 +34,10 @@ export function RolloutDetails({ view, stage }: { view: View<'rollout'>; stage: 
       </section>
       {rollout.rollback && <RollbackResults rollback={rollout.rollback} />}
       <Warnings warnings={[...rollout.waveWarnings, ...readWarnings(stage)]} />
-      <Waves view={view} clusters={clusters} />
-      {rollout.diff && <Changes diff={rollout.diff} />}
+      <div className="fl-columns">
+        <Waves view={view} clusters={clusters} />
+        {rollout.diff && <Changes diff={rollout.diff} />}
+      </div>
       <section className="fl-line fl-muted fl-footer">
         <span>
           Group {rollout.group} · rollout {rollout.id}

@@ -58,7 +58,7 @@ export function Waves({ view, clusters }: { view: View<'rollout'>; clusters: Clu
             <div key={i} className="fl-wave">
               <div className="fl-line">
                 <span>
-                  <b>Wave {i + 1}</b> {counts.join(', ')}
+                  <b>Wave {i + 1}</b> · {counts.join(', ')}
                 </span>
                 <span className="fl-muted">{capitalize(settings)}</span>
               </div>
