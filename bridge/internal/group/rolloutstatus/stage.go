@@ -13,7 +13,7 @@ func (s *Reader) FindStageRollout(ctx context.Context, group, executionID, stage
 	prefix := executionID + ":" + stageID + ":"
 	for _, row := range rows {
 		header := row.ExecutionHeader
-		if strings.HasPrefix(prefix, header) { // The column is too short to identify the stage.
+		if header == store.TruncateExecutionHeader(prefix+header) { // The column is too short to identify the stage.
 			record, err := s.Journal.FindRecord(ctx, row.ID)
 			if err != nil || record == nil {
 				return nil, err
