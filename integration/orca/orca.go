@@ -136,7 +136,7 @@ func (e *Execution) ErrorText() string {
 	return strings.Join(slices.Compact(slices.DeleteFunc(texts, func(text string) bool { return text == "" })), "\n")
 }
 
-// TaskLog returns the task log of the first stage, which Deck shows.
+// TaskLog returns the task log of the first stage.
 func (e *Execution) TaskLog() string {
 	var lines []string
 	for _, task := range e.Stage(0).Context.Tasks {

@@ -122,12 +122,14 @@ func valuesDiffAndDrift(c *testCase) {
 			fmt.Sprintf("Pods web:2 ready x%d", memberValues[n].replicas))
 	}
 	c.t.Logf("task log:\n%s", e.TaskLog())
-	c.expectMatches("the task log", e.TaskLog(), `3 clusters`, `image 1 → 2`, `credentials`)
-	if count := strings.Count(e.TaskLog(), "image 1 → 2"); count != 1 {
-		c.t.Errorf("the task log has the image change %d times, want once for all clusters", count)
+	r := awaitRollout(c, e, "exists", func(*adminv1.Rollout) bool { return true })
+	summary := strings.Join(r.GetDiff().GetSummary(), "\n")
+	c.expectMatches("the rollout's diff", summary, `3 clusters`, `image 1 → 2`, `credentials`)
+	if strings.Count(summary, "image 1 → 2") != 1 || strings.Contains(e.TaskLog(), "image 1") {
+		c.t.Errorf("want the image change once for all clusters, and not in the task log; got the diff:\n%s", summary)
 	}
 	expectNoPassword("the task log", e.TaskLog())
-	expectNoPassword("the rollout", awaitRollout(c, e, "exists", func(*adminv1.Rollout) bool { return true }).String())
+	expectNoPassword("the rollout", r.String())
 
 	// A field that no manifest sets is not drift.
 	c.runKubectl(third, "annotate", "deployment/web", "example.com/owner=someone")

@@ -39,9 +39,10 @@ func TestRollout_WaitsForJobBeyondGroupTimeout(t *testing.T) {
 		ended := w.start(t, s)
 		time.Sleep(2 * w.specs[0].Settle)
 		w.expect(t, "job/n/a", "1 - -", imageField)
+		expectText(t, w.newestRollout(t).Members[0].Reason, "job a: 0 of 1 pods have succeeded")
 		w.setBehavior("shop-00", "")
 		expectText(t, <-ended, "")
-		expectText(t, s.log(), "waiting for shop-00: job a: 0 of 1 pods have succeeded", "succeeded in 3 of 3")
+		expectText(t, s.log(), "waiting for shop-00: NotReady", "succeeded in 3 of 3")
 	})
 }
 

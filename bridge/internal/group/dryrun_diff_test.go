@@ -30,7 +30,7 @@ func expectSummary(t *testing.T, r *diff.Report, want ...string) {
 	}
 }
 
-func TestPreflightDiff_IsLoggedBeforeFirstWaveAndStored(t *testing.T) {
+func TestPreflightDiff_IsStoredBeforeFirstWaveAndNotLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(20)
 		w.kubectl("*", applyWeb("web:2.4.0"), applyCommand(configMap("same", "1")))
@@ -39,8 +39,8 @@ func TestPreflightDiff_IsLoggedBeforeFirstWaveAndStored(t *testing.T) {
 		s := deployStage(applyCommand(configMap("same", "1")), applyCommand(configMap("new", "1")),
 			applyWeb("web:2.4.1"))
 		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
-			if op.GetApply() != nil && !strings.Contains(s.log(), "diff: unchanged") {
-				t.Errorf("a member was changed before the diff was logged:\n%s", s.log())
+			if op.GetApply() != nil && !strings.Contains(w.storedSummary(s), "2.4.0") {
+				t.Error("a member was changed before the diff was stored")
 			}
 			return nil, "", nil
 		}
@@ -51,8 +51,9 @@ func TestPreflightDiff_IsLoggedBeforeFirstWaveAndStored(t *testing.T) {
 			"unchanged: configmap/n/same",
 		}
 		expectSummary(t, w.storedDiff(t, s), want...)
-		before, _, _ := strings.Cut(s.log(), "wave 1")
-		expectText(t, before, "group shops: diff: "+strings.Join(want, "\ngroup shops: diff: "))
+		if strings.Contains(s.log(), "2.4.0") {
+			t.Errorf("the task log has a live value:\n%s", s.log())
+		}
 	})
 }
 
@@ -83,7 +84,7 @@ func TestPreflightDiff_CoversEachOperation(t *testing.T) {
 			w.kubectl("*", applyWeb("web:1"), applyWeb("web:2"), applyCommand(workload("Job", "migrate", "job:1")))
 			s := deployStage(c.commands...)
 			w.mustRollOut(t, s)
-			expectText(t, s.log(), c.want)
+			expectText(t, strings.Join(w.storedDiff(t, s).Summary(), "\n"), c.want)
 		})
 	}
 }
@@ -146,8 +147,5 @@ func TestPreflightDiff_SurvivesResume(t *testing.T) {
 		time.Sleep(time.Second)
 		w.mustRollOut(t, s)
 		expectSummary(t, w.storedDiff(t, s), "deployment/n/web: 3 clusters: template.image 1 → 2")
-		if n := strings.Count(s.log(), "diff:"); n != 1 {
-			t.Errorf("the diff was logged %d times, want once", n)
-		}
 	})
 }

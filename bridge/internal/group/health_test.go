@@ -156,7 +156,7 @@ func TestRollout_FailsMembersAfterTheirLimit(t *testing.T) {
 		problem := w.rollOut(t, s)
 		expectText(t, problem, "deployment web: crash loop; not resolved within 12s",
 			" in shop-00 and shop-01; same reason in shop-02")
-		expectText(t, s.log(), "waiting for 3 clusters: deployment web: crash loop in shop-00, shop-01 and shop-02")
+		expectText(t, s.log(), "waiting for 3 clusters: NotReady in shop-00, shop-01 and shop-02")
 		if elapsed := time.Since(start).Truncate(time.Second); elapsed != policy.FailAfter {
 			t.Errorf("the rollout failed after %s", elapsed)
 		}

@@ -54,10 +54,11 @@ func TestSoak_DelaysNextWave(t *testing.T) {
 		time.Sleep(time.Second)
 		w.setConnected("shop-00", false)
 		time.Sleep(50 * time.Second)
+		expectText(t, w.newestRollout(t).Members[0].Reason, "soak paused: deployment web: ", "its agent is not connected")
 		w.setConnected("shop-00", true)
 		w.expectSoakEndsIn(t, 30*time.Second)
 		expectText(t, <-ended, "")
-		expectText(t, s.log(), "shop-00: soak paused: deployment web: ", "its agent is not connected")
+		expectText(t, s.log(), "shop-00: Disconnected")
 	})
 	runWithSoak(t, "bridge down", func(t *testing.T, w *fixture) {
 		s := deployStage(applyWeb("1"))

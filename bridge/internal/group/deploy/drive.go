@@ -155,7 +155,7 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 		if a.State.Stopping && a.State.ReasonCode != reasoncode.Superseded {
 			d.startProbes()
 		}
-		d.publishDiff(a.State)
+		d.foldDiff(a.State)
 		d.writesInFlight++
 		d.actionGoroutines.Go(func() {
 			signals, err := d.saver.save(d.workCtx, a)

@@ -34,9 +34,9 @@ func (d *rolloutDiff) collect(add func(*diff.Collector)) {
 	add(d.collector)
 }
 
-// publishDiff folds the members' diffs and writes the report to the task log. It must run before each Save action, and
-// has an effect only before the first one, which follows the dry runs and precedes the first change.
-func (e *execution) publishDiff(state rollout.State) {
+// foldDiff folds the members' diffs. It must run before each Save action, and has an effect only before the first
+// one, which follows the dry runs and precedes the first change.
+func (e *execution) foldDiff(state rollout.State) {
 	e.diff.mu.Lock()
 	collector := e.diff.collector
 	e.diff.collector = nil
@@ -50,11 +50,6 @@ func (e *execution) publishDiff(state rollout.State) {
 		}
 	}
 	e.diff.report = collector.Report()
-	if state.Outcome == rollout.Running && e.onProgress != nil {
-		for _, line := range e.diff.report.Summary() {
-			e.onProgress("group " + e.Spec.Name + ": diff: " + line)
-		}
-	}
 }
 
 // memberDiff is the diff of one member while its dry run is in progress.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 func crashingMembers(count int, phase Phase) (members []Member) {
@@ -55,9 +57,9 @@ func TestStateError_NamesProgressingMembersWithTheSameReason(t *testing.T) {
 func TestStateProgress_FoldsAndLimitsReasons(t *testing.T) {
 	s := State{StartedWaveCount: 1, Members: crashingMembers(6, Progressing)}
 	for i := 2; i < len(s.Members); i++ {
-		s.Members[i].Problem = Problem{Reason: "other"}
+		s.Members[i].Problem = Problem{Reason: "live text", ReasonCode: reasoncode.Code(fmt.Sprint("Code", i))}
 	}
-	const want = "waiting for 6 clusters: crash loop in prod-1 and prod-2; prod-3: other; prod-4: other; … and 2 more"
+	const want = "waiting for 6 clusters: Progressing in prod-1 and prod-2; prod-3: Code2; prod-4: Code3; … and 2 more"
 	if got := s.Progress(); !strings.HasSuffix(got, want) {
 		t.Errorf("got %q, want the suffix %q", got, want)
 	}

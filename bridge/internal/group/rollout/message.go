@@ -107,7 +107,8 @@ func (s State) Warnings(detailed bool) (warnings []string) {
 }
 
 // Progress returns a one-line progress message for a running rollout. If the rollout is waiting or stopping, the
-// message is the reason. Otherwise, it is empty before the first wave.
+// message is the reason. Otherwise, it is empty before the first wave. It has only the reason codes of members, because
+// Gate serves the task log to users who cannot read those members.
 func (s State) Progress() string {
 	if s.Reason != "" || s.StartedWaveCount == 0 {
 		return s.Reason
@@ -139,7 +140,8 @@ func (s State) Progress() string {
 	var waiting []Member
 	for _, m := range s.Members {
 		if (m.Phase == Progressing || m.Phase == Soaking || m.Phase == Verifying) && m.Reason != "" {
-			waiting = append(waiting, m)
+			code := string(cmp.Or(m.ReasonCode, reasoncode.Progressing))
+			waiting = append(waiting, Member{Name: m.Name, Problem: Problem{Reason: code, Summary: code}})
 		}
 	}
 	reasons := strings.Join(LimitReasons(SummarizeReasons(waiting), maxProgressReasons), "; ")

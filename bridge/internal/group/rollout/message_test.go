@@ -47,7 +47,7 @@ func TestStateWarnings_NameSkippedAndFailedMembers(t *testing.T) {
 }
 
 func TestStateProgress_DescribesCurrentWave(t *testing.T) {
-	const want = "wave 2 of 3: 0 of 2 clusters done, 1 failed; waiting for c: 0 of 1 ready"
+	const want = "wave 2 of 3: 0 of 2 clusters done, 1 failed; waiting for c: Progressing"
 	if got := secondWave().Progress(); got != want {
 		t.Errorf("Progress = %q, want %q", got, want)
 	}

@@ -46,6 +46,7 @@ final class GroupOperation implements AtomicOperation<Object> {
   private String id = UUID.randomUUID().toString().replace("-", "");
   private boolean hasWarnedAboutSize;
   private Task task;
+  private RolloutLog taskLog;
   private long startedAt;
   /** The user's latest {@code UserAccess}, and when it was looked up, in nanoseconds. */
   private volatile Map<String, Object> access;
@@ -92,6 +93,7 @@ final class GroupOperation implements AtomicOperation<Object> {
   public Object operate(List<Object> priorOutputs) {
     startedAt = System.nanoTime();
     task = TaskRepository.threadLocalTask.get();
+    taskLog = new RolloutLog(task, System::nanoTime);
     try {
       if (checkpoint != null) {
         task.updateStatus(START_PHASE, "group " + group + ": starting rollout " + id);
@@ -111,6 +113,7 @@ final class GroupOperation implements AtomicOperation<Object> {
     this.recorded = recorded;
     mayHaveStarted = !checkpoint.plans.isEmpty();
     task = TaskRepository.threadLocalTask.get();
+    taskLog = new RolloutLog(task, System::nanoTime);
     return run(new ArrayList<>());
   }
 
@@ -161,7 +164,7 @@ final class GroupOperation implements AtomicOperation<Object> {
     List<CommandResult> outputs = new ArrayList<>();
     result.path("outputs").forEach(o -> outputs.add(new CommandResult(decodeBase64(o.path("stdout")),
         decodeBase64(o.path("stderr")), o.path("code").asInt() == 0)));
-    outputs.forEach(output -> TaskWarnings.addToTaskLog(output.error));
+    outputs.forEach(output -> taskLog.addWarnings(output.error));
     return plans.replay(result.path("member").asText(), outputs);
   }
 
@@ -208,7 +211,7 @@ final class GroupOperation implements AtomicOperation<Object> {
       } catch (IOException e) {
         if (first) {
           log.warn("Fairlead: the rollout to group \"{}\" is waiting for the bridge: {}", group, e.getMessage());
-          logEntry(START_PHASE, "group " + group + ": waiting for the bridge: " + e.getMessage());
+          taskLog.addProgress(START_PHASE, "group " + group + ": waiting for the bridge: " + e.getMessage());
         }
         if (e.getCause() instanceof BridgeClient.RejectedException || !awaitRetry(startedAt)) {
           throw bridgeFailure(e.getMessage(), e);
@@ -222,7 +225,7 @@ final class GroupOperation implements AtomicOperation<Object> {
     byte[] content = checkpoint == null ? new byte[0] : checkpoint.encode();
     if (checkpoint != null && content.length == 0 && !hasWarnedAboutSize) {
       hasWarnedAboutSize = true;
-      logProgress("Warning: group " + group + ": the stage exceeds " + (Checkpoint.MAX_BYTES >> 20)
+      taskLog.add("Warning: group " + group + ": the stage exceeds " + (Checkpoint.MAX_BYTES >> 20)
           + " MiB after compression, so it fails if Clouddriver restarts; split it into smaller stages");
     }
     lease.save(id, ageMillis(), content);
@@ -244,7 +247,7 @@ final class GroupOperation implements AtomicOperation<Object> {
             disconnectedAt = 0;
           }
           if (frame.has("log")) {
-            logProgress(frame.get("log").asText());
+            taskLog.add(frame.get("log").asText());
           }
           if (frame.has("plan") || frame.has("result")) {
             stream.drain();
@@ -303,19 +306,6 @@ final class GroupOperation implements AtomicOperation<Object> {
   private void logWait(String reason) {
     String service = access.equals(UserAccess.UNKNOWN) && executor.userAccess.isFiatEnabled() ? "Fiat" : "the bridge";
     log.warn("Fairlead: the rollout to group \"{}\" is waiting for {}: {}", group, service, reason);
-    logProgress("group " + group + ": waiting for " + service + ": " + reason);
-  }
-
-  private void logProgress(String line) {
-    logEntry(PHASE, line);
-  }
-
-  private void logEntry(String phase, String line) {
-    try {
-      task.updateStatus(phase, DisplayText.disableExpressions(line));
-    } catch (RuntimeException e) {
-      // The task database is unavailable, and the rollout continues. The line can quote a Secret, so do not log it.
-      log.warn("Fairlead: failed to add rollout progress to the task log: {}", e.getClass().getName());
-    }
+    taskLog.add("group " + group + ": waiting for " + service + ": " + reason);
   }
 }

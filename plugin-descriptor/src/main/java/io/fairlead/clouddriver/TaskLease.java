@@ -145,7 +145,8 @@ final class TaskLease {
       return result;
     } catch (InvocationTargetException | RuntimeException e) {
       boolean isProgress = name.equals("updateStatus")
-          && (GroupOperation.PHASE.equals(arguments[0]) || GroupOperation.START_PHASE.equals(arguments[0]));
+          && (GroupOperation.PHASE.equals(arguments[0]) || GroupOperation.START_PHASE.equals(arguments[0])
+              || RolloutLog.WARNING_PHASE.equals(arguments[0]));
       if (!isProgress && state == State.HELD) {
         // The task repository is unavailable, and the operation ends. The next holder records the true result.
         hasFailedWrite = true;

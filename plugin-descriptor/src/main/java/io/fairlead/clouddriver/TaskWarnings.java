@@ -8,7 +8,7 @@ import org.slf4j.LoggerFactory;
 /** Adds the warnings of successful commands to the current task's log. Clouddriver itself discards them. */
 final class TaskWarnings {
   private static final Logger log = LoggerFactory.getLogger(TaskWarnings.class);
-  private static final String PREFIX = "Warning: ";
+  static final String PREFIX = "Warning: ";
   /** Limits are needed because Deck shows each line in full, and the whole task is saved on every update. */
   private static final int MAX_WARNINGS = 10;
   private static final int MAX_WARNING_LENGTH = 1000;

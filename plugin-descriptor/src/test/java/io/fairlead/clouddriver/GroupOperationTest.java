@@ -266,7 +266,7 @@ class GroupOperationTest {
     bridge.rollouts.add(frames("{'result':{'member':'b','outputs':[{'stdout':'" + base64("live config") + "'},"
         + "{'stdout':'" + base64("live web") + "','stderr':'" + base64("Warning: deprecated\n") + "'}]}}"));
     assertEquals("live config, live web", operate(this::deploy));
-    assertTrue(taskLog().contains("FAIRLEAD_ROLLOUT Warning: deprecated"), taskLog().toString());
+    assertTrue(taskLog().contains("FAIRLEAD_WARNING Warning: deprecated"), taskLog().toString());
   }
 
   @Test
