@@ -7,36 +7,51 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
-// getAccounts lists the groups, and the accounts and groups that are stale or frozen.
-func (v *Views) getAccounts(user *clouddriverv1.UserAccess, listMembers bool) *response {
+// getAccounts lists the accounts and groups that are stale or frozen.
+func (v *Views) getAccounts(user *clouddriverv1.UserAccess) *response {
 	view, pausedAt := &clouddriverv1.AccountsView{}, v.Accounts.PausedAccounts()
-	isHidden := func(a call.Account) bool { return !registry.CanRead(user, a.Declaration) }
 	all, _ := v.Groups.Accounts.List()
-	names := registry.AccountNames(slices.DeleteFunc(slices.Clone(all), isHidden))
-	groupNames := registry.AccountNames(v.Groups.GroupAccounts())
-	for _, spec := range v.Groups.Specs() {
-		members := registry.MembersOf(&spec, all)
-		if slices.Contains(groupNames, spec.Name) && !slices.ContainsFunc(members, isHidden) {
-			names = append(names, spec.Name)
-			group := &clouddriverv1.AccountsView_GroupSummary{Name: spec.Name, MemberCount: uint32(len(members))}
-			if listMembers {
-				group.Members = registry.AccountNames(members)
-			}
-			view.Groups = append(view.Groups, group)
+	for _, account := range all {
+		name := account.Declaration.GetName()
+		if notice := v.newNotice(name, pausedAt[name]); notice != nil && registry.CanRead(user, account.Declaration) {
+			view.Notices = append(view.Notices, notice)
 		}
 	}
-	for _, name := range names {
-		if notice := v.newNotice(name, pausedAt[name]); notice != nil {
+	for _, spec := range v.Groups.Specs() {
+		if notice := v.newNotice(spec.Name, time.Time{}); notice != nil && v.readableMembers(user, &spec, all) != nil {
 			view.Notices = append(view.Notices, notice)
 		}
 	}
 	return &response{View: &clouddriverv1.GetDeckViewResponse_Accounts{Accounts: view}}
+}
+
+// getMembers lists the groups with their members.
+func (v *Views) getMembers(user *clouddriverv1.UserAccess) *response {
+	view := &clouddriverv1.AccountsView{}
+	all, _ := v.Groups.Accounts.List()
+	for _, spec := range v.Groups.Specs() {
+		if members := v.readableMembers(user, &spec, all); members != nil {
+			view.Groups = append(view.Groups, &clouddriverv1.AccountsView_GroupSummary{Name: spec.Name, Members: members})
+		}
+	}
+	return &response{View: &clouddriverv1.GetDeckViewResponse_Accounts{Accounts: view}}
+}
+
+// readableMembers returns the members of a group, or nil if the group is hidden or the user cannot read all of them.
+func (v *Views) readableMembers(user *clouddriverv1.UserAccess, spec *groupspec.Spec, all []call.Account) []string {
+	members := registry.MembersOf(spec, all)
+	if slices.ContainsFunc(members, func(a call.Account) bool { return !registry.CanRead(user, a.Declaration) }) ||
+		!v.Groups.IsGroup(spec.Name) {
+		return nil
+	}
+	return registry.AccountNames(members)
 }
 
 // newNotice returns nil unless an account is stale or frozen.

@@ -59,8 +59,10 @@ func (v *Views) Get(ctx context.Context, r *clouddriverv1.GetDeckViewRequest) *c
 		return newProblem(reasoncode.Unreachable, "the bridge has not loaded its accounts yet")
 	case r.GetAccess().GetSource() == clouddriverv1.UserAccess_SOURCE_UNSPECIFIED:
 		return newProblem(reasoncode.Unreachable, registry.ErrRolesUnknown.Error())
-	case name == "fairlead-accounts" || name == "fairlead-members":
-		return v.getAccounts(r.GetAccess(), name == "fairlead-members")
+	case name == "fairlead-accounts":
+		return v.getAccounts(r.GetAccess())
+	case name == "fairlead-members":
+		return v.getMembers(r.GetAccess())
 	case name == "fairlead-group":
 		return v.getGroup(r)
 	case name == "fairlead-rollout" && strings.Contains(stage, "_"):

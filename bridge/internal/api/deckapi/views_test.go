@@ -78,11 +78,13 @@ func TestViews_ShowOnlyWhatUserCanRead(t *testing.T) {
 	}
 	// A key is USER/ACCOUNT/APPLICATION/VIEW. A text that starts with "!" must be absent.
 	for path, texts := range map[string]string{
-		"dev/eu/shop/fairlead-accounts": "name:eu,memberCount:4 !world !vault !eu-current " +
+		"dev/eu/shop/fairlead-accounts": "!world !vault !eu-current " +
 			"eu-degraded,staleCode:Degraded} staleCode:Paused,staleSince:1970-01-01T00:02:00Z " +
 			"staleCode:Disconnected,staleSince:1970-01-01T00:01:00Z,agent:agent-1 " +
 			"account:eu,frozenUntil:1970-01-01T00:00:01Z,frozenBy:admin,freezeReason:holiday",
-		"ops/eu/shop/fairlead-accounts":        "name:world,memberCount:5 vault,staleCode:Disconnected",
+		"ops/eu/shop/fairlead-accounts":        "account:world vault,staleCode:Disconnected",
+		"dev/eu/shop/fairlead-members":         "name:eu,members:[eu-current, !world",
+		"ops/eu/shop/fairlead-members":         "name:world,members: vault]",
 		"unknown/eu/shop/fairlead-accounts":    "Unreachable !eu-",
 		"dev/eu/shop/fairlead-group":           "waves: eu-current eu-paused",
 		"dev/world/shop/fairlead-group":        "Forbidden !vault",

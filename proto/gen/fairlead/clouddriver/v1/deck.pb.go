@@ -274,7 +274,8 @@ func (x *RolloutView) GetHasVerification() bool {
 
 // AccountsView omits the accounts and groups that the user cannot read.
 type AccountsView struct {
-	state  protoimpl.MessageState       `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Set only in the view "fairlead-members", from which Clouddriver fills Deck's resource pickers.
 	Groups []*AccountsView_GroupSummary `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	// Only the accounts and groups that are stale or frozen.
 	Notices       []*AccountsView_Notice `protobuf:"bytes,2,rep,name=notices,proto3" json:"notices,omitempty"`
@@ -389,11 +390,9 @@ func (x *GroupView) GetProblem() string {
 }
 
 type AccountsView_GroupSummary struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
-	Name        string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	MemberCount uint32                 `protobuf:"varint,2,opt,name=member_count,json=memberCount,proto3" json:"member_count,omitempty"`
-	// Set only in the view "fairlead-members", from which Clouddriver fills Deck's resource pickers.
-	Members       []string `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Members       []string               `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -433,13 +432,6 @@ func (x *AccountsView_GroupSummary) GetName() string {
 		return x.Name
 	}
 	return ""
-}
-
-func (x *AccountsView_GroupSummary) GetMemberCount() uint32 {
-	if x != nil {
-		return x.MemberCount
-	}
-	return 0
 }
 
 func (x *AccountsView_GroupSummary) GetMembers() []string {
@@ -564,14 +556,13 @@ const file_fairlead_clouddriver_v1_deck_proto_rawDesc = "" +
 	"\arollout\x18\x01 \x01(\v2\x1a.fairlead.admin.v1.RolloutR\arollout\x12\x1f\n" +
 	"\vconsole_url\x18\x02 \x01(\tR\n" +
 	"consoleUrl\x12)\n" +
-	"\x10has_verification\x18\x03 \x01(\bR\x0fhasVerification\"\x9b\x04\n" +
+	"\x10has_verification\x18\x03 \x01(\bR\x0fhasVerification\"\xf8\x03\n" +
 	"\fAccountsView\x12J\n" +
 	"\x06groups\x18\x01 \x03(\v22.fairlead.clouddriver.v1.AccountsView.GroupSummaryR\x06groups\x12F\n" +
-	"\anotices\x18\x02 \x03(\v2,.fairlead.clouddriver.v1.AccountsView.NoticeR\anotices\x1a_\n" +
+	"\anotices\x18\x02 \x03(\v2,.fairlead.clouddriver.v1.AccountsView.NoticeR\anotices\x1a<\n" +
 	"\fGroupSummary\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
-	"\fmember_count\x18\x02 \x01(\rR\vmemberCount\x12\x18\n" +
-	"\amembers\x18\x03 \x03(\tR\amembers\x1a\x95\x02\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\amembers\x18\x02 \x03(\tR\amembers\x1a\x95\x02\n" +
 	"\x06Notice\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1d\n" +
 	"\n" +
