@@ -42,6 +42,11 @@ func TestExtensions_KeepDeckWorking(t *testing.T) {
 			b.wantText("Deck's deployStatus")
 		}
 	})
+	b.test("a URL without a tab shows the rollout", func(b browser) {
+		b.do(`const [tab] = core.Registry.pipeline.getStageConfig(stage).executionDetailsSections;
+			render(h(tab, {name: tab.title, application, execution, stage}))`)
+		b.wantText("group shops: planning")
+	})
 	const override = `core.overridesComponent(() => "Other banners", "core.insight.banners")`
 	b.testWithSetup("another plugin keeps its banner", override, func(b browser) {
 		b.do("showBanners()")

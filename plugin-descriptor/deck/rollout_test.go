@@ -12,10 +12,10 @@ import (
 func TestRolloutTab_ExplainsRollout(t *testing.T) {
 	b := startBrowser(t)
 	b.test("running", func(b browser) {
-		b.do(`log.push({phase: "FAIRLEAD_WARNING", status: "v1beta1 is deprecated"})`)
+		b.do(`log.push({phase: "FAIRLEAD_WARNING", status: "Warning: v1beta1 is deprecated"})`)
 		b.showRollout(newRollout())
 		b.wantText("Tabs: rollout, deployStatus, taskStatus.", "1 of 3 clusters changed Running", "image 2.4.0 → 2.4.1",
-			"Wave 1 of 2: soaking, 3m 30s of 5m left", "v1beta1 is deprecated",
+			"Wave 1 of 2: soaking, 3m 30s of 5m left", "WARNINGS v1beta1 is deprecated",
 			"Wave 2 · 2 pending 1 at a time eu-1 eu-2",
 			"1 resource unchanged", "deployment/shop/web 2 clusters to update", "1 cluster (eu-2)", "value hidden")
 		b.wantElements(`a[href$="/console/rollouts/r1"]`, 1)

@@ -20,7 +20,7 @@ interface StateService {
 export interface SectionProps {
   name: string;
   /** The title of the selected tab. It is null when the stage's panel opens. */
-  current: string | null;
+  current?: string | null;
   application: Application;
   execution: { id: string; status: string };
   stage: Stage;

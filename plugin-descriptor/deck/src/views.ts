@@ -57,7 +57,6 @@ const rollout = message({
   abortEffect: string,
   waves: repeated(wave),
   withoutWave: repeated(member),
-  waveWarnings: repeated(string),
   diff: optional(diff),
   rollback: optional(rollback),
 });

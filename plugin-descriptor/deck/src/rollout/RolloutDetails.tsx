@@ -33,7 +33,7 @@ export function RolloutDetails({ view, stage }: { view: View<'rollout'>; stage: 
         <MemberReasons rollout={rollout} />
       </section>
       {rollout.rollback && <RollbackResults rollback={rollout.rollback} />}
-      <Warnings warnings={[...rollout.waveWarnings, ...readWarnings(stage)]} />
+      <Warnings warnings={readWarnings(stage)} />
       <div className="fl-columns">
         <Waves view={view} clusters={clusters} />
         {rollout.diff && <Changes diff={rollout.diff} />}

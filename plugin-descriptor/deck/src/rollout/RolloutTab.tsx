@@ -14,12 +14,14 @@ const maxLogLines = 30;
 
 export function RolloutTab(props: SectionProps) {
   const { name, current, stage } = props;
+  // Deck highlights the first tab if the URL names none.
+  const isSelected = current === name || current === undefined;
   return (
     <>
       <ErrorBoundary>
         <SelectWhenAdded {...props} />
       </ErrorBoundary>
-      {name === current && (
+      {isSelected && (
         <div className="step-section-details fl-tab">
           <ErrorBoundary
             key={stage.id}

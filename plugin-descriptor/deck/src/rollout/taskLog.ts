@@ -13,6 +13,7 @@ function readEntries(stage: Stage | undefined, ...phases: unknown[]): string[] {
 
 export const readProgress = (stage?: Stage) => readEntries(stage, 'FAIRLEAD_START', 'FAIRLEAD_ROLLOUT');
 
-export const readWarnings = (stage: Stage) => readEntries(stage, 'FAIRLEAD_WARNING');
+export const readWarnings = (stage: Stage) =>
+  readEntries(stage, 'FAIRLEAD_WARNING').map((text) => text.replace(/^Warning: /, ''));
 
 export const isGroupStage = (stage?: Stage) => readProgress(stage).length > 0;
