@@ -64,7 +64,8 @@ func newPlaceholder(key cats.Key, message string) map[string]any {
 		"apiVersion": placeholderAPIVersion,
 		"kind":       strings.ToUpper(kind[:1]) + kind[1:],
 		"metadata":   object{"name": key.Name, "namespace": key.Scope, "annotations": object{}, "labels": object{}},
-		"spec":       object{},
+		// Deck's Scale dialog starts with this count, which a scale rejects. A missing count would scale to zero.
+		"spec": object{"replicas": -1},
 		"status": object{"loadBalancer": object{},
 			"conditions": []object{{"type": disconnectedReason, "status": "Unknown", "message": message}}},
 	}

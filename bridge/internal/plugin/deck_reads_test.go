@@ -36,6 +36,7 @@ func TestExecute_ReplacesDisconnectedResultOnlyForDeck(t *testing.T) {
 	}{
 		{args: get, fromDeck: true, checked: true, succeeds: true, stdout: `Agent \"edge\" of account \"prod\"`},
 		{args: get, fromDeck: true, checked: true, succeeds: true, stdout: placeholderAPIVersion},
+		{args: get, fromDeck: true, checked: true, succeeds: true, stdout: `"replicas":-1`},
 		{args: "-o json get event", fromDeck: true, succeeds: true, stdout: `"items":[]`},
 		{args: "top pod web", fromDeck: true, succeeds: true},
 		{args: get, checked: true},

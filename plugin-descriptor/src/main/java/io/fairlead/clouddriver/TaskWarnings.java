@@ -9,7 +9,7 @@ import org.slf4j.LoggerFactory;
 final class TaskWarnings {
   private static final Logger log = LoggerFactory.getLogger(TaskWarnings.class);
   static final String PREFIX = "Warning: ";
-  /** Limits are needed because Deck shows each line in full, and the whole task is saved on every update. */
+  /** Limits are needed because the whole task is saved on every update. */
   private static final int MAX_WARNINGS = 10;
   private static final int MAX_WARNING_LENGTH = 1000;
 
