@@ -85,9 +85,26 @@ func (c *Collector) Add(account string, ref plan.Ref, r Result) {
 	if c.collectedBytes > maxCollectedBytes {
 		kept = 0
 	}
-	r.Changes, r.OmittedChanges = slices.Clone(r.Changes[:kept]), len(r.Changes)-kept
+	r.Changes, r.OmittedChanges = selectChanges(r.Changes, kept), len(r.Changes)-kept
 	r.Note = Sanitize(truncate.Message(r.Note, maxNoteLength))
 	c.collectedBytes += c.resources[ref].add(r, account)
+}
+
+// selectChanges returns a copy of n changes. It omits labels and annotations first, and then hidden values.
+func selectChanges(changes []Change, n int) []Change {
+	rank := func(c Change) int {
+		switch {
+		case strings.Contains(c.Path, "metadata."):
+			return 2
+		case c.Hidden:
+			return 1
+		}
+		return 0
+	}
+	if n < len(changes) {
+		changes = slices.SortedStableFunc(slices.Values(changes), func(a, b Change) int { return rank(a) - rank(b) })
+	}
+	return slices.Clone(changes[:n])
 }
 
 // AddNotCompared records an account that has no results.

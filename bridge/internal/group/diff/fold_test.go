@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -106,5 +107,19 @@ func TestReport_IsBoundedAndKeepsFlagsOfOmittedParts(t *testing.T) {
 	}
 	if first := report.Resources[0].Variants[0]; accounts != clusters || len(first.Changes)+first.OmittedChanges != 20 {
 		t.Errorf("the first resource has %d accounts and the variant %+v", accounts, first)
+	}
+}
+
+func TestCollector_KeepsImageAmongManyChanges(t *testing.T) {
+	image := Change{Path: "spec.template.spec.containers[web].image", Field: "image", Before: "1", After: "2"}
+	changes := slices.Concat(
+		slices.Repeat([]Change{{Path: "metadata.annotations.a", Hidden: true}}, 20),
+		slices.Repeat([]Change{{Path: "spec.template.metadata.labels.a", After: "b"}}, 20),
+		slices.Repeat([]Change{{Path: "spec.template.spec.containers[web].env[A]", Hidden: true}}, 20),
+		[]Change{image})
+	var c Collector
+	c.Add("a", plan.Ref{Kind: "deployment", Name: "web"}, Result{Action: Updated, Changes: changes})
+	if v := c.Report().Resources[0].Variants[0]; !slices.Contains(v.Changes, image) || v.OmittedChanges == 0 {
+		t.Errorf("got %+v, want the image and some omitted changes", v)
 	}
 }
