@@ -15,6 +15,8 @@ func TestFindStageRollout_ReturnsNewestRunOfStage(t *testing.T) {
 				s := deployStage(applyWeb(stageID)).inPipeline(execution + ":" + stageID + ":3")
 				w.mustRollOut(t, s)
 				want[stageID] = s.id
+				cleanup := newStage("CleanupArtifacts", inNamespace("delete configMap/a-v000 --ignore-not-found=true"))
+				w.mustRollOut(t, cleanup.inPipeline(execution+":"+stageID+":9"))
 			}
 			for stageID, id := range want {
 				got, err := w.groups().Statuses.FindStageRollout(t.Context(), "shops", execution, stageID)

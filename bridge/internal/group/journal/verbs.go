@@ -16,6 +16,7 @@ const (
 	EnableVerb  = "enable"
 	DisableVerb = "disable"
 	UndoVerb    = "undo rollout"
+	CleanupVerb = "cleanup artifacts"
 )
 
 var camelCaseWordPattern = regexp.MustCompile(`[A-Z][a-z]*`)

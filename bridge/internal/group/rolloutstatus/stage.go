@@ -4,10 +4,12 @@ import (
 	"context"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// FindStageRollout returns the newest rollout of one of Orca's stages, or nil if there is none.
+// FindStageRollout returns the newest rollout of one of Orca's stages, or nil if there is none. It ignores the removal
+// of old versions with which a Deploy stage ends.
 func (s *Reader) FindStageRollout(ctx context.Context, group, executionID, stageID string) (*Status, error) {
 	rows, err := s.Journal.PipelineRollouts(ctx, group, executionID)
 	prefix := executionID + ":" + stageID + ":"
@@ -20,7 +22,7 @@ func (s *Reader) FindStageRollout(ctx context.Context, group, executionID, stage
 			}
 			header = record.Detail.Caller.Execution
 		}
-		if !strings.HasPrefix(header, prefix) {
+		if !strings.HasPrefix(header, prefix) || row.Verb == journal.CleanupVerb {
 			continue
 		}
 		list, err := s.decodeStatuses(ctx, []store.Rollout{row})
