@@ -14,10 +14,11 @@ func TestRolloutTab_ExplainsRollout(t *testing.T) {
 	b.test("running", func(b browser) {
 		b.do(`log.push({phase: "FAIRLEAD_WARNING", status: "Warning: v1beta1 is deprecated"})`)
 		b.showRollout(newRollout())
-		b.wantText("Tabs: rollout, deployStatus, taskStatus.", "1 of 3 clusters changed Running", "image 2.4.0 → 2.4.1",
-			"Wave 1 of 2: soaking, 3m 30s of 5m left", "WARNINGS v1beta1 is deprecated",
-			"Wave 2 · 2 pending 1 at a time eu-1 eu-2",
-			"1 resource unchanged", "deployment/shop/web 2 clusters to update", "1 cluster (eu-2)", "value hidden")
+		b.wantText("Tabs: rollout, deployStatus, taskStatus.", "1 of 3 clusters changed Running",
+			"image 2.4.0 → 2.4.1", "Wave 1 of 2: soaking, 3m 30s of 5m left",
+			"Wave 2 · 2 pending 1 at a time eu-1 eu-2", "1 resource unchanged",
+			"deployment/shop/web 2 clusters to update", "1 cluster (eu-2)", "value hidden",
+			"WARNINGS v1beta1 is deprecated")
 		b.wantElements(`a[href$="/console/rollouts/r1"]`, 1)
 		b.wantAccessible()
 	})

@@ -73,7 +73,8 @@ function nameAccounts({ accounts, accountCount }: Variant): string {
 }
 
 function VariantChanges({ variant, isMajority }: { variant: Variant; isMajority: boolean }) {
-  const { accountCount, action, also, changes, note, omittedChanges } = variant;
+  const { accountCount, action, also, note, omittedChanges } = variant;
+  const changes = [...variant.changes].sort((a, b) => Number(a.hidden) - Number(b.hidden));
   return (
     <div className="fl-variant">
       <p>

@@ -30,14 +30,13 @@ export function RolloutDetails({ view, stage }: { view: View<'rollout'>; stage: 
         </p>
         <Progress clusters={clusters} />
         <Status rollout={rollout} stage={stage} />
-        <MemberReasons rollout={rollout} />
       </section>
       {rollout.rollback && <RollbackResults rollback={rollout.rollback} />}
-      <Warnings warnings={readWarnings(stage)} />
       <div className="fl-columns">
         <Waves view={view} clusters={clusters} />
         {rollout.diff && <Changes diff={rollout.diff} />}
       </div>
+      <Warnings warnings={readWarnings(stage)} />
       <section className="fl-line fl-muted fl-footer">
         <span>
           Group {rollout.group} · rollout {rollout.id}
@@ -60,28 +59,27 @@ function describeOutcome(rollout: Rollout): string {
 }
 
 function Status({ rollout, stage }: { rollout: Rollout; stage: Stage }) {
-  const reason = capitalize(rollout.reason);
-  if (!isRunning(rollout)) {
-    const isFailure = !['complete', 'partial'].includes(rollout.state);
-    const keepsChanges = isFailure && !rollout.rollback && listMembers(rollout).some((m) => m.changed);
-    return reason || keepsChanges ? (
-      <Note tone={isFailure ? 'fail' : 'warn'}>
-        {reason}
-        {keepsChanges && <p>The changed clusters were not rolled back.</p>}
-      </Note>
-    ) : null;
-  }
-  if (stage.status === 'CANCELED') {
-    return (
-      <Note>
-        <b>The stage was canceled.</b> Waiting for the rollout to stop.
-        {rollout.abortEffect === 'rollback-follows' && ' The changed clusters will then be rolled back.'}
-        {rollout.abortEffect === 'changes-kept' && ' The changed clusters keep the change.'}
-        {reason && <p>{reason}</p>}
-      </Note>
-    );
-  }
-  return <Note tone={reason ? 'warn' : 'active'}>{reason || describePosition(rollout)}</Note>;
+  const { state, reason, abortEffect, rollback } = rollout;
+  if (state === 'complete') return <MemberReasons rollout={rollout} />;
+  const isCanceling = isRunning(rollout) && stage.status === 'CANCELED';
+  const isOnTrack = isRunning(rollout) && !isCanceling && !reason;
+  const hasFailed = !isRunning(rollout) && state !== 'partial';
+  return (
+    <Note tone={hasFailed ? 'fail' : isOnTrack ? 'active' : 'warn'}>
+      {isCanceling && (
+        <p>
+          <b>The stage was canceled.</b> Waiting for the rollout to stop.
+          {abortEffect === 'rollback-follows' && ' The changed clusters will then be rolled back.'}
+          {abortEffect === 'changes-kept' && ' The changed clusters keep the change.'}
+        </p>
+      )}
+      <p>{isOnTrack ? describePosition(rollout) : capitalize(reason)}</p>
+      {hasFailed && !rollback && listMembers(rollout).some((m) => m.changed) && (
+        <p>The changed clusters were not rolled back.</p>
+      )}
+      <MemberReasons rollout={rollout} />
+    </Note>
+  );
 }
 
 export function Warnings({ warnings }: { warnings: string[] }) {
