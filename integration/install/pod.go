@@ -83,7 +83,7 @@ func (p *Pod) localizePaths(text string) string {
 		paths[i] = regexp.QuoteMeta(paths[i])
 	}
 	// Match only the start of a path, not the middle of a longer one.
-	mounted := regexp.MustCompile(`(^|[^\w./-])(` + strings.Join(paths, "|") + `)(/|[^\w.-]|$)`)
+	mounted := regexp.MustCompile(`(^|file://|[^\w./-])(` + strings.Join(paths, "|") + `)(/|[^\w.-]|$)`)
 	return mounted.ReplaceAllStringFunc(text, func(found string) string {
 		part := mounted.FindStringSubmatch(found)
 		return part[1] + localDirs[part[2]] + part[3]

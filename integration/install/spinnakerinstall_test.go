@@ -116,12 +116,18 @@ spec:
 	return d, slices.Concat(all, uninstallObjects(t, directory), stagedProfiles(t, profile, asYAML(t, shared)))
 }
 
-func (i installer) halyard(t *testing.T) (*appsv1.Deployment, []*object) {
+// halyardBase returns a user's Halyard directory.
+func halyardBase(t *testing.T) string {
 	t.Helper()
-	directory, all := i.generate(t, "halyard", writeFiles(t, map[string]string{
+	return writeFiles(t, map[string]string{
 		"config":                                 "currentDeployment: default\ndeploymentConfigurations:\n- name: default\n",
 		"default/profiles/clouddriver-local.yml": sqlProfile,
-	}))
+	})
+}
+
+func (i installer) halyard(t *testing.T) (*appsv1.Deployment, []*object) {
+	t.Helper()
+	directory, all := i.generate(t, "halyard", halyardBase(t))
 	var config struct{ DeploymentConfigurations []map[string]any }
 	must.NoError(t, yaml.Unmarshal([]byte(readFile(t, filepath.Join(directory, "halyard/config"))), &config))
 	delete(config.DeploymentConfigurations[0], "name")
