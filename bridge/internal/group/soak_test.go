@@ -54,7 +54,8 @@ func TestSoak_DelaysNextWave(t *testing.T) {
 		time.Sleep(time.Second)
 		w.setConnected("shop-00", false)
 		time.Sleep(50 * time.Second)
-		expectText(t, w.newestRollout(t).Members[0].Reason, "soak paused: deployment web: ", "its agent is not connected")
+		expectText(t, w.newestRollout(t).Members[0].Reason, "soak paused: deployment web: ",
+			"its agent is not connected")
 		w.setConnected("shop-00", true)
 		w.expectSoakEndsIn(t, 30*time.Second)
 		expectText(t, <-ended, "")

@@ -38,7 +38,8 @@ func (v *Views) getMembers(user *clouddriverv1.UserAccess) *response {
 	all, _ := v.Groups.Accounts.List()
 	for _, spec := range v.Groups.Specs() {
 		if members := v.readableMembers(user, &spec, all); members != nil {
-			view.Groups = append(view.Groups, &clouddriverv1.AccountsView_GroupSummary{Name: spec.Name, Members: members})
+			view.Groups = append(view.Groups,
+				&clouddriverv1.AccountsView_GroupSummary{Name: spec.Name, Members: members})
 		}
 	}
 	return &response{View: &clouddriverv1.GetDeckViewResponse_Accounts{Accounts: view}}
