@@ -30,6 +30,8 @@ type bridgeComponent struct {
 	polling bool
 	// fiat is nil unless authorization is enabled.
 	fiat *Service
+	// hasDeck enables the links from Deck to the console.
+	hasDeck bool
 
 	index                                         int
 	name, dir, log, keyFile                       string
@@ -88,6 +90,9 @@ func (b *bridgeComponent) config() map[string]any {
 		"admin":    map[string]any{"address": loopback(b.adminPort), "tokenFile": b.file("admin-token")},
 		"metrics":  map[string]any{"address": loopback(b.metricsPort)},
 		"log":      map[string]any{"level": "info", "format": "text"},
+	}
+	if b.hasDeck {
+		config["admin"].(map[string]any)["externalURL"] = b.info().Admin
 	}
 	if b.fiat != nil {
 		config["fiat"] = map[string]any{"url": b.fiat.URL}

@@ -16,6 +16,7 @@ const (
 	AgentProgram   = "fairlead-agent"
 	CLIProgram     = "fairlead"
 	KubectlProgram = "kubectl"
+	FleetProgram   = "agent-fleet"
 )
 
 // Program returns the path of a Fairlead program or kubectl, for a test that runs it directly. The path is in a
@@ -34,7 +35,7 @@ func Program(t testing.TB, name string) string {
 func FindProgram(ctx context.Context, directory, name string) (string, error) {
 	programs := map[string]build.Program{
 		BridgeProgram: build.Bridge(), AgentProgram: build.Agent(), CLIProgram: build.CLI(),
-		KubectlProgram: build.FastKubectl(),
+		KubectlProgram: build.FastKubectl(), FleetProgram: build.AgentFleet(),
 	}
 	source, ok := programs[name]
 	if !ok {

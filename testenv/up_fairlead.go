@@ -43,7 +43,7 @@ func (u *launcher) startBridge(ctx context.Context, b *bridgeComponent) error {
 		}
 		b.keyFile = first.keyFile
 	}
-	b.fiat = u.env.Fiat
+	b.fiat, b.hasDeck = u.env.Fiat, u.options.Deck
 	spec, err := b.install(program)
 	if err != nil {
 		return err

@@ -49,6 +49,7 @@ type Stage struct {
 		}
 		LastTask struct{ ID string } `json:"kato.last.task.id"`
 		Tasks    []struct {
+			ID        string
 			Exception struct{ Message string }
 			History   []struct{ Status string }
 		} `json:"kato.tasks"`

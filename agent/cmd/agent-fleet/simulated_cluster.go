@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -191,10 +192,12 @@ func (e simulatedExecutor) Run(ctx context.Context, op *linkv1.Operation, output
 		d, err = c.apply(op.GetApply().GetManifests(), false)
 	case dryRun != nil:
 		d, err = c.apply(dryRun.GetManifests(), true)
+	case op.GetList() != nil && !slices.Contains(op.GetList().GetKinds(), string(deploymentType)):
+		_, err = io.WriteString(output, `{"apiVersion":"v1","kind":"List","items":[]}`)
 	default:
 		err = fmt.Errorf("the simulated cluster does not support %T", op.GetOperation())
 	}
-	if err == nil {
+	if err == nil && d.revision != nil {
 		err = d.writeJSON(output)
 	}
 	outcome := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}

@@ -110,6 +110,9 @@ func Bridge() Program {
 // Agent returns the agent program.
 func Agent() Program { return productProgram("fairlead-agent", "agent", "agent/cmd/fairlead-agent") }
 
+// AgentFleet returns the program that runs many agents with fake clusters.
+func AgentFleet() Program { return productProgram("agent-fleet", "agent", "agent/cmd/agent-fleet") }
+
 // Faultnet returns the proxy that injects network faults between agents and bridges.
 func Faultnet() Program {
 	return Program{

@@ -77,7 +77,7 @@ func fullTier(unit []string) Plan {
 			Stage{Steps: append([]Step{
 				suiteStep("failover"), suiteStep("parity"), suiteStep("identity"), suiteStep("migrate"),
 				suiteStep("tenfold"), suiteStep("pipelines"), suiteStep("field"), moduleSuiteStep("operate"),
-				suiteStep("permissions"), suiteStep("node"),
+				suiteStep("permissions"), suiteStep("deck"), suiteStep("node"),
 			}, postgresSteps()...)},
 			Stage{Steps: fullClusterSteps()},
 		),
