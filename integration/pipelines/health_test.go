@@ -142,19 +142,28 @@ func (c *testCase) readStatus(ctx context.Context, rest *testenv.REST, account, 
 	return manifest.Status, err
 }
 
-// awaitDetails waits until the context of a running pipeline's first stage matches a pattern.
+// awaitDetails waits until the details of a running pipeline's first stage match a pattern. These are its context or,
+// for a group, the view of Deck's Rollout tab.
 func (c *testCase) awaitDetails(id, pattern string) {
 	c.t.Helper()
 	matcher := regexp.MustCompile(pattern)
 	e, err := c.orca.Wait(c.ctx, id, func(e *orca.Execution) bool {
 		var raw struct {
-			Stages []struct{ Context json.RawMessage }
+			Application string
+			Stages      []struct {
+				ID      string
+				Context json.RawMessage
+			}
 		}
-		return e.Finished() || c.orca.REST.Get(c.ctx, "/pipelines/"+id, &raw) == nil && len(raw.Stages) > 0 &&
-			matcher.Match(raw.Stages[0].Context)
+		if e.Finished() || c.orca.REST.Get(c.ctx, "/pipelines/"+id, &raw) != nil || len(raw.Stages) == 0 {
+			return e.Finished()
+		}
+		details := raw.Stages[0].Context
+		view := "/manifests/" + c.account + "/" + raw.Application + "/fairlead-rollout_" + id + "_" + raw.Stages[0].ID
+		return (!c.isGroup() || c.env.REST().Get(c.ctx, view, &details) == nil) && matcher.Match(details)
 	})
 	if err != nil || e.Finished() {
-		c.t.Fatalf("want a running stage whose context matches %q, got %v: %v", pattern, e, err)
+		c.t.Fatalf("want a running stage whose details match %q, got %v: %v", pattern, e, err)
 	}
 }
 
