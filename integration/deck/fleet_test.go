@@ -45,6 +45,8 @@ func TestFleet_ShowsRolloutToThousandFakeClusters(t *testing.T) {
 	plugin.do(chromedp.SendKeys(chromedp.CSS(rolloutCard+" input[type=search]"), "0777"))
 	plugin.expect(rolloutCard, "1 matching cluster store-0777 Healthy")
 	plugin.inspect("fleet")
+	// Each of Deck's polls makes Fiat resolve all accounts, so only one Deck stays open.
+	plugin.do(chromedp.Navigate("about:blank"))
 
 	stock := f.browse(withoutPlugin, stageRoute(execution))
 	stock.expect(stagePanel, "Deployment", "stable")
