@@ -58,5 +58,6 @@ func TestGroupSet_ErrorsUseTheTermsOfTheCommand(t *testing.T) {
 	expectOutput(t, set+"--readiness-timeout foo", cmdutil.ExitUsage, `--readiness-timeout: invalid duration "foo"`)
 	expectOutput(t, set+"--wait-for-disconnected=-5m", cmdutil.ExitUsage, "--wait-for-disconnected must not be negative")
 	expectOutput(t, set+"--max-failures=-1", cmdutil.ExitUsage, `"--max-failures" flag: must be a non-negative integer`)
+	expectOutput(t, set+"--dry-run=no", cmdutil.ExitUsage, `"--dry-run" flag: must be true or false`)
 	expectOutput(t, set+"--waves many", cmdutil.ExitUsage, `nothing was changed: waves: invalid value "many"`)
 }

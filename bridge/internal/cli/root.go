@@ -123,9 +123,11 @@ func walkCommands(c *cobra.Command, visit func(*cobra.Command)) {
 }
 
 func explainFlagError(c *cobra.Command, err error) error {
-	if number := (*strconv.NumError)(nil); errors.As(err, &number) && number.Func == "ParseUint" &&
-		errors.Is(err, strconv.ErrSyntax) {
-		err = errors.New(strings.Replace(err.Error(), number.Error(), "must be a non-negative integer", 1))
+	if number := (*strconv.NumError)(nil); errors.As(err, &number) && errors.Is(err, strconv.ErrSyntax) {
+		rules := map[string]string{"ParseUint": "must be a non-negative integer", "ParseBool": "must be true or false"}
+		if rule, found := rules[number.Func]; found {
+			err = errors.New(strings.Replace(err.Error(), number.Error(), rule, 1))
+		}
 	}
 	if unknown := (*pflag.NotExistError)(nil); errors.As(err, &unknown) && unknown.GetSpecifiedName() == "n" &&
 		cmdutil.ShadowsGlobalFlag(c, "namespace") {
