@@ -16,7 +16,7 @@ func TestBanner_ShowsAccountsOfApplication(t *testing.T) {
 	startBrowser(t).test("stale, frozen, unknown and recovered", func(b browser) {
 		b.serve(accountsPath, accountsResponse(
 			&notice{Account: "eu-1", StaleCode: "Disconnected", StaleSince: noon, Agent: "agent-eu"},
-			&notice{Account: "shops", FrozenUntil: noon, FrozenBy: "admin", FreezeReason: markup},
+			&notice{Account: "shops", FrozenUntil: noon, FrozenBy: "admin.tokenFile", FreezeReason: markup},
 			&notice{Account: "unrelated", StaleCode: "Paused"}))
 		b.do(`application.dataSources.push({}, {data: [null, {cloudProvider: "aws", account: "ec2"}]}); showBanners()`)
 		b.wantValue("requests", "")
@@ -24,7 +24,7 @@ func TestBanner_ShowsAccountsOfApplication(t *testing.T) {
 			application.dataSources.push({data: [use("deleted"), use("eu-1"), {stages: [use("shops")]}]})`)
 		b.advanceClock(time.Second)
 		b.wantText("Deck's banners", "Stale data in eu-1 Agent agent-eu is disconnected (since 2026-01-02T12:00",
-			"Changes are frozen in shops Until 2026-01-02T12:00", "by admin: "+markup)
+			"Changes are frozen in shops Until 2026-01-02T12:00", "by admin token: "+markup)
 		b.wantNoText("unrelated")
 		b.wantAccessible()
 

@@ -1,6 +1,6 @@
 import { type Application, React } from './deck';
 import { fold, type NonEmpty } from './fold';
-import { formatTime } from './format';
+import { formatTime, formatUser } from './format';
 import { asArray, getField } from './json';
 import { usePolling } from './usePolling';
 import { useSampled } from './useSampled';
@@ -83,7 +83,7 @@ function FreezeNote({ notices }: { notices: NonEmpty<Notice> }) {
       <b>Changes are frozen</b> in <Names names={notices.map((n) => n.account)} />
       <p>
         Until {formatTime(frozenUntil)}
-        {frozenBy && `, by ${frozenBy}`}
+        {frozenBy && `, by ${formatUser(frozenBy)}`}
         {freezeReason && `: ${freezeReason}`}
       </p>
     </Note>

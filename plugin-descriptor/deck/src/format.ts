@@ -6,6 +6,9 @@ export const pluralize = (n: number, noun: string) => `${formatNumber(n)} ${noun
 
 export const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 
+/** Returns a user's name as the console shows it. */
+export const formatUser = (name: string) => (name === 'admin.tokenFile' ? 'admin token' : name);
+
 /** Joins the parts that are set. */
 export const joinParts = (...parts: (string | false | undefined)[]) => parts.filter(Boolean).join(' · ');
 

@@ -1,7 +1,7 @@
 // These lists have one row for all clusters with the same result, like bridge/internal/group/rolloutview.
 import { React } from '../deck';
 import { fold } from '../fold';
-import { capitalize, formatResource, joinParts } from '../format';
+import { capitalize, formatResource, formatUser, joinParts } from '../format';
 import type { Rollback, Rollout } from '../views';
 import { Names, Note, Truncated } from '../widgets';
 import { Icon } from './Icon';
@@ -35,7 +35,7 @@ export function RollbackResults({ rollback }: { rollback: Rollback }) {
         <span className="fl-muted">
           {joinParts(
             capitalize(rollback.summary),
-            rollback.automatic ? 'automatic' : rollback.user && `by ${rollback.user}`,
+            rollback.automatic ? 'automatic' : rollback.user && `by ${formatUser(rollback.user)}`,
           )}
         </span>
       </div>
