@@ -46,6 +46,17 @@ func TestRolloutTab_ExplainsRollout(t *testing.T) {
 			"Removed configmap/settings in canary-1", "Soak 5m, not completed", "Exception: rollout stopped")
 		b.wantAccessible()
 	})
+	b.test("restarted stage", func(b browser) {
+		b.do(`const attempt = (id) => ({history: [{phase: "FAIRLEAD_START", status: "starting rollout " + id},
+				{phase: "FAIRLEAD_WARNING", status: "warning of " + id}]});
+			stage.failureMessage = "error of r0";
+			stage.context["kato.tasks"] = [{...attempt("r0"), exception: {message: "error of r0"}}, attempt("r1")]`)
+		b.showRollout(newRollout())
+		b.wantText("warning of r1")
+		b.wantNoText("of r0")
+		b.do(`stage.context["kato.tasks"][1].exception = {message: "error of r1"}; showStage()`)
+		b.wantText("Exception: error of r1")
+	})
 	b.test("unknown states are not green", func(b browser) {
 		r := newRollout()
 		r.State, r.Waves[0].Members[0].State = "archived", "draining"

@@ -36,7 +36,7 @@ export function RolloutDetails({ view, stage }: { view: View<'rollout'>; stage: 
         <Waves view={view} clusters={clusters} />
         {rollout.diff && <Changes diff={rollout.diff} />}
       </div>
-      <Warnings warnings={readWarnings(stage)} />
+      <Warnings warnings={readWarnings(stage, rollout.id)} />
       <section className="fl-line fl-muted fl-footer">
         <span>
           Group {rollout.group} · rollout {rollout.id}

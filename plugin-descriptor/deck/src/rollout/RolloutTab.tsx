@@ -5,7 +5,7 @@ import { fetchView, isTransient, type Problem, type Result, type View } from '..
 import { ErrorBoundary, Note } from '../widgets';
 import { isRollbackWaiting, isRollingBack, isRunning, listMembers } from './marks';
 import { RolloutDetails, Warnings } from './RolloutDetails';
-import { readProgress, readWarnings } from './taskLog';
+import { readFailure, readProgress, readWarnings } from './taskLog';
 
 const pollInterval = 3_000;
 const idlePollInterval = 20_000;
@@ -143,11 +143,12 @@ function Log({ lines }: { lines: string[] }) {
 }
 
 function FailureMessage({ stage }: { stage: Stage }) {
-  const plain = stage.failureMessage ? <div className="alert alert-danger">{String(stage.failureMessage)}</div> : null;
+  const message = readFailure(stage);
+  const plain = message ? <div className="alert alert-danger">{String(message)}</div> : null;
   if (!core.StageFailureMessage) return plain;
   return (
     <ErrorBoundary fallback={plain}>
-      <core.StageFailureMessage stage={stage} message={stage.failureMessage} />
+      <core.StageFailureMessage stage={stage} message={message} />
     </ErrorBoundary>
   );
 }
