@@ -30,10 +30,7 @@ func (r *rollbackRun) reportEarlierFailures(ctx context.Context) error {
 		return err
 	}
 	// openKeys has the objects of each member for which no successful rollout has been found yet.
-	openKeys := map[string]map[string]string{}
-	for name := range r.report.RestoredMembers() {
-		openKeys[name] = maps.Clone(r.target.Detail.ClaimedObjects)
-	}
+	openKeys := claimsByMember(&r.target.Detail, r.report.RestoredMembers())
 	for _, row := range rows {
 		if len(openKeys) == 0 {
 			break
@@ -65,6 +62,29 @@ func (r *rollbackRun) reportEarlierFailures(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// claimsByMember returns the claims of a rollout that apply to each of the given members. A manifest without a
+// namespace is also claimed in every member's default namespace, and those claims do not apply to the other members.
+func claimsByMember(detail *journal.Detail, members map[string]bool) map[string]map[string]string {
+	isResolved := map[string]bool{}
+	for _, m := range detail.Members {
+		for stepKey, t := range m.Clone().Objects {
+			if key := t.Ref.Key(); key != stepKey {
+				isResolved[key] = true
+			}
+		}
+	}
+	claims := map[string]map[string]string{}
+	for name := range members {
+		claims[name] = maps.Clone(detail.ClaimedObjects)
+		for key := range isResolved {
+			if _, isTracked := detail.Members[name].FindObject(key); !isTracked {
+				delete(claims[name], key)
+			}
+		}
+	}
+	return claims
 }
 
 // findRolloutsSinceFailures returns the group's recent rollouts before the target, newest first, and their rollbacks.
