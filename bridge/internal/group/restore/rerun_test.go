@@ -9,7 +9,9 @@ import (
 )
 
 func TestClaimsByMember_OmitsDefaultNamespacesOfOtherMembers(t *testing.T) {
-	web := func(namespace string) plan.Ref { return plan.Ref{Kind: "Deployment", Namespace: namespace, Name: "web"} }
+	web := func(namespace string) plan.Ref {
+		return plan.Ref{Kind: "Deployment", Namespace: namespace, Name: "web"}
+	}
 	planned := web("").Key()
 	detail := &journal.Detail{
 		ClaimedObjects: map[string]string{"untracked": "", planned: "", web("a").Key(): "", web("b").Key(): ""},
