@@ -52,7 +52,7 @@ func (in Inspector) State(spec *groupspec.Spec) State {
 
 func (in Inspector) newState(spec *groupspec.Spec, all []call.Account, complete bool) State {
 	members := MembersOf(spec, all)
-	state := State{Name: spec.Name, Members: AccountNames(members)}
+	state := State{Name: spec.Name}
 	if complete { // Report no problem before that, because accounts that are still loading may be members.
 		_, state.HiddenProblem = in.Directory.visibleAccount(spec, all)
 	}
@@ -84,8 +84,9 @@ func AssignWaves(spec *groupspec.Spec, members []call.Account) (groupspec.WaveAs
 	return assignment, reasoncode.UnmatchedSelector.Wrap(err)
 }
 
-// setWaves sets the waves that a rollout to all members would have, or the problem that would reject the rollout.
+// setWaves sets the members, the waves of a rollout to all of them, and any problem that would reject that rollout.
 func (s *State) setWaves(spec *groupspec.Spec, members []call.Account, accountsLoaded bool) {
+	s.Members = AccountNames(members)
 	assignment, err := AssignWaves(spec, members)
 	switch {
 	case !accountsLoaded || len(members) == 0:
