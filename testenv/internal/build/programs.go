@@ -59,8 +59,7 @@ func Testenv() Program {
 	return Program{
 		Name:    "testenv",
 		Package: "./testenv/cmd/testenv",
-		Sources: []string{"testenv", "internal/release", "proto/gen", "plugin-descriptor/deck/index.js",
-			"plugin-descriptor/deck/repository", "go.mod", "go.sum"},
+		Sources: []string{"testenv", "internal/release", "proto/gen", "plugin-descriptor/deck", "go.mod", "go.sum"},
 	}
 }
 
@@ -70,7 +69,7 @@ func Demo() Program {
 		Name:    "demo",
 		Package: "./integration/cmd/demo",
 		Sources: []string{"integration/cmd/demo", "integration/scenario", "testenv", "internal/release", "proto/gen",
-			"go.mod", "go.sum"},
+			"plugin-descriptor/deck", "go.mod", "go.sum"},
 	}
 }
 
@@ -128,8 +127,8 @@ func CLI() Program { return productProgram("fairlead", "bridge", "bridge/cmd/fai
 func productProgram(name, folder, pkg string) Program {
 	sources := []string{folder, "internal", "proto", "go.mod", "go.sum"}
 	if folder == "bridge" {
-		// The bridge and the CLI embed manifests from these directories.
-		sources = append(sources, "agent/deploy", "halyard", "operator")
+		// The bridge and the CLI embed files from these directories.
+		sources = append(sources, "agent/deploy", "halyard", "operator", "plugin-descriptor/deck")
 	}
 	return Program{Name: name, Package: "./" + pkg, Sources: sources}
 }
