@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -101,5 +102,17 @@ func TestCircuitBreaker_PollsFailureCounts(t *testing.T) {
 		if err := <-ended; err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+func TestCircuitBreaker_AllowsRollback(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("2")))
+		w.withLock(func() { w.changedAccounts, w.failingAccounts = 100, 21 })
+		time.Sleep(registry.BreakerPollInterval)
+		expectText(t, w.rollOut(t, deployStage(applyWeb("3"))), "the circuit breaker for groups is open")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+		w.expect(t, webKey, "1 1 1", imageField)
 	})
 }
