@@ -149,7 +149,7 @@ bench-operations: bin/bench ## Benchmark concurrent operations against kubectl, 
 	@bin/bench operations $(ARGS)
 
 .PHONY: bench-cache
-bench-cache: bin/bench ## Benchmark caching on fake API servers (ARGS="-run fresh -o json"; see bin/bench cache -h)
+bench-cache: bin/bench ## Benchmark caching on fake API servers (ARGS="-run lag -o json"; see bin/bench cache -h)
 	@bin/bench cache $(ARGS)
 
 .PHONY: bench-watchcheck

@@ -59,9 +59,14 @@ func renderObject(r *Resource, o *object, format responseFormat) []byte {
 	case format.metadataOnly:
 		return append(append([]byte(`{`+format.typeMetaJSON(r, "")+`,"metadata":`), o.metadata()...), '}')
 	}
-	dst := append([]byte(`{`+format.typeMetaJSON(r, "")+`,`), ' ')
-	begin := len(dst) - 1
-	dst = o.appendTo(dst[:begin])
+	return appendCompleteObject(nil, r, o)
+}
+
+// appendCompleteObject appends an object with its kind and apiVersion.
+func appendCompleteObject(dst []byte, r *Resource, o *object) []byte {
+	dst = append(dst, `{`+responseFormat{}.typeMetaJSON(r, "")+`,`...)
+	begin := len(dst)
+	dst = o.appendTo(dst)
 	dst[begin] = ' ' // Overwrite the object's own opening brace.
 	return dst
 }

@@ -20,6 +20,8 @@ type Population struct {
 	Bytes int
 	// Application is the Spinnaker application of all objects. If it is empty, each application uses its own name.
 	Application string
+	// Pod returns the template of an application's nth pod. If it is nil, pods are generated and padded to Bytes.
+	Pod func(a *Application, n int) Template
 }
 
 // Application is one application of a Population.
@@ -28,11 +30,13 @@ type Application struct {
 	Namespace, Name string
 	// Pods holds the names of the existing pods.
 	Pods []string
+	// SpinnakerApplication is the application in the monikers.
+	SpinnakerApplication string
+	ReplicaSetUID        string
 
-	spinnakerApplication string
-	objectBytes          int
-	replicaSetUID        string
-	podsCreated          int
+	objectBytes int
+	podTemplate func(a *Application, n int) Template
+	podsCreated int
 }
 
 // Objects returns the number of objects in the population, excluding namespaces.
@@ -56,13 +60,14 @@ func (c *Cluster) Populate(p Population) []*Application {
 			Namespace:            fmt.Sprintf("team-%d", i%p.Namespaces),
 			Name:                 fmt.Sprintf("%s%d", p.Prefix, i),
 			objectBytes:          p.Bytes,
-			spinnakerApplication: p.Application,
+			podTemplate:          p.Pod,
+			SpinnakerApplication: p.Application,
 		}
-		if a.spinnakerApplication == "" {
-			a.spinnakerApplication = a.Name
+		if a.SpinnakerApplication == "" {
+			a.SpinnakerApplication = a.Name
 		}
 		deployment := c.CreateFromTemplate("deployments", a.Namespace, a.Name, a.workloadTemplate("", p.Pods))
-		a.replicaSetUID = c.CreateFromTemplate("replicasets", a.Namespace, a.ReplicaSet(),
+		a.ReplicaSetUID = c.CreateFromTemplate("replicasets", a.Namespace, a.ReplicaSet(),
 			a.workloadTemplate(deployment, p.Pods))
 		c.CreateFromTemplate("services", a.Namespace, a.Name, a.appendService)
 		for range p.Pods {
@@ -79,8 +84,12 @@ func (a *Application) ReplicaSet() string { return a.Name + "-5d4f8c7b9" }
 // AddPod creates a ready pod and returns its name.
 func (a *Application) AddPod() string {
 	name := fmt.Sprintf("%s-%05d", a.ReplicaSet(), a.podsCreated)
+	template := a.appendPod
+	if a.podTemplate != nil {
+		template = a.podTemplate(a, a.podsCreated)
+	}
 	a.podsCreated++
-	a.Cluster.CreateFromTemplate("pods", a.Namespace, name, a.appendPod)
+	a.Cluster.CreateFromTemplate("pods", a.Namespace, name, template)
 	a.Pods = append(a.Pods, name)
 	return name
 }
@@ -102,7 +111,7 @@ func (a *Application) appendMetadata(dst []byte, s State, labels, owner string) 
 			`"moniker.spinnaker.io/application":%q,"moniker.spinnaker.io/cluster":"deployment %s"}%s,`+
 			`"managedFields":[{"manager":"kube-controller-manager","operation":"Update","apiVersion":"v1","time":"2026-01-02T03:04:05Z","fieldsType":"FieldsV1","fieldsV1":`+
 			`{"f:metadata":{"f:annotations":{".":{},"f:artifact.spinnaker.io/location":{},"f:artifact.spinnaker.io/name":{}},"f:labels":{".":{},"f:app":{}}},"f:spec":{"f:containers":{"k:{\"name\":\"main\"}":{".":{},"f:env":{},"f:image":{},"f:name":{}}}},"f:status":{"f:conditions":{}}}}]},`,
-		s.Name, s.Namespace, s.UID, s.Version, a.Name, a.Name, labels, s.Namespace, a.Name, a.spinnakerApplication,
+		s.Name, s.Namespace, s.UID, s.Version, a.Name, a.Name, labels, s.Namespace, a.Name, a.SpinnakerApplication,
 		a.Name, owner)
 }
 
@@ -143,7 +152,7 @@ func (a *Application) appendContainers(dst []byte, start, trailingBytes, release
 
 func (a *Application) appendPod(dst []byte, s State) []byte {
 	begin := len(dst)
-	dst = a.appendMetadata(dst, s, hashLabel, ownerReferencesJSON("ReplicaSet", a.ReplicaSet(), a.replicaSetUID))
+	dst = a.appendMetadata(dst, s, hashLabel, ownerReferencesJSON("ReplicaSet", a.ReplicaSet(), a.ReplicaSetUID))
 	dst = append(dst, `"spec":{"nodeName":"node-7","restartPolicy":"Always","serviceAccountName":"default",`...)
 	dst = a.appendContainers(dst, begin, 900, 0)
 	return fmt.Appendf(dst,

@@ -27,6 +27,8 @@ type watchStream struct {
 	// They differ after changes that do not match the selection.
 	version, sentVersion int64
 	allowBookmarks       bool
+	// objectBuffer and lineBuffer are reused, so that a busy watch takes little CPU time from a benchmark.
+	objectBuffer, lineBuffer []byte
 }
 
 func (c *Cluster) handleWatch(a *response, k *kind, r *http.Request, req *request) error {
@@ -74,7 +76,7 @@ func (w *watchStream) sendInitialEvents(withBookmark bool) bool {
 	objects, _ := w.kind.listPage(w.version, "", w.request.selection, 0)
 	w.cluster.mu.Unlock()
 	for _, o := range objects {
-		if !w.sendEvent("ADDED", renderObject(&w.resource, o, w.request.format)) {
+		if !w.sendObject("ADDED", o) {
 			return false
 		}
 	}
@@ -149,13 +151,13 @@ func (w *watchStream) sendChanges(list []change) bool {
 		switch {
 		case !before && !after:
 		case !before:
-			ok = w.sendEvent("ADDED", renderObject(&w.resource, c.after, w.request.format))
+			ok = w.sendObject("ADDED", c.after)
 		case after:
-			ok = w.sendEvent("MODIFIED", renderObject(&w.resource, c.after, w.request.format))
+			ok = w.sendObject("MODIFIED", c.after)
 		case c.after == nil:
-			ok = w.sendEvent("DELETED", renderObject(&w.resource, c.tombstone, w.request.format))
+			ok = w.sendObject("DELETED", c.tombstone)
 		default: // The object no longer matches. Send its previous state with the version of the change.
-			ok = w.sendEvent("DELETED", renderObject(&w.resource, c.before.withVersion(c.version, 0), w.request.format))
+			ok = w.sendObject("DELETED", c.before.withVersion(c.version, 0))
 		}
 		if !ok {
 			return false
@@ -187,9 +189,16 @@ func errorEvent(err *apierrors.StatusError) []byte {
 	return append(append([]byte(`{"type":"ERROR","object":`), mustMarshal(status)...), "}\n"...)
 }
 
+func (w *watchStream) sendObject(eventType string, o *object) bool {
+	if w.request.format != (responseFormat{}) {
+		return w.sendEvent(eventType, renderObject(&w.resource, o, w.request.format))
+	}
+	w.objectBuffer = appendCompleteObject(w.objectBuffer[:0], &w.resource, o)
+	return w.sendEvent(eventType, w.objectBuffer)
+}
+
 func (w *watchStream) sendEvent(eventType string, raw []byte) bool {
-	line := make([]byte, 0, len(raw)+40)
-	line = append(append(append(line, `{"type":"`...), eventType...), `","object":`...)
-	line = append(append(line, raw...), "}\n"...)
-	return w.response.writeItem(line)
+	w.lineBuffer = append(w.lineBuffer[:0], `{"type":"`+eventType+`","object":`...)
+	w.lineBuffer = append(append(w.lineBuffer, raw...), "}\n"...)
+	return w.response.writeItem(w.lineBuffer)
 }

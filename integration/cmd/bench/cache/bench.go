@@ -15,8 +15,8 @@ type bench struct {
 	json bool
 	// database is the kind of server of the current run.
 	database string
-	// firstLag is the cache lag on the first of the databases, with which the lag on the others is compared.
-	firstLag histogram
+	// withoutProxy connects the agent directly to the bridge, so that counting bytes costs no CPU time.
+	withoutProxy bool
 	// allKinds enables caching of all kinds instead of only the default ones.
 	allKinds bool
 	// javaArgs are the JVM arguments for Clouddriver.

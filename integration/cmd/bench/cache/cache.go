@@ -1,7 +1,8 @@
 // Package cache benchmarks caching: cache lag, the cost of writes compared with raw upserts of the same rows, the cost
 // of a restart and of a change, the agent's memory use, and the cost of Clouddriver's reads compared with the built-in
 // provider's rows. The API servers are fakes (testenv/fakekube), because no machine can run a hundred real ones. The
-// agent, bridge, database and Clouddriver are real. The flag -databases selects the servers.
+// agent, bridge, database and Clouddriver are real, and the pods are recorded from a real cluster.
+// The flag -databases selects the servers.
 package cache
 
 import (
@@ -9,8 +10,10 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,7 +26,7 @@ type options struct {
 	// coldAccounts is the number of accounts in the cold scenario, and coldObjects is the number of resources in each.
 	coldAccounts, coldObjects int
 	lagAccounts               int
-	rate, maxRate             float64
+	lagPercents               []float64
 	stepDuration              time.Duration
 	replicas                  int
 	memorySizes               string
@@ -31,7 +34,8 @@ type options struct {
 	readAccounts, readGroups  int
 	readRounds                int
 	readTime                  time.Duration
-	writerRows, writerRounds  int
+	// programs replaces the current builds of the bridge and the agent.
+	programs map[string]string
 	// databases lists the kinds of servers on which each scenario runs.
 	databases []string
 	// databaseMiB is the size of the database's buffer pool and of its log. Zero selects testenv's defaults.
@@ -43,10 +47,9 @@ var scenarios = []struct {
 	name, what string
 	run        func(context.Context, *bench) error
 }{
-	{"writer", "the writer alone, beside raw upserts of the same rows", measureWriter},
 	{"cold", "everything from nothing, beside raw upserts of the same rows; then restarts without a change", measureColdStart},
 	{"replace", "one pod of a large replica set replaced", measurePodReplacement},
-	{"fresh", "from the watch event to the acknowledged commit", measureCacheLag},
+	{"lag", "from a change in a cluster to its row, at percentages of the raw upsert rate", measureCacheLag},
 	{"memory", "resident memory of the agent", measureMemory},
 	{"growth", "ten times as much as usual, beside the usual", measureGrowth},
 	{"reads", "Clouddriver's views of one large application, beside the same content in stock's rows", measureReads},
@@ -66,10 +69,9 @@ func Run(ctx context.Context, arguments []string) error {
 		"version of Clouddriver for views, or none")
 	flags.IntVar(&s.coldAccounts, "cold.accounts", 20, "accounts of figure cold")
 	flags.IntVar(&s.coldObjects, "cold.objects", 5000, "objects of each of them")
-	flags.IntVar(&s.lagAccounts, "fresh.accounts", 50, "accounts of figure fresh, of 200 objects each")
-	flags.Float64Var(&s.rate, "fresh.rate", 500, "events a second over all of them")
-	flags.Float64Var(&s.maxRate, "fresh.highest", 8000, "events a second that are tried at most; 0 skips the search")
-	flags.DurationVar(&s.stepDuration, "fresh.time", 30*time.Second, "how long each rate is kept")
+	flags.IntVar(&s.lagAccounts, "lag.accounts", 50, "busy accounts of figure lag")
+	percents := flags.String("lag.percents", "5,60", "comma-separated loads, as percentages of the raw upsert rate")
+	flags.DurationVar(&s.stepDuration, "lag.time", 30*time.Second, "duration of the raw upserts and of each load")
 	flags.IntVar(&s.replicas, "replace.replicas", 1000, "pods of the replica set of figure replace")
 	flags.StringVar(&s.memorySizes, "memory.objects", "1x10000,1x100000,20x5000",
 		"accounts × objects of each for figure memory")
@@ -80,14 +82,20 @@ func Run(ctx context.Context, arguments []string) error {
 	flags.IntVar(&s.readRounds, "reads.rounds", 40, "requests of each view, if there is time")
 	flags.DurationVar(&s.readTime, "reads.time", 5*time.Minute,
 		fmt.Sprintf("how long each of the two layouts is read, if it was read %d times by then", minReads))
-	flags.IntVar(&s.writerRows, "writer.rows", 40_000, "bodies of figure writer")
-	flags.IntVar(&s.writerRounds, "writer.rounds", 3, "rounds of figure writer, of which the median is reported")
+	flags.Func("programs", "directory with another build of fairlead-bridge and fairlead-agent", func(dir string) error {
+		dir, err := filepath.Abs(dir)
+		s.programs = map[string]string{
+			testenv.BridgeProgram: filepath.Join(dir, testenv.BridgeProgram),
+			testenv.AgentProgram:  filepath.Join(dir, testenv.AgentProgram),
+		}
+		return err
+	})
 	databases := flags.String("databases", testenv.DefaultDatabase(),
 		"comma-separated servers on which each figure is measured: "+strings.Join(testenv.DatabaseKinds(), ", "))
 	flags.IntVar(&s.databaseMiB, "database", 1024,
 		"the database's buffer pool and log, in MiB each, as a server in service has them; 0: those of the tests' environments, 256 and 32, in which pages are written again and again")
 	profiles := flags.String("profiles", "",
-		"directory for profiles of the agent: CPU time in cold and fresh, heap in memory")
+		"directory for profiles: CPU time of the agent and bridge in cold and lag, the agent's heap in memory")
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
@@ -98,8 +106,15 @@ func Run(ctx context.Context, arguments []string) error {
 				strings.Join(testenv.DatabaseKinds(), ", "))
 		}
 	}
-	if s.writerRounds < 1 {
-		return fmt.Errorf("-writer.rounds is %d, but must be at least 1", s.writerRounds)
+	for text := range strings.SplitSeq(*percents, ",") {
+		percent, err := strconv.ParseFloat(text, 64)
+		if err != nil {
+			return fmt.Errorf("-lag.percents: %w", err)
+		}
+		s.lagPercents = append(s.lagPercents, percent)
+	}
+	if s.lagAccounts < 2 {
+		return fmt.Errorf("-lag.accounts is %d, but must be at least 2", s.lagAccounts)
 	}
 	return runScenarios(ctx, &bench{options: s, json: *output == "json", profileDir: *profiles}, *run)
 }

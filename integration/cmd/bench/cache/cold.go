@@ -3,22 +3,23 @@ package cache
 import (
 	"context"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/fairlead/fairlead/integration/figure"
 	"github.com/fairlead/fairlead/internal/backoff"
-	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// objectBytes is the size of each generated resource.
+// objectBytes is the size of each generated Deployment and ReplicaSet.
 const objectBytes = 4096
+
+const podsPerApplication = 17
 
 // populationOf returns a population of about the given number of resources. Each application has twenty: a Deployment,
 // a ReplicaSet, a Service and 17 pods.
 func populationOf(objects int) fakekube.Population {
-	return fakekube.Population{Applications: max(objects/20, 1), Pods: 17, Bytes: objectBytes}
+	return fakekube.Population{Applications: max(objects/20, 1), Pods: podsPerApplication, Bytes: objectBytes,
+		Pod: recordedPod}
 }
 
 // measureColdStart measures the time to fill an empty cache, and then the cost of restarts.
@@ -32,13 +33,8 @@ func measureColdStart(ctx context.Context, b *bench) (err error) {
 	if err := p.resetCache(ctx); err != nil {
 		return err
 	}
-	// The API servers run in this process, so unlike real ones they compete with the other components for CPU.
-	cpuSeconds := func() [4]float64 {
-		return [4]float64{figure.CPUSeconds(p.env.Agents[0].PID), figure.CPUSeconds(p.env.Bridges[0].PID),
-			testenv.DatabaseCPUTime(p.env.MySQL.PID).Seconds(), figure.CPUSeconds(os.Getpid())}
-	}
 	defer p.startCPUProfile("cold", 30*time.Second)()
-	before := cpuSeconds()
+	before := p.cpuSeconds()
 	before[0] = 0 // the agent starts as a new process
 	began, sent := time.Now(), p.proxy.Bytes()
 	if err := p.env.Start(ctx, "agent", 0); err != nil {
@@ -48,7 +44,7 @@ func measureColdStart(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	took := time.Since(began)
-	after := cpuSeconds()
+	after := p.cpuSeconds()
 	tables, err := readCacheTables(ctx, p.db)
 	if err != nil {
 		return err
@@ -61,12 +57,12 @@ func measureColdStart(ctx context.Context, b *bench) (err error) {
 			rows += len(t.rows)
 		}
 	}
-	beforeRaw := cpuSeconds()
+	beforeRaw := p.cpuSeconds()
 	raw, err := upsertRaw(ctx, p.env.MySQL, tables)
 	if err != nil {
 		return err
 	}
-	afterRaw := cpuSeconds()
+	afterRaw := p.cpuSeconds()
 	l := figure.Measurement{
 		Description: fmt.Sprintf("%d objects cold over %d accounts: %d rows and %d links", p.objectCount(), b.coldAccounts, rows,
 			links),

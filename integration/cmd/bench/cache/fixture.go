@@ -34,8 +34,6 @@ type fixture struct {
 	proxy    *countingproxy.Proxy
 	db       *sql.DB
 	admin    adminv1connect.AdminServiceClient
-	// agentMetricsURL is the agent's metrics endpoint.
-	agentMetricsURL string
 	// agentPprofURL is the agent's pprof endpoint. It is empty if profiling is disabled.
 	agentPprofURL string
 	cleanups      setup.Cleanups
@@ -84,6 +82,7 @@ func (p *fixture) setUp(ctx context.Context, accounts int, clouddriver string,
 		Clouddriver:    clouddriver,
 		WithoutCluster: true,
 		DiesWithParent: true,
+		Programs:       p.bench.programs,
 		JavaArgs:       p.bench.javaArgs,
 		Database:       p.bench.database,
 		DatabaseArgs:   p.bench.databaseArguments(),
@@ -99,14 +98,13 @@ func (p *fixture) setUp(ctx context.Context, accounts int, clouddriver string,
 			if p.proxy == nil {
 				p.proxy = countingproxy.New(link["grpc"].(string))
 			}
-			link["grpc"] = p.proxy.Address()
+			if !p.bench.withoutProxy {
+				link["grpc"] = p.proxy.Address()
+			}
 			if port := p.bench.pprofPort(); port > 0 {
 				config["pprof"] = map[string]any{"enabled": true, "port": port}
 				p.agentPprofURL = "http://127.0.0.1:" + strconv.Itoa(port) + "/debug/pprof/"
 			}
-			p.agentMetricsURL = "http://127.0.0.1:" +
-				strconv.Itoa(config["prometheus"].(map[string]any)["port"].(int)) +
-				"/metrics"
 		},
 	})
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,38 +28,49 @@ func (b *bench) pprofPort() int {
 	return listener.Addr().(*net.TCPAddr).Port
 }
 
-// startCPUProfile starts a CPU profile of the agent. The returned function waits until the profile is complete.
+// startCPUProfile starts CPU profiles of the agent and the bridge. The returned function waits for them.
 func (p *fixture) startCPUProfile(name string, duration time.Duration) (wait func()) {
 	if p.agentPprofURL == "" {
 		return func() {}
 	}
 	var wg sync.WaitGroup
-	wg.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), duration+time.Minute)
-		defer cancel()
-		for ctx.Err() == nil { // the agent may not have started yet
-			err := p.downloadProfile(ctx, "profile?seconds="+strconv.Itoa(int(duration.Seconds())), name+".cpu")
-			if err == nil {
-				return
+	for program, url := range map[string]string{"agent": p.agentPprofURL, "bridge": p.bridgePprofURL()} {
+		wg.Go(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), duration+time.Minute)
+			defer cancel()
+			for ctx.Err() == nil { // the agent may not have started yet
+				if p.downloadProfile(ctx, url, "profile?seconds="+strconv.Itoa(int(duration.Seconds())),
+					name+"-"+p.bench.database+"-"+program+".cpu") == nil {
+					return
+				}
+				_ = backoff.Sleep(ctx, 200*time.Millisecond)
 			}
-			_ = backoff.Sleep(ctx, 200*time.Millisecond)
-		}
-	})
+		})
+	}
 	return wg.Wait
 }
+
+func (p *fixture) bridgePprofURL() string { return p.env.Bridges[0].Admin + "/debug/pprof/" }
 
 // writeHeapProfile saves the agent's heap profile after a garbage collection.
 func (p *fixture) writeHeapProfile(ctx context.Context, name string) error {
 	if p.agentPprofURL == "" {
 		return nil
 	}
-	return p.downloadProfile(ctx, "heap?gc=1", name+".heap")
+	return p.downloadProfile(ctx, p.agentPprofURL, "heap?gc=1", name+".heap")
 }
 
-func (p *fixture) downloadProfile(ctx context.Context, path, name string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, p.agentPprofURL+path, nil)
+func (p *fixture) downloadProfile(ctx context.Context, url, path, name string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+path, nil)
 	if err != nil {
 		return err
+	}
+	if url == p.bridgePprofURL() {
+		token, err := os.ReadFile(p.env.Bridges[0].AdminTokenFile)
+		if err != nil {
+			return err
+		}
+		request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
 	}
 	resp, err := http.DefaultClient.Do(request)
 	if err != nil {

@@ -4,12 +4,16 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"iter"
+	"math/rand/v2"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/integration/figure"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -78,17 +82,25 @@ func (t *rawTable) read(ctx context.Context, db *sql.DB) error {
 	return rows.Err()
 }
 
+// openRawDatabase connects in the fastest mode of the driver, and with the compression that the bridge selects.
+func openRawDatabase(server testenv.MySQLServer) (*sql.DB, error) {
+	db, err := testenv.OpenDatabase(server.DSN + server.Pick("?interpolateParams=true",
+		"&default_query_exec_mode=cache_statement&default_toast_compression=lz4"))
+	if err != nil {
+		return nil, err
+	}
+	db.SetMaxOpenConns(rawConnections)
+	db.SetMaxIdleConns(rawConnections)
+	return db, nil
+}
+
 // upsertRaw writes the rows to empty copies of their tables with plain multi-row upserts, and returns the elapsed time.
 func upsertRaw(ctx context.Context, server testenv.MySQLServer, tables []rawTable) (time.Duration, error) {
-	// These are the fastest modes of the drivers.
-	db, err := testenv.OpenDatabase(server.DSN +
-		server.Pick("?interpolateParams=true", "&default_query_exec_mode=cache_statement"))
+	db, err := openRawDatabase(server)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { _ = db.Close() }()
-	db.SetMaxOpenConns(rawConnections)
-	db.SetMaxIdleConns(rawConnections)
 	for _, t := range tables {
 		for _, statement := range []string{"DROP TABLE IF EXISTS `raw_%s`",
 			server.Pick("CREATE TABLE `raw_%[1]s` LIKE `%[1]s`", "CREATE TABLE raw_%[1]s (LIKE %[1]s INCLUDING ALL)")} {
@@ -128,30 +140,93 @@ func (t *rawTable) upsert(ctx context.Context, db *sql.DB, server testenv.MySQLS
 	return err
 }
 
-// measureRawCommits repeatedly rewrites one row until ctx is done, and returns the duration of each write in seconds.
-func (p *fixture) measureRawCommits(ctx context.Context) (took []float64, err error) {
-	const table = "raw_commits"
-	server := p.env.MySQL
-	for _, statement := range []string{"DROP TABLE IF EXISTS " + table,
-		"CREATE TABLE " + table + server.Pick(" LIKE cats_v1_pod", " (LIKE cats_v1_pod INCLUDING ALL)")} {
-		if _, err := p.db.ExecContext(ctx, statement); err != nil {
-			return nil, err
+// measureRawRate returns how many rows per second plain upserts change in a copy of the table of pods. Like the load
+// of measureLoad, they move pods to their next state in random order.
+func (p *fixture) measureRawRate(ctx context.Context) (float64, error) {
+	pods, server := rawTable{name: "cats_v1_pod", columns: 6}, p.env.MySQL
+	if testenv.IsPostgresDSN(server.DSN) {
+		// The slot with which testenv counts writes would prevent the reuse of log files.
+		if _, err := p.db.ExecContext(ctx, "SELECT pg_drop_replication_slot(current_database())"); err != nil {
+			return 0, err
 		}
 	}
-	for n := 0; ctx.Err() == nil; n++ {
-		began := time.Now()
-		if _, err = p.db.ExecContext(ctx, server.Pick("REPLACE", "INSERT")+" INTO "+table+
-			" (id, agent, application, body_hash, body, last_updated) VALUES ('row', 'agent', 'application', ?, ?, ?)"+
-			server.Pick("", ` ON CONFLICT (id, agent) DO UPDATE SET body_hash = excluded.body_hash, body = excluded.body,
- last_updated = excluded.last_updated`),
-			fmt.Sprint(n), strings.Repeat("x", objectBytes), n); err != nil {
-			break
+	if err := pods.read(ctx, p.db); err != nil {
+		return 0, err
+	}
+	slices.SortFunc(pods.rows, func(a, b []any) int { return strings.Compare(a[0].(string), b[0].(string)) })
+	if _, err := upsertRaw(ctx, server, []rawTable{pods}); err != nil {
+		return 0, err
+	}
+	db, err := openRawDatabase(server)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = db.Close() }()
+	// The first round is a warm-up, in which the table grows to its steady size.
+	if _, err := pods.changeRows(ctx, db, server, p.bench.stepDuration/2); err != nil {
+		return 0, err
+	}
+	cpu, began := p.cpuSeconds(), time.Now()
+	written, err := pods.changeRows(ctx, db, server, p.bench.stepDuration)
+	if err != nil {
+		return 0, err
+	}
+	rate := written / time.Since(began).Seconds()
+	p.recordCPU("raw", cpu, written)
+	p.bench.Record(figure.Measurement{Description: "raw: upserts", Value: rate, Unit: "/s"})
+	_, err = db.ExecContext(ctx, "DROP TABLE raw_"+pods.name)
+	return rate, err
+}
+
+// changeRows upserts changed pods for a duration, and returns their number.
+func (t *rawTable) changeRows(ctx context.Context, db *sql.DB, server testenv.MySQLServer,
+	duration time.Duration) (float64, error) {
+	var written atomic.Int64
+	var g errgroup.Group
+	began, lastUpdatedColumn := time.Now(), 5
+	if testenv.IsPostgresDSN(server.DSN) {
+		lastUpdatedColumn = 4
+	}
+	// Each connection has its own rows, so that no connection waits for a lock.
+	applications := (len(t.rows)/podsPerApplication + rawConnections - 1) / rawConnections
+	for rows := range slices.Chunk(t.rows, applications*podsPerApplication) {
+		g.Go(func() error {
+			for batch := range changedPodRows(rows, lastUpdatedColumn) {
+				if time.Since(began) > duration {
+					break
+				}
+				if err := t.upsert(ctx, db, server, batch); err != nil {
+					return err
+				}
+				written.Add(int64(len(batch)))
+			}
+			return nil
+		})
+	}
+	err := g.Wait()
+	return float64(written.Load()), err
+}
+
+// changedPodRows yields endless batches of changes to rows. Each application's rows must be adjacent. A row gets the
+// body of its application's next pod, which is in the next recorded state.
+func changedPodRows(rows [][]any, lastUpdatedColumn int) iter.Seq[[][]any] {
+	const keyColumns = 2
+	return func(yield func([][]any) bool) {
+		random := rand.New(rand.NewPCG(1, 0))
+		for pass := 1; ; pass++ {
+			for indexes := range slices.Chunk(random.Perm(len(rows)), rawRowsPerStatement) {
+				slices.Sort(indexes)
+				var batch [][]any
+				for _, i := range indexes {
+					next := i - i%podsPerApplication + (i+pass)%podsPerApplication
+					row := slices.Concat(rows[i][:keyColumns], rows[next][keyColumns:])
+					row[lastUpdatedColumn] = time.Now().UnixMilli()
+					batch = append(batch, row)
+				}
+				if !yield(batch) {
+					return
+				}
+			}
 		}
-		took = append(took, time.Since(began).Seconds())
-		_ = backoff.Sleep(ctx, 20*time.Millisecond)
 	}
-	if ctx.Err() != nil {
-		err = nil // the last write was canceled
-	}
-	return took, err
 }

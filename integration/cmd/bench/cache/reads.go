@@ -47,7 +47,8 @@ func measureReads(ctx context.Context, b *bench) (err error) {
 	b.javaArgs = javaArgsForReads()
 	defer func() { b.javaArgs = nil }()
 	p, err := b.newFixture(ctx, b.readAccounts, b.clouddriver, func(_ int, c *fakekube.Cluster) {
-		c.Populate(fakekube.Population{Applications: groupsPerAccount, Pods: 1, Application: readApplication})
+		c.Populate(fakekube.Population{Applications: groupsPerAccount, Pods: 1, Application: readApplication,
+			Pod: recordedPod})
 	})
 	if err != nil {
 		return err

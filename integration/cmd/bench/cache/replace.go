@@ -21,6 +21,7 @@ func measurePodReplacement(ctx context.Context, b *bench) (err error) {
 				Applications: 1,
 				Pods:         pods,
 				Bytes:        objectBytes,
+				Pod:          recordedPod,
 			})...)
 		}
 	})

@@ -1,0 +1,73 @@
+package cache
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/internal/wake"
+	"github.com/fairlead/fairlead/proto/cats"
+	"github.com/fairlead/fairlead/testenv/fakekube"
+)
+
+const (
+	// probeInterval is how often a pod is created and the table is polled. Each lag is too high by up to this much.
+	probeInterval = 20 * time.Millisecond
+	// maxPolledPods limits a poll to the oldest missing pods, so that polling does not slow down a lagging cache.
+	maxPolledPods = 100
+)
+
+// probeLag creates pods in the applications in turn until end, and returns the seconds until each pod could be read
+// from the database. Unlike the agent's own metric, that includes the time for which an event waits in its watch.
+func (p *fixture) probeLag(ctx context.Context, apps []*fakekube.Application, end time.Time) ([]float64, error) {
+	ctx, cancel := context.WithDeadline(ctx, end.Add(waitTimeout))
+	defer cancel()
+	var lags []float64
+	var missing []any
+	createdAt, next := map[string]time.Time{}, time.Now().Add(probeInterval)
+	for range wake.Every(ctx, probeInterval) {
+		stored, err := p.findPods(ctx, missing[:min(len(missing), maxPolledPods)])
+		if err != nil {
+			return nil, err
+		}
+		for _, id := range stored {
+			lags = append(lags, time.Since(createdAt[id]).Seconds())
+			missing = slices.DeleteFunc(missing, func(other any) bool { return other == id })
+		}
+		// Catch up after a slow poll. Otherwise, a stall would have too few samples.
+		for len(createdAt) == 0 || next.Before(end) && next.Before(time.Now()) {
+			a := apps[len(createdAt)%len(apps)]
+			id, err := cats.MySQL.ID(cats.Key{Type: "pod", Scope: a.Namespace, Name: a.AddPod()}, a.Cluster.Name)
+			if err != nil {
+				return nil, err
+			}
+			createdAt[id], missing, next = next, append(missing, id), next.Add(probeInterval)
+		}
+		if len(missing) == 0 && !next.Before(end) {
+			return lags, nil
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// findPods returns those of the row IDs that are in the cache.
+func (p *fixture) findPods(ctx context.Context, ids []any) (stored []string, err error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	rows, err := p.db.QueryContext(ctx,
+		"SELECT id FROM cats_v1_pod WHERE id IN (?"+strings.Repeat(",?", len(ids)-1)+")", ids...)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = rows.Close() }()
+	for rows.Next() {
+		var id string
+		if err := rows.Scan(&id); err != nil {
+			return nil, err
+		}
+		stored = append(stored, id)
+	}
+	return stored, rows.Err()
+}
