@@ -152,6 +152,8 @@ type Agent struct {
 	// outboxBytes is the total size of all outboxes. accountsToSend holds the accounts that may have a frame to send.
 	outboxBytes    int
 	accountsToSend queue[*agentAccount]
+	// isQuietTurn is true for every second frame; see NextInventory.
+	isQuietTurn bool
 
 	session        *agentSession
 	shutdownReason string

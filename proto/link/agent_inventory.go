@@ -17,12 +17,33 @@ func (a *Agent) scheduleSend(acc *agentAccount) {
 	}
 }
 
+// prioritizeQuietAccount moves the account with the smallest outbox to the front of the send queue. It skips accounts
+// that wait for an acknowledgment.
+func (a *Agent) prioritizeQuietAccount() {
+	waiting, quietest := a.accountsToSend.items[a.accountsToSend.head:], -1
+	for i, acc := range waiting {
+		if o := &acc.outbox; o.unsentBytes > 0 && len(o.unackedFrames) == 0 &&
+			(quietest < 0 || o.unsentBytes < waiting[quietest].outbox.unsentBytes) {
+			quietest = i
+		}
+	}
+	if quietest > 0 {
+		acc := waiting[quietest]
+		copy(waiting[1:], waiting[:quietest])
+		waiting[0] = acc
+	}
+}
+
 // NextInventory returns the next frame for the inventory stream. It returns nil if there is nothing to send or the flow
-// control credit is used up. Accounts are served round-robin.
+// control credit is used up. Accounts are served round-robin. While the outboxes are full, every second frame goes to
+// the quietest account instead, so that its lag does not grow with the number of busy accounts.
 func (a *Agent) NextInventory() *linkv1.InventoryUp {
 	s := a.session
 	if !s.isOpen() || s.drainRequest != nil {
 		return nil
+	}
+	if s.inventoryCredit > 0 && a.isQuietTurn && a.outboxBytes >= a.cfg.TotalBytes {
+		a.prioritizeQuietAccount()
 	}
 	for s.inventoryCredit > 0 {
 		acc, ok := a.accountsToSend.pop()
@@ -43,6 +64,7 @@ func (a *Agent) NextInventory() *linkv1.InventoryUp {
 		// The credit may become negative here. If frames had to fit the credit, a change set larger than the flow
 		// control window could never be sent.
 		s.inventoryCredit -= proto.Size(frame)
+		a.isQuietTurn = !a.isQuietTurn
 		return frame
 	}
 	return nil

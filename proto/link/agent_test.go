@@ -354,3 +354,37 @@ func TestAgent_RedeclaresAccountWithNewRecords(t *testing.T) {
 		t.Errorf("%d verdicts, %d attaches", verdicts, len(attaches))
 	}
 }
+
+func TestAgent_AlternatesQuietAndBusyAccountsWhenFull(t *testing.T) {
+	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1),
+		TotalBytes: 8_000})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var served []Served
+	for i := range 20 {
+		name := fmt.Sprint(i)
+		served = append(served, Served{Account: &linkv1.Account{Name: name}, Records: newFakeRecords(name)})
+	}
+	a.SetAccounts(startTime, served, nil)
+	connectAgent(a, startTime)
+	for _, s := range served {
+		a.ReceivedSession(startTime, &linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{
+			Attached: &linkv1.Attached{Account: s.Account.GetName(), Epoch: 1}}})
+		a.Live(startTime, s.Account.GetName(), podType)
+	}
+	for f := a.NextInventory(); f != nil; f = a.NextInventory() {
+		a.ReceivedInventory(startTime, &linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{
+			Verdict: &linkv1.Verdict{Account: f.GetAccount(), Epoch: 1, Seq: f.GetSeq(), Equal: true}}})
+	}
+	for i, s := range served { // The later an account is queued, the quieter it is.
+		a.Put(s.Account.GetName(), []*linkv1.Change{putRow(podType, "pod", make([]byte, 2000-100*i))})
+	}
+	var order []string
+	for range 4 {
+		order = append(order, a.NextInventory().GetAccount())
+	}
+	if got, want := fmt.Sprint(order), "[0 19 1 18]"; got != want {
+		t.Errorf("the accounts were served in the order %s, want %s", got, want)
+	}
+}

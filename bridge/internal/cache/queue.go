@@ -168,7 +168,7 @@ func (q *writeQueue) isIdle(account string) bool {
 // have the same fence. No other worker handles those accounts until the caller calls releaseAccounts.
 //
 // If the backlog exceeds one transaction, takeBatch takes only one worker's share of the accounts, so that the other
-// workers are not idle.
+// workers are not idle. Quiet accounts then get up to half of the transaction out of turn.
 //
 // Barrier tasks (see writeTask.isBarrier) at the front of an account's queue are returned separately. The caller must
 // finish them immediately.
@@ -190,6 +190,7 @@ func (q *writeQueue) takeBatch(maxBytes, maxChanges int) (tasks, barriers []*wri
 	maxAccounts := len(q.accounts)
 	if q.stats.bytes > maxBytes || q.stats.changeCount > maxChanges {
 		maxAccounts = (maxAccounts + q.workerCount - 1) / q.workerCount
+		q.prioritizeQuietAccounts(maxAccounts/2, maxBytes/2, maxChanges/2)
 	}
 	for len(q.readyAccounts) > 0 && len(claimed) < maxAccounts {
 		aq := q.readyAccounts[0]
@@ -222,6 +223,26 @@ func (q *writeQueue) takeBatch(maxBytes, maxChanges int) (tasks, barriers []*wri
 		q.wakeWorker()
 	}
 	return tasks, barriers
+}
+
+// maxQuietBytes is the largest backlog of a quiet account: about ten pods.
+const maxQuietBytes = 64 << 10
+
+// prioritizeQuietAccounts moves quiet accounts to the front of readyAccounts, up to the given totals, so that their lag
+// does not grow with the number of busy accounts. The caller must hold q.mu.
+func (q *writeQueue) prioritizeQuietAccounts(maxAccounts, maxBytes, maxChanges int) {
+	for i, moved := 0, 0; i < len(q.readyAccounts) && moved < maxAccounts; i++ {
+		aq, bytes, changes := q.readyAccounts[i], 0, 0
+		for _, t := range aq.tasks {
+			bytes, changes = bytes+t.sizeBytes, changes+len(t.items)
+		}
+		if bytes > min(maxQuietBytes, maxBytes) || changes > maxChanges {
+			continue
+		}
+		copy(q.readyAccounts[moved+1:], q.readyAccounts[moved:i])
+		q.readyAccounts[moved] = aq
+		moved, maxBytes, maxChanges = moved+1, maxBytes-bytes, maxChanges-changes
+	}
 }
 
 func fenceOf(tasks []*writeTask, account string) store.Fence {

@@ -78,3 +78,22 @@ func TestWriter_ReportsOutcomeBeforeNextWriteStarts(t *testing.T) {
 		t.Errorf("got %d writes, want the account's next write", len(next))
 	}
 }
+
+func TestQueue_SharesTransactionBetweenQuietAndBusyAccounts(t *testing.T) {
+	for _, quietAccounts := range []int{1, 500} {
+		q := newWriteQueue(1<<30, 100_000, 4)
+		for i := range 200 + quietAccounts {
+			task := &writeTask{account: fmt.Sprint("busy-", i), sizeBytes: 128 << 10}
+			if i >= 200 {
+				task = &writeTask{account: fmt.Sprint("quiet-", i-200), sizeBytes: 16 << 10}
+			}
+			if err := q.push(t.Context(), task); err != nil {
+				t.Fatal(err)
+			}
+		}
+		tasks, _ := q.takeBatch(1<<20, 1000)
+		if got := countByAccount(tasks); got["quiet-0"] != 1 || got["busy-0"] != 1 || got["busy-3"] != 1 {
+			t.Errorf("with %d quiet accounts, the first transaction has %v", quietAccounts, got)
+		}
+	}
+}

@@ -34,7 +34,7 @@ type Options struct {
 	// MaxQueueBytes and MaxQueueChanges limit the queued and running writes. The defaults are 64 MiB and 200,000.
 	MaxQueueBytes, MaxQueueChanges int
 	// MaxTransactionBytes and MaxTransactionChanges limit the size of a transaction, but a single write is never split.
-	// The defaults are 4 MiB and 1,000.
+	// The defaults are 1 MiB and 1,000. Every account waits for the running transactions, so they must be short.
 	MaxTransactionBytes, MaxTransactionChanges int
 	// WorkerCount is the number of concurrent transactions. The default is 4.
 	WorkerCount int
@@ -88,7 +88,7 @@ func New(opts Options) *Writer {
 	opts.MaxBodyBytes = cmp.Or(opts.MaxBodyBytes, 1<<20)
 	opts.MaxQueueBytes = cmp.Or(opts.MaxQueueBytes, 64<<20)
 	opts.MaxQueueChanges = cmp.Or(opts.MaxQueueChanges, 200_000)
-	opts.MaxTransactionBytes = cmp.Or(opts.MaxTransactionBytes, 4<<20)
+	opts.MaxTransactionBytes = cmp.Or(opts.MaxTransactionBytes, 1<<20)
 	opts.MaxTransactionChanges = cmp.Or(opts.MaxTransactionChanges, 1000)
 	opts.WorkerCount = cmp.Or(opts.WorkerCount, 4)
 	opts.VerifyEntriesPerSecond = max(cmp.Or(opts.VerifyEntriesPerSecond, 1000), 0)
