@@ -25,6 +25,17 @@ type encoder struct {
 	depth    int
 }
 
+// CanonicalJSON is a value other than null, encoded as by AppendCanonicalJSON. It can replace the spec or status of a
+// pod that is passed to an Inventory, and is copied to the row without validation.
+type CanonicalJSON []byte
+
+// AppendCanonicalJSON appends a decoded JSON value as it appears in a row.
+func AppendCanonicalJSON(dst []byte, value any) ([]byte, error) {
+	e := encoder{out: dst}
+	err := e.writeValue(value)
+	return e.out, err
+}
+
 func (e *encoder) writeValue(v any) error {
 	switch v := v.(type) {
 	case string:
@@ -33,6 +44,8 @@ func (e *encoder) writeValue(v any) error {
 		return e.writeObject(v, inOtherField)
 	case []any:
 		return e.writeList(v)
+	case CanonicalJSON:
+		e.out = append(e.out, v...)
 	case int64:
 		e.out = strconv.AppendInt(e.out, v, 10)
 	case bool:

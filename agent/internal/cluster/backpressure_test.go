@@ -11,17 +11,18 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
-// fullSink is a recordingSink whose WaitForCapacity blocks until hasCapacity is closed. Put does not block.
+// fullSink is a recordingSink whose Admit blocks until hasCapacity is closed. Put does not block.
 type fullSink struct {
 	*recordingSink
 	hasCapacity chan struct{}
 	waited      atomic.Bool
 }
 
-func (c *fullSink) WaitForCapacity(ctx context.Context) error {
+func (c *fullSink) Admit(ctx context.Context, process func(context.Context)) error {
 	c.waited.Store(true)
 	select {
 	case <-c.hasCapacity:
+		process(ctx)
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)

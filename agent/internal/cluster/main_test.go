@@ -114,6 +114,11 @@ func (r *recordingSink) Put(ctx context.Context, object map[string]any) error {
 	if r.objects[key.Type] == nil {
 		r.objects[key.Type] = map[string]map[string]any{}
 	}
+	for field, value := range object {
+		if text, ok := value.(cats.CanonicalJSON); ok {
+			object[field] = string(text)
+		}
+	}
 	r.objects[key.Type][key.Path()] = runtime.DeepCopyJSON(object) // object is valid only during the call.
 	if seen := r.seen[key.Type]; seen != nil {
 		seen[key.Path()] = true

@@ -134,7 +134,8 @@ func (n *namespaceSync) list(ctx context.Context, slot listSlot) (version string
 		r.setPhase(n.namespace, phaseListing)
 	}, func(raw []byte) error {
 		defer func(start time.Time) { processingTime += time.Since(start) }(time.Now())
-		return r.handleListItem(ctx, raw)
+		_, err := r.handleEvent(ctx, watchEvent{raw: raw})
+		return err
 	})
 	if err == nil {
 		r.recordList(count, time.Since(startedAt)-processingTime)

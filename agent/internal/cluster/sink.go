@@ -19,7 +19,7 @@ type Sink interface {
 	// has been deleted from the cluster. A second call to Begin restarts the list.
 	Begin(t cats.Type)
 	// Put adds or updates a resource, and blocks while the sink is full. The sink owns obj only until Put returns, but
-	// may retain its strings.
+	// may retain its strings. A pod's spec and status may be cats.CanonicalJSON.
 	Put(ctx context.Context, obj map[string]any) error
 	// Delete removes a resource, and blocks while the sink is full. It may be called for a resource that was never
 	// passed to Put.
@@ -35,8 +35,9 @@ type Sink interface {
 // BoundedSink is a Sink that lets callers wait for capacity before they call Put.
 type BoundedSink interface {
 	Sink
-	// WaitForCapacity blocks while the sink is full. It reserves nothing, so Put may still block.
-	WaitForCapacity(ctx context.Context) error
+	// Admit waits until the sink has capacity for one resource, and then calls process. Callers are admitted in turn,
+	// so process must not block. Put and Delete do not block if they are called with the context of process.
+	Admit(ctx context.Context, process func(context.Context)) error
 }
 
 // PartialSink is a Sink that holds back the changes of a kind until the kind is synced.

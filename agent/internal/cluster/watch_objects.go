@@ -15,22 +15,24 @@ type sinkError struct{ err error }
 func (e *sinkError) Error() string { return fmt.Sprintf("process resource: %v", e.err) }
 func (e *sinkError) Unwrap() error { return e.err }
 
-// handleListItem passes a list item to the sink. It waits for the sink to have capacity before it decodes the item.
-// Otherwise, every blocked list would hold a decoded resource and a decoder, and the decoder's interned strings would
-// no longer be in the CPU cache when the list resumes.
-func (w *kindWatch) handleListItem(ctx context.Context, raw []byte) error {
-	if sink, ok := w.sink.(BoundedSink); ok {
-		if err := sink.WaitForCapacity(ctx); err != nil {
-			return &sinkError{err}
-		}
-	}
-	_, err := w.handleEvent(ctx, watchEvent{raw: raw})
-	return err
-}
-
 // handleEvent passes one resource to the sink and returns its resource version. A resource that cannot be decoded is
 // counted and skipped, so that it does not block the others.
+//
+// It waits for the sink to have capacity before it decodes the resource. Otherwise, every blocked list or watch would
+// hold a decoded resource and a decoder, which would no longer be in the CPU cache when it resumes.
 func (w *kindWatch) handleEvent(ctx context.Context, e watchEvent) (version string, err error) {
+	sink, ok := w.sink.(BoundedSink)
+	if !ok {
+		return w.decodeAndHandle(ctx, e)
+	}
+	admitErr := sink.Admit(ctx, func(ctx context.Context) { version, err = w.decodeAndHandle(ctx, e) })
+	if admitErr != nil {
+		return "", &sinkError{admitErr}
+	}
+	return version, err
+}
+
+func (w *kindWatch) decodeAndHandle(ctx context.Context, e watchEvent) (version string, err error) {
 	kubejson.WithInventoryObject(e.raw, w.mapping.GroupVersionKind, func(object map[string]any, decodeErr error) {
 		w.recordVersion(e, object)
 		if decodeErr != nil {

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -49,51 +50,25 @@ type accountSink struct {
 // maxRefetchDelay limits the delay between attempts to fetch the same objects.
 const maxRefetchDelay = 5 * time.Minute
 
-// lockWhenOutboxHasSpace waits until there is space in the account's outbox, the queue of changes for the bridge. If it
-// returns nil, Session.mu is held and the caller must unlock it.
-func (a *accountSink) lockWhenOutboxHasSpace(ctx context.Context) error {
+// updateRecords calls change to update the inventory, and queues the resulting changes for the bridge under the same
+// lock. It first calls Admit, unless the caller has. isEvent is true if the change counts toward the cache lag.
+func (a *accountSink) updateRecords(ctx context.Context, isEvent bool, change func() ([]cats.Change, error)) error {
+	readAt, admitted := ctx.Value(admissionKey{}).(time.Time)
+	if !admitted {
+		var err error
+		admitErr := a.Admit(ctx, func(ctx context.Context) { err = a.updateRecords(ctx, isEvent, change) })
+		return cmp.Or(admitErr, err)
+	}
+	if !isEvent {
+		readAt = time.Time{}
+	}
 	s := a.session
-	for {
-		s.mu.Lock()
-		if a.removed {
-			s.mu.Unlock()
-			return errAccountRemoved
-		}
-		if s.stateMachine.HasOutboxSpace(a.name) {
-			return nil
-		}
-		changed, since := s.changed, time.Now()
+	s.mu.Lock()
+	if a.removed {
 		s.mu.Unlock()
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-		s.metrics.observeOutboxWait(since)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
+		return errAccountRemoved
 	}
-}
-
-var _ cluster.BoundedSink = (*accountSink)(nil)
-
-// WaitForCapacity implements cluster.BoundedSink.
-func (a *accountSink) WaitForCapacity(ctx context.Context) error {
-	if err := a.lockWhenOutboxHasSpace(ctx); err != nil {
-		return err
-	}
-	a.session.mu.Unlock()
-	return nil
-}
-
-// updateRecords waits for outbox space. It then calls change to update the inventory, and queues the resulting changes
-// for the bridge under the same lock. readAt is when the change was read from the watch, or zero if it did not come
-// from a watch.
-func (a *accountSink) updateRecords(ctx context.Context, readAt time.Time, change func() ([]cats.Change, error)) error {
-	if err := a.lockWhenOutboxHasSpace(ctx); err != nil {
-		return err
-	}
-	s, start := a.session, time.Now()
+	start := time.Now()
 	changes, err := change()
 	if len(changes) > 0 {
 		s.stateMachine.PutRead(a.name, catslink.ChangesToProto(changes), readAt)
@@ -143,7 +118,7 @@ func (a *accountSink) Begin(t cats.Type) {
 // Put implements cluster.Sink.
 func (a *accountSink) Put(ctx context.Context, obj map[string]any) error {
 	var renderErr error
-	err := a.updateRecords(ctx, time.Now(), func() (changes []cats.Change, _ error) {
+	err := a.updateRecords(ctx, true, func() (changes []cats.Change, _ error) {
 		changes, renderErr = a.Inventory.Put(obj)
 		if len(changes) == 0 && renderErr == nil {
 			a.session.metrics.objectsUnchanged.Inc()
@@ -162,7 +137,7 @@ func (a *accountSink) Put(ctx context.Context, obj map[string]any) error {
 
 // Delete implements cluster.Sink.
 func (a *accountSink) Delete(ctx context.Context, key cats.Key) error {
-	return a.updateRecords(ctx, time.Now(), func() ([]cats.Change, error) { return a.Inventory.Delete(key), nil })
+	return a.updateRecords(ctx, true, func() ([]cats.Change, error) { return a.Inventory.Delete(key), nil })
 }
 
 // MarkSynced implements cluster.Sink.
@@ -252,7 +227,7 @@ func (a *accountSink) requeueRow(ctx context.Context, _ cats.Key, obj map[string
 	if readErr != nil {
 		return nil //nolint:nilerr // see above
 	}
-	return a.updateRecords(ctx, time.Time{}, func() ([]cats.Change, error) { return a.Inventory.Render(obj) })
+	return a.updateRecords(ctx, false, func() ([]cats.Change, error) { return a.Inventory.Render(obj) })
 }
 
 // keysToRefetch returns the keys of the objects that must be read again before their rows can be written. It returns

@@ -120,7 +120,7 @@ func TestPut_BlocksWhileOutboxIsFull(t *testing.T) {
 	}
 	canceledCtx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := sink.(cluster.BoundedSink).WaitForCapacity(canceledCtx); err == nil {
+	if err := sink.(cluster.BoundedSink).Admit(canceledCtx, func(context.Context) {}); err == nil {
 		t.Error("a full outbox reports free space")
 	}
 	seen := map[string]bool{}
@@ -135,9 +135,7 @@ func TestPut_BlocksWhileOutboxIsFull(t *testing.T) {
 	if err := must.Receive(t, waitTimeout, "the last object", done); err != nil {
 		t.Error(err)
 	}
-	must.Eventually(t, waitTimeout, "the outbox has free space again", func() bool {
-		return sink.(cluster.BoundedSink).WaitForCapacity(canceledCtx) == nil
-	})
+	must.Eventually(t, waitTimeout, "the outbox has free space again", func() bool { return !full() })
 }
 
 func TestPut_UnblocksOnCancel(t *testing.T) {

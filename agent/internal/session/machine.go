@@ -42,11 +42,12 @@ func (s *Session) collectActions() {
 	}
 }
 
-// broadcastChange wakes all goroutines that are waiting to queue cache changes or to send operation output. The caller
+// broadcastChange wakes the goroutines that wait for s.changed, and those whose outbox has space again. The caller
 // must hold s.mu.
 func (s *Session) broadcastChange() {
 	close(s.changed)
 	s.changed = make(chan struct{})
+	s.unblockAccounts()
 }
 
 // nextFrame returns a stream's next frame, or nil if there is none. Building a frame can produce actions and free

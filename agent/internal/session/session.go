@@ -118,8 +118,12 @@ type Session struct {
 	// watchCtx is the context of all watches. It is nil before and after Run.
 	watchCtx context.Context
 	// changed is closed and replaced whenever the state machine may have changed. That wakes the goroutines that are
-	// waiting to queue cache changes or to send operation output.
+	// waiting to send operation output.
 	changed chan struct{}
+	// admissionSlots is the semaphore of accountSink.Admit. It is acquired before mu.
+	admissionSlots chan struct{}
+	// blockedAccounts has a channel for each account that waits for outbox space, which is closed when there is space.
+	blockedAccounts map[*accountSink]chan struct{}
 	// conn is the current connection, or nil while the agent is disconnected. pendingActions holds the state machine's
 	// actions until runActionLoop handles them.
 	conn              *connection
@@ -177,6 +181,8 @@ func New(cfg Config, accounts []Account) (*Session, error) {
 		return nil, err
 	}
 	s := &Session{
+		admissionSlots:      make(chan struct{}, maxAdmittedResources),
+		blockedAccounts:     map[*accountSink]chan struct{}{},
 		cfg:                 cfg,
 		accounts:            map[string]*accountSink{},
 		dialer:              d,

@@ -122,11 +122,12 @@ func (c *connection) openStreams(secret string) {
 		})
 	})
 	c.wg.Go(func() {
-		sendLoop(c, inventoryActivity, s.wakeInventoryWriter, s.stateMachine.NextInventory,
-			s.metrics.instrumentSend(inventory.Send))
+		next := paceBatches(c.ctx, func() *linkv1.InventoryUp { return nextFrame(s, s.stateMachine.NextInventory) })
+		sendLoop(c, inventoryActivity, s.wakeInventoryWriter, next, s.metrics.instrumentSend(inventory.Send))
 	})
 	c.wg.Go(func() {
-		sendLoop(c, operationsActivity, s.wakeOperationWriter, s.stateMachine.NextOperation, operations.Send)
+		next := func() *linkv1.OperationUp { return nextFrame(s, s.stateMachine.NextOperation) }
+		sendLoop(c, operationsActivity, s.wakeOperationWriter, next, operations.Send)
 	})
 }
 
@@ -146,9 +147,8 @@ func receiveLoop[F any](c *connection, activity *streamActivity, recv func() (*F
 // sendLoop sends a stream's frames until the connection closes.
 func sendLoop[F any](c *connection, activity *streamActivity, wakeup <-chan struct{}, next func() *F,
 	send func(*F) error) {
-	s := c.session
 	for {
-		frame := nextFrame(s, next)
+		frame := next()
 		if frame == nil {
 			select {
 			case <-wakeup:

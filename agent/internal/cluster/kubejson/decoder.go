@@ -34,6 +34,10 @@ type decoder struct {
 	reuseBuffers       bool
 	freeMaps, usedMaps []map[string]any
 	sliceArena         []any
+
+	// If isPod is set, the spec and status become cats.CanonicalJSON, whose backing array is canonical.
+	isPod     bool
+	canonical []byte
 }
 
 type objectMember struct {
@@ -49,6 +53,7 @@ const (
 	// maxRetainedCapacity bounds the buffers that a decoder keeps between calls. A typical resource has dozens of maps
 	// and hundreds of members.
 	maxRetainedCapacity = 2048
+	maxRetainedBytes    = 128 << 10
 	// smallMapSize is the initial capacity of a Go map. The decoder does not recycle larger maps, because clearing a
 	// large map costs as much as allocating a new map.
 	smallMapSize = 8
@@ -67,16 +72,19 @@ func decodeObject(text []byte, skipSecretData, skipManagedFields bool) (map[stri
 // withPooledObject decodes one JSON object and passes it to the callback use. It then recycles the object's maps and
 // slices, so the callback may retain only the object's strings. Recycling matters because most resources are read only
 // once, and allocating their maps would be half the work of a list.
-func withPooledObject(text []byte, skipSecretData, skipManagedFields bool, use func(map[string]any, error)) {
+func withPooledObject(text []byte, skipSecretData, isPod bool, use func(map[string]any, error)) {
 	d := decoderPool.Get().(*decoder)
-	d.reuseBuffers = true
-	use(d.decode(text, skipSecretData, skipManagedFields))
+	d.reuseBuffers, d.isPod = true, isPod
+	use(d.decode(text, skipSecretData, true))
 	d.recycle()
 	decoderPool.Put(d)
 }
 
 func (d *decoder) recycle() {
-	d.reuseBuffers = false
+	d.reuseBuffers, d.isPod = false, false
+	if d.canonical = d.canonical[:0]; cap(d.canonical) > maxRetainedBytes {
+		d.canonical = nil
+	}
 	for _, m := range d.usedMaps {
 		if len(m) <= smallMapSize && len(d.freeMaps) < maxRetainedCapacity {
 			clear(m)
@@ -226,11 +234,15 @@ func (d *decoder) decodeMap(depth int, loc fieldLocation) any {
 		if !d.advance(skipExpected(d.input, d.pos, ':')) {
 			return nil
 		}
-		if d.shouldSkip(loc, key) {
+		switch {
+		case d.shouldSkip(loc, key):
 			if !d.advance(skipValue(d.input, d.pos, depth+1, false)) {
 				return nil
 			}
-		} else {
+		case d.isPod && loc == atTopLevel && (key == "spec" || key == "status"):
+			value := d.decodeCanonical(depth + 1)
+			d.members = append(d.members, objectMember{key, value})
+		default:
 			childLoc := inOtherField
 			if loc == atTopLevel && key == "metadata" {
 				childLoc = inMetadata
@@ -288,6 +300,10 @@ func (d *decoder) decodeArray(depth int) any {
 // unquoting.
 func (d *decoder) readQuoted() (inner []byte, plain bool) {
 	begin := d.pos
+	if end := skipPlainText(d.input, begin); end < len(d.input) && d.input[end] == '"' {
+		d.pos = end + 1
+		return d.input[begin:end], true
+	}
 	if !d.advance(skipString(d.input, begin)) {
 		return nil, true
 	}

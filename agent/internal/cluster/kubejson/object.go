@@ -24,9 +24,10 @@ func DecodeForInventory(raw []byte, kind schema.GroupVersionKind) (map[string]an
 }
 
 // WithInventoryObject is like DecodeForInventory, but passes the object to the callback use. The object is valid only
-// until the callback returns.
+// until the callback returns. A pod's spec and status are cats.CanonicalJSON.
 func WithInventoryObject(raw []byte, kind schema.GroupVersionKind, use func(object map[string]any, err error)) {
-	withPooledObject(raw, isSecret(kind), true, func(object map[string]any, err error) {
+	isPod := kind.Group == "" && kind.Kind == "Pod"
+	withPooledObject(raw, isSecret(kind), isPod, func(object map[string]any, err error) {
 		use(prepareForInventory(object, err, kind))
 	})
 }

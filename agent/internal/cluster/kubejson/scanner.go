@@ -1,9 +1,11 @@
 package kubejson
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 
 	"github.com/fairlead/fairlead/internal/limits"
 )
@@ -132,9 +134,24 @@ func skipSeparator(b []byte, i int, end byte) (next int, closed bool, err error)
 	return i + 1, false, nil
 }
 
+// skipPlainText skips ASCII characters that need no escape in a string. It tests eight bytes at a time, and may
+// therefore stop early near the end of b.
+func skipPlainText(b []byte, i int) int {
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	for ; i+8 <= len(b); i += 8 {
+		w := binary.LittleEndian.Uint64(b[i:])
+		// A subtraction sets the high bit of the first byte that is a control character, a quote or a backslash.
+		special := (w | (w - ' '*ones) | ((w ^ '"'*ones) - ones) | ((w ^ '\\'*ones) - ones)) & highBits
+		if special != 0 {
+			return i + bits.TrailingZeros64(special)/8
+		}
+	}
+	return i
+}
+
 // skipString skips the rest of a string after its opening quote.
 func skipString(b []byte, i int) (int, error) {
-	for i < len(b) {
+	for i = skipPlainText(b, i); i < len(b); {
 		switch c := b[i]; {
 		case c == '"':
 			return i + 1, nil

@@ -170,3 +170,46 @@ func BenchmarkPod(b *testing.B) {
 		}
 	})
 }
+
+func TestEventReader_ReturnsEventWithoutFurtherInput(t *testing.T) {
+	const event = `{"type":"ADDED","extra":[1],"object":{"a":"}"}}`
+	var e Event
+	rest := strings.NewReader("\n")
+	err := NewEventReader(iotest.OneByteReader(io.MultiReader(strings.NewReader(event), rest))).Next(&e)
+	if err != nil || e.Type != "ADDED" || string(e.Object) != `{"a":"}"}` || rest.Len() == 0 {
+		t.Errorf("got %s, %v, with %d unread bytes", e, err, rest.Len())
+	}
+	for n := 1; n < len(event); n++ {
+		if err := NewEventReader(strings.NewReader(event[:n])).Next(&e); !errors.Is(err, io.ErrUnexpectedEOF) {
+			t.Errorf("%s: %v", event[:n], err)
+		}
+	}
+}
+
+func TestSkipPlainText_StopsAtFirstSpecialByte(t *testing.T) {
+	for c := range 256 {
+		for i := range 16 {
+			text, want := []byte("0123456789 !#[]~"), 16
+			if text[i] = byte(c); c < ' ' || c == '"' || c == '\\' || c > 127 {
+				want = i
+			}
+			if got := skipPlainText(text, 0); got != want {
+				t.Errorf("%q: got %d, want %d", text, got, want)
+			}
+		}
+	}
+}
+
+func TestEventReader_KeepsOrderWhenWatchBecomesBusy(t *testing.T) {
+	var body strings.Builder
+	for i := range 10 * minBusyEvents {
+		fmt.Fprintf(&body, `{"type":"ADDED","object":%d}`+"\n", i)
+	}
+	events := NewEventReader(strings.NewReader(body.String()))
+	for i := range 10 * minBusyEvents {
+		var e Event
+		if err := events.Next(&e); err != nil || string(e.Object) != fmt.Sprint(i) {
+			t.Fatalf("event %d: %s, %v", i, e, err)
+		}
+	}
+}
