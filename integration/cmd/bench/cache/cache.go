@@ -70,7 +70,7 @@ func Run(ctx context.Context, arguments []string) error {
 	flags.IntVar(&s.coldAccounts, "cold.accounts", 20, "accounts of figure cold")
 	flags.IntVar(&s.coldObjects, "cold.objects", 5000, "objects of each of them")
 	flags.IntVar(&s.lagAccounts, "lag.accounts", 50, "busy accounts of figure lag")
-	percents := flags.String("lag.percents", "5,60", "comma-separated loads, as percentages of the raw upsert rate")
+	percents := flags.String("lag.percents", "5,15,25,60", "comma-separated loads, as percentages of the raw upsert rate")
 	flags.DurationVar(&s.stepDuration, "lag.time", 30*time.Second, "duration of the raw upserts and of each load")
 	flags.IntVar(&s.replicas, "replace.replicas", 1000, "pods of the replica set of figure replace")
 	flags.StringVar(&s.memorySizes, "memory.objects", "1x10000,1x100000,20x5000",
@@ -82,7 +82,7 @@ func Run(ctx context.Context, arguments []string) error {
 	flags.IntVar(&s.readRounds, "reads.rounds", 40, "requests of each view, if there is time")
 	flags.DurationVar(&s.readTime, "reads.time", 5*time.Minute,
 		fmt.Sprintf("how long each of the two layouts is read, if it was read %d times by then", minReads))
-	flags.Func("programs", "directory with another build of fairlead-bridge and fairlead-agent", func(dir string) error {
+	flags.Func("programs", "directory with another fairlead-bridge and fairlead-agent", func(dir string) error {
 		dir, err := filepath.Abs(dir)
 		s.programs = map[string]string{
 			testenv.BridgeProgram: filepath.Join(dir, testenv.BridgeProgram),

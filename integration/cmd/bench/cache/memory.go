@@ -46,7 +46,7 @@ func measureMemory(ctx context.Context, b *bench) error {
 		}
 		steady, listing := m.steady, m.peak
 		more := figure.Measurement{
-			Description: fmt.Sprintf("%d × %d objects of 4 KiB: more than empty", accounts, objects),
+			Description: fmt.Sprintf("%d × %d objects: more than empty", accounts, objects),
 			Value:       steady - empty,
 			Unit:        "MiB",
 		}

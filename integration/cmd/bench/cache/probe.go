@@ -14,6 +14,8 @@ import (
 const (
 	// probeInterval is how often a pod is created and the table is polled. Each lag is too high by up to this much.
 	probeInterval = 20 * time.Millisecond
+	// accountProbeInterval is the minimum time between the pods of one account, so that a quiet account stays quiet.
+	accountProbeInterval = 100 * time.Millisecond
 	// maxPolledPods limits a poll to the oldest missing pods, so that polling does not slow down a lagging cache.
 	maxPolledPods = 100
 )
@@ -23,6 +25,7 @@ const (
 func (p *fixture) probeLag(ctx context.Context, apps []*fakekube.Application, end time.Time) ([]float64, error) {
 	ctx, cancel := context.WithDeadline(ctx, end.Add(waitTimeout))
 	defer cancel()
+	interval := max(probeInterval, accountProbeInterval/time.Duration(len(apps)))
 	var lags []float64
 	var missing []any
 	createdAt, next := map[string]time.Time{}, time.Now().Add(probeInterval)
@@ -42,7 +45,7 @@ func (p *fixture) probeLag(ctx context.Context, apps []*fakekube.Application, en
 			if err != nil {
 				return nil, err
 			}
-			createdAt[id], missing, next = next, append(missing, id), next.Add(probeInterval)
+			createdAt[id], missing, next = next, append(missing, id), next.Add(interval)
 		}
 		if len(missing) == 0 && !next.Before(end) {
 			return lags, nil
