@@ -144,6 +144,10 @@ bench: bin/bench ## Benchmark deploys, reads and cache lag against the built-in 
 bench-pipelines: bin/bench ## Benchmark pipelines through a real Orca against the built-in provider (ARGS="-run stage,failures")
 	@bin/bench pipelines $(ARGS)
 
+.PHONY: bench-release
+bench-release: bin/bench bin/agent-fleet ## Benchmark a release to groups through a real Orca; takes an hour (ARGS="-members 2,20")
+	@bin/bench release $(ARGS)
+
 .PHONY: bench-operations
 bench-operations: bin/bench ## Benchmark concurrent operations against kubectl, and while watch events flow
 	@bin/bench operations $(ARGS)

@@ -9,7 +9,7 @@ type Faults struct {
 	// DropUpstream discards data from clients, and DropDownstream discards data from targets. Connections stay open.
 	DropUpstream   bool `json:"swallowUp,omitempty"`
 	DropDownstream bool `json:"swallowDown,omitempty"`
-	// Delay is the latency added to each chunk in each direction.
+	// Delay is the latency in each direction. As on a real network, the delays of consecutive chunks overlap.
 	Delay time.Duration `json:"delay,omitempty"`
 	// BytesPerSecond limits the bandwidth of each connection in each direction. Zero means unlimited.
 	BytesPerSecond int `json:"bytesPerSecond,omitempty"`

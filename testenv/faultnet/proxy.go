@@ -214,6 +214,8 @@ const chunkSize = 16 << 10
 // forward copies data in one direction until the connection is closed.
 func (p *Proxy) forward(c *connection, to, from net.Conn, count *atomic.Int64, shouldDrop func(Faults) bool) {
 	defer c.close()
+	line := startDelayLine(c, to, count)
+	defer line.close()
 	buffer := make([]byte, chunkSize)
 	for {
 		n, err := from.Read(buffer)
@@ -227,10 +229,7 @@ func (p *Proxy) forward(c *connection, to, from net.Conn, count *atomic.Int64, s
 			if !c.sleep(f.chunkDelay(n)) {
 				return
 			}
-			if _, err := to.Write(buffer[:n]); err != nil {
-				return
-			}
-			count.Add(int64(n))
+			line.send(buffer[:n], f.Delay)
 		}
 		if err != nil {
 			if f, _ := p.currentFaults(); !c.natExpired.Load() && !shouldDrop(f) {
@@ -244,9 +243,8 @@ func (p *Proxy) forward(c *connection, to, from net.Conn, count *atomic.Int64, s
 	}
 }
 
-// chunkDelay returns how long to delay a chunk of the given size.
-func (f Faults) chunkDelay(bytes int) time.Duration {
-	delay := f.Delay
+// chunkDelay returns how long a chunk of the given size blocks the chunks that follow it.
+func (f Faults) chunkDelay(bytes int) (delay time.Duration) {
 	if f.BytesPerSecond > 0 {
 		delay += time.Duration(bytes) * time.Second / time.Duration(f.BytesPerSecond)
 	}

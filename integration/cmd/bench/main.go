@@ -13,10 +13,10 @@ import (
 	"github.com/fairlead/fairlead/integration/cmd/bench/cache"
 	"github.com/fairlead/fairlead/integration/cmd/bench/failover"
 	"github.com/fairlead/fairlead/integration/cmd/bench/fleet"
-	"github.com/fairlead/fairlead/integration/cmd/bench/groups"
 	"github.com/fairlead/fairlead/integration/cmd/bench/mainjob"
 	"github.com/fairlead/fairlead/integration/cmd/bench/operations"
 	"github.com/fairlead/fairlead/integration/cmd/bench/pipelines"
+	"github.com/fairlead/fairlead/integration/cmd/bench/release"
 	"github.com/fairlead/fairlead/integration/cmd/bench/rollouts"
 	"github.com/fairlead/fairlead/integration/cmd/bench/search"
 	"github.com/fairlead/fairlead/integration/cmd/bench/watchcheck"
@@ -32,7 +32,7 @@ var benchmarks = []struct {
 	{"cache", "the caching's figures on a fleet of fake API servers", cache.Run},
 	{"watchcheck", "the API server's cost of a watch check, beside a full list", watchcheck.Run},
 	{"accounts", "two thousand accounts: Clouddriver's start, one more, memory", accounts.Run},
-	{"groups", "one stage for two hundred clusters, beside a stage for each", groups.Run},
+	{"release", "a release of five applications to groups through Orca, beside built-in stages", release.Run},
 	{"rollouts", "100 concurrent rollouts, each to 100 of 1,000 simulated clusters", rollouts.Run},
 	{"search", "the console's search and application pages with 500,000 cached resources", search.Run},
 	{"fleet", "two thousand agents with five thousand accounts at three bridges", fleet.Run},

@@ -11,6 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/orca"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -27,7 +28,7 @@ type containerCase struct {
 	title, script string
 	hasProbe      bool
 	runs          int
-	stock, agent  []execution
+	stock, agent  []orca.Execution
 }
 
 // measureContainers runs the section "containers" in an environment with a real node, and prints the results.
@@ -58,18 +59,18 @@ func (b *bench) runContainerBatch(ctx context.Context, env *testenv.Env, c *cont
 	accounts := []string{cluster.StockAccount, cluster.Account}
 	var ids []string
 	for run := range min(2*(c.runs-len(c.agent)), maxNodePods) {
-		stage := deployStage(accounts[run%2], c.manifest(cluster.Namespace, fmt.Sprint("web-", run), cluster.Image))
+		stage := orca.DeployStage(accounts[run%2], c.manifest(cluster.Namespace, fmt.Sprint("web-", run), cluster.Image))
 		stage["stageTimeoutMs"] = containerStageTimeout.Milliseconds()
-		id, err := b.orca.start(ctx, stage)
+		id, err := b.orca.Start(ctx, stage)
 		if err == nil && b.startInterval == 0 {
-			_, err = b.orca.wait(ctx, id)
+			_, err = b.orca.Wait(ctx, id)
 		}
 		if err = cmp.Or(err, backoff.Sleep(ctx, b.startInterval)); err != nil {
 			return err
 		}
 		ids = append(ids, id)
 	}
-	executions, err := b.orca.wait(ctx, ids...)
+	executions, err := b.orca.Wait(ctx, ids...)
 	if err != nil {
 		return err
 	}
@@ -114,7 +115,7 @@ func printContainers(w io.Writer, probed, unprobed, crashing *containerCase) {
 		"Agent p90")
 	for _, c := range []*containerCase{probed, unprobed, crashing} {
 		cells := []string{c.title}
-		for _, executions := range [][]execution{c.stock, c.agent} {
+		for _, executions := range [][]orca.Execution{c.stock, c.agent} {
 			var median, p90 string
 			s := successfulDurations(executions, stageDuration)
 			if len(s) > 0 {

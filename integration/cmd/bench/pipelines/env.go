@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/orca"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -26,7 +27,7 @@ type bench struct {
 	options
 
 	kube kubernetes.Interface
-	orca orcaClient
+	orca orca.Client
 }
 
 func startEnv(ctx context.Context, dir, clouddriver, cluster string) (*testenv.Env, error) {

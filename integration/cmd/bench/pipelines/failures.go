@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/orca"
 	"github.com/fairlead/fairlead/internal/backoff"
 )
 
@@ -66,7 +67,7 @@ func (c failureCause) stage(account, name string, annotations object, timeout ti
 	maps.Copy(container, c.container)
 	podSpec := object{"containers": []object{container}}
 	maps.Copy(podSpec, c.pod)
-	stage := deployStage(account, deployment(cmp.Or(c.namespace, failuresNamespace), name, annotations, podSpec))
+	stage := orca.DeployStage(account, deployment(cmp.Or(c.namespace, failuresNamespace), name, annotations, podSpec))
 	stage["stageTimeoutMs"] = timeout.Milliseconds()
 	return stage
 }
@@ -74,7 +75,7 @@ func (c failureCause) stage(account, name string, annotations object, timeout ti
 // failureResult holds the executions of one cause on both accounts.
 type failureResult struct {
 	cause        string
-	stock, agent execution
+	stock, agent orca.Execution
 }
 
 // measureFailures deploys every cause to both accounts, and waits until all stages have ended.
@@ -95,13 +96,13 @@ func (b *bench) measureFailures(ctx context.Context, stock, agent string) (resul
 		}
 		var ids []string
 		for _, stage := range stages {
-			id, err := b.orca.start(ctx, stage)
+			id, err := b.orca.Start(ctx, stage)
 			if err = cmp.Or(err, backoff.Sleep(ctx, failureStartInterval)); err != nil {
 				return err
 			}
 			ids = append(ids, id)
 		}
-		executions, err := b.orca.wait(ctx, ids...)
+		executions, err := b.orca.Wait(ctx, ids...)
 		if err != nil {
 			return err
 		}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/orca"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -106,7 +107,7 @@ func runInEnv(ctx context.Context, o options, cluster string,
 	}
 	env, err := startEnv(ctx, dir, o.clouddriver, cluster)
 	if err == nil {
-		b := &bench{options: o, orca: orcaClient{testenv.REST{URL: env.Orca.URL}}}
+		b := &bench{options: o, orca: orca.Client{REST: testenv.REST{URL: env.Orca.URL}}}
 		if b.kube, err = env.Kube(0); err == nil {
 			err = run(ctx, env, b)
 		}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/orca"
 )
 
 // maxFailureDelay is the goal for how long after fail-after a stage fails.
@@ -15,9 +17,9 @@ const maxFailureDelay = 5 * time.Second
 type samples []time.Duration
 
 // successfulDurations returns a duration of each execution that succeeded.
-func successfulDurations(executions []execution, duration func(*execution) time.Duration) (s samples) {
+func successfulDurations(executions []orca.Execution, duration func(*orca.Execution) time.Duration) (s samples) {
 	for i := range executions {
-		if executions[i].Status == succeeded {
+		if executions[i].Status == orca.Succeeded {
 			s = append(s, duration(&executions[i]))
 		}
 	}
@@ -25,7 +27,7 @@ func successfulDurations(executions []execution, duration func(*execution) time.
 	return s
 }
 
-func stageDuration(e *execution) time.Duration { return e.Stages[0].duration() }
+func stageDuration(e *orca.Execution) time.Duration { return e.Stages[0].Duration() }
 
 // median returns the middle sample, or the mean of the two middle samples. s must not be empty.
 func (s samples) median() time.Duration { return (s[(len(s)-1)/2] + s[len(s)/2]) / 2 }
@@ -41,12 +43,12 @@ func (s samples) countAtMost(limit time.Duration) int {
 
 // throughput returns the successful executions per second, from the first start to the last end of any execution.
 // executions must not be empty.
-func throughput(executions []execution) float64 {
-	total := executions[0].span
+func throughput(executions []orca.Execution) float64 {
+	total := executions[0].Span
 	for _, e := range executions {
-		total = span{min(total.StartTime, e.StartTime), max(total.EndTime, e.EndTime)}
+		total = orca.Span{StartTime: min(total.StartTime, e.StartTime), EndTime: max(total.EndTime, e.EndTime)}
 	}
-	return float64(len(successfulDurations(executions, (*execution).duration))) / total.duration().Seconds()
+	return float64(len(successfulDurations(executions, (*orca.Execution).Duration))) / total.Duration().Seconds()
 }
 
 func formatSeconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }
@@ -80,7 +82,7 @@ func printTimings(w io.Writer, stock, agent, noHolds *variant) {
 	}
 	variants := []*variant{stock, agent, noHolds}
 	printHeader(w, "Measurement", "Account", "Succeeded", "Median", "p90", "Throughput")
-	printSection := func(title string, executions func(*variant) []execution, duration func(*execution) time.Duration,
+	printSection := func(title string, executions func(*variant) []orca.Execution, duration func(*orca.Execution) time.Duration,
 		isBurst bool) {
 		for _, v := range variants {
 			all := executions(v)
@@ -98,17 +100,17 @@ func printTimings(w io.Writer, stock, agent, noHolds *variant) {
 			printRow(w, title, v.name, fmt.Sprintf("%d of %d", len(s), len(all)), median, p90, rate)
 		}
 	}
-	printSection("One Deploy stage", func(v *variant) []execution { return v.stage }, stageDuration, false)
-	printSection("Five-stage pipeline", func(v *variant) []execution {
+	printSection("One Deploy stage", func(v *variant) []orca.Execution { return v.stage }, stageDuration, false)
+	printSection("Five-stage pipeline", func(v *variant) []orca.Execution {
 		return v.sequence
-	}, (*execution).duration, false)
-	printSection(fmt.Sprintf("%d pipelines at once", len(stock.burst)), func(v *variant) []execution { return v.burst },
-		(*execution).duration, true)
+	}, (*orca.Execution).Duration, false)
+	printSection(fmt.Sprintf("%d pipelines at once", len(stock.burst)), func(v *variant) []orca.Execution { return v.burst },
+		(*orca.Execution).Duration, true)
 	_, _ = fmt.Fprintln(w)
 	printGoals(w, stock, agent, noHolds)
 	for _, v := range variants {
-		if i := slices.IndexFunc(v.burst, func(e execution) bool { return e.Status != succeeded }); i >= 0 {
-			_, _ = fmt.Fprintf(w, "%s: the first failure in the burst was: %s\n", v.name, v.burst[i].errorText())
+		if i := slices.IndexFunc(v.burst, func(e orca.Execution) bool { return e.Status != orca.Succeeded }); i >= 0 {
+			_, _ = fmt.Fprintf(w, "%s: the first failure in the burst was: %s\n", v.name, v.burst[i].ErrorText())
 		}
 	}
 }
@@ -124,7 +126,7 @@ func printGoals(w io.Writer, stock, agent, noHolds *variant) {
 }
 
 // printSpeedGoal prints whether the stages of a workload with a readiness probe are fast enough.
-func printSpeedGoal(w io.Writer, stock, agent []execution) {
+func printSpeedGoal(w io.Writer, stock, agent []orca.Execution) {
 	baseline := successfulDurations(stock, stageDuration)
 	if len(baseline) == 0 {
 		return
@@ -144,16 +146,16 @@ func printFailures(w io.Writer, o options, results []failureResult) {
 		"limit, counted from the start of the stage.\nA stock stage only times out, so its timeout is %s instead of "+
 		"Orca's default of 30 minutes.\n", o.failAfter, maxFailureDelay, o.stockTimeout)
 	printHeader(w, "Cause", "Agent time", "After the limit", "Goal", "Agent message", "Stock time", "Stock message")
-	message := func(e *execution) string {
-		if e.Status != terminal {
-			return "The pipeline is " + e.Status + ". " + e.errorText()
+	message := func(e *orca.Execution) string {
+		if e.Status != orca.Terminal {
+			return "The pipeline is " + e.Status + ". " + e.ErrorText()
 		}
-		return e.errorText()
+		return e.ErrorText()
 	}
 	for _, r := range results {
 		delay := stageDuration(&r.agent) - o.failAfter
 		printRow(w, r.cause, formatSeconds(stageDuration(&r.agent)), formatSeconds(delay),
-			formatGoal(r.agent.Status == terminal && delay >= 0 && delay <= maxFailureDelay), message(&r.agent),
+			formatGoal(r.agent.Status == orca.Terminal && delay >= 0 && delay <= maxFailureDelay), message(&r.agent),
 			formatSeconds(stageDuration(&r.stock)), message(&r.stock))
 	}
 }

@@ -4,13 +4,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/orca"
 )
 
 // finishedAfter returns one-stage executions that start together and end after the given milliseconds.
-func finishedAfter(status string, milliseconds ...int64) (list []execution) {
+func finishedAfter(status string, milliseconds ...int64) (list []orca.Execution) {
 	for _, ms := range milliseconds {
-		s := span{StartTime: 1000, EndTime: 1000 + ms}
-		list = append(list, execution{span: s, Status: status, Stages: []stageExecution{{span: s}}})
+		s := orca.Span{StartTime: 1000, EndTime: 1000 + ms}
+		list = append(list, orca.Execution{Span: s, Status: status, Stages: []orca.Stage{{Span: s}}})
 	}
 	return list
 }
@@ -25,13 +27,13 @@ func expectLines(t *testing.T, report string, lines ...string) {
 }
 
 func TestPrintTimings_ReportsPercentilesAndGoals(t *testing.T) {
-	stock := &variant{name: "Stock", stage: finishedAfter(succeeded, 9000, 7000), burst: finishedAfter(terminal, 1, 2)}
+	stock := &variant{name: "Stock", stage: finishedAfter(orca.Succeeded, 9000, 7000), burst: finishedAfter(orca.Terminal, 1, 2)}
 	agent := &variant{
 		name:  "Agent",
-		stage: finishedAfter(succeeded, 6000, 2000, 1000, 1000, 1000, 1000, 1000, 1000, 1000, 1000),
-		burst: append(finishedAfter(succeeded, 1000), finishedAfter(terminal, 4000)...),
+		stage: finishedAfter(orca.Succeeded, 6000, 2000, 1000, 1000, 1000, 1000, 1000, 1000, 1000, 1000),
+		burst: append(finishedAfter(orca.Succeeded, 1000), finishedAfter(orca.Terminal, 4000)...),
 	}
-	noHolds := &variant{name: "No holds", burst: finishedAfter(succeeded, 2000, 4000)}
+	noHolds := &variant{name: "No holds", burst: finishedAfter(orca.Succeeded, 2000, 4000)}
 	var report strings.Builder
 	printTimings(&report, stock, agent, noHolds)
 	expectLines(t, report.String(),
@@ -45,13 +47,13 @@ func TestPrintTimings_ReportsPercentilesAndGoals(t *testing.T) {
 }
 
 func TestPrintFailures_RequiresFailureShortlyAfterLimit(t *testing.T) {
-	stock := finishedAfter(terminal, 30_000)[0]
+	stock := finishedAfter(orca.Terminal, 30_000)[0]
 	var report strings.Builder
 	printFailures(&report, options{failAfter: 10 * time.Second}, []failureResult{
-		{"on time", stock, finishedAfter(terminal, 15_000)[0]},
-		{"late", stock, finishedAfter(terminal, 15_100)[0]},
-		{"early", stock, finishedAfter(terminal, 1000)[0]},
-		{"undetected", stock, finishedAfter(succeeded, 11_000)[0]},
+		{"on time", stock, finishedAfter(orca.Terminal, 15_000)[0]},
+		{"late", stock, finishedAfter(orca.Terminal, 15_100)[0]},
+		{"early", stock, finishedAfter(orca.Terminal, 1000)[0]},
+		{"undetected", stock, finishedAfter(orca.Succeeded, 11_000)[0]},
 	})
 	expectLines(t, report.String(),
 		"| on time | 15.00 s | 5.00 s | met |",
@@ -61,8 +63,8 @@ func TestPrintFailures_RequiresFailureShortlyAfterLimit(t *testing.T) {
 }
 
 func TestPrintContainers_CountsSuccessfulCrashes(t *testing.T) {
-	healthy := &containerCase{title: "Up", stock: finishedAfter(succeeded, 8000), agent: finishedAfter(succeeded, 2000)}
-	crashing := &containerCase{title: "Exits", stock: finishedAfter(terminal, 1), agent: finishedAfter(succeeded, 1000)}
+	healthy := &containerCase{title: "Up", stock: finishedAfter(orca.Succeeded, 8000), agent: finishedAfter(orca.Succeeded, 2000)}
+	crashing := &containerCase{title: "Exits", stock: finishedAfter(orca.Terminal, 1), agent: finishedAfter(orca.Succeeded, 1000)}
 	var report strings.Builder
 	printContainers(&report, healthy, healthy, crashing)
 	expectLines(t, report.String(),

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/orca"
 	"github.com/fairlead/fairlead/internal/backoff"
 )
 
@@ -20,7 +21,7 @@ const (
 // variant is an account in one configuration of Clouddriver, with the executions of each section.
 type variant struct {
 	name, account          string
-	stage, sequence, burst []execution
+	stage, sequence, burst []orca.Execution
 }
 
 // healthyPipeline returns stages that create a Deployment and then update its image. Its pods are ready at once.
@@ -29,7 +30,7 @@ func healthyPipeline(account, namespace string, run, stageCount int) (stages []o
 		podSpec := object{"containers": []object{
 			{"name": "main", "image": fmt.Sprint("web:", i), "readinessProbe": readinessProbe()},
 		}}
-		stages = append(stages, deployStage(account, deployment(namespace, fmt.Sprint("web-", run), object{}, podSpec)))
+		stages = append(stages, orca.DeployStage(account, deployment(namespace, fmt.Sprint("web-", run), object{}, podSpec)))
 	}
 	return stages
 }
@@ -85,9 +86,9 @@ type interleaving struct {
 
 // runInterleaved runs a series of pipelines, which must all succeed, and returns the executions of each variant.
 func (b *bench) runInterleaved(ctx context.Context, variants []*variant,
-	series interleaving) (map[*variant][]execution, error) {
+	series interleaving) (map[*variant][]orca.Execution, error) {
 	const namespace = "interleaved"
-	results := map[*variant][]execution{}
+	results := map[*variant][]orca.Execution{}
 	return results, b.inNamespace(ctx, namespace, func() error {
 		var ids []string
 		for run := range series.runs * len(variants) {
@@ -97,20 +98,20 @@ func (b *bench) runInterleaved(ctx context.Context, variants []*variant,
 				}
 			}
 			account := variants[run%len(variants)].account
-			id, err := b.orca.start(ctx, healthyPipeline(account, namespace, run, series.stages)...)
+			id, err := b.orca.Start(ctx, healthyPipeline(account, namespace, run, series.stages)...)
 			if err == nil && series.sequential {
-				_, err = b.orca.wait(ctx, id)
+				_, err = b.orca.Wait(ctx, id)
 			}
 			if err != nil {
 				return err
 			}
 			ids = append(ids, id)
 		}
-		executions, err := b.orca.wait(ctx, ids...)
+		executions, err := b.orca.Wait(ctx, ids...)
 		for run, e := range executions {
 			v := variants[run%len(variants)]
-			if e.Status != succeeded {
-				return fmt.Errorf("execution %s on account %s is %s: %s", e.ID, v.account, e.Status, e.errorText())
+			if e.Status != orca.Succeeded {
+				return fmt.Errorf("execution %s on account %s is %s: %s", e.ID, v.account, e.Status, e.ErrorText())
 			}
 			results[v] = append(results[v], e)
 		}
@@ -128,14 +129,14 @@ func (b *bench) runBurst(ctx context.Context, v *variant) error {
 		starts.SetLimit(maxConcurrentStarts)
 		for run := range ids {
 			starts.Go(func() (err error) {
-				ids[run], err = b.orca.start(startCtx, healthyPipeline(v.account, namespace, run, 1)...)
+				ids[run], err = b.orca.Start(startCtx, healthyPipeline(v.account, namespace, run, 1)...)
 				return err
 			})
 		}
 		if err := starts.Wait(); err != nil {
 			return err
 		}
-		v.burst, err = b.orca.wait(ctx, ids...)
+		v.burst, err = b.orca.Wait(ctx, ids...)
 		return err
 	})
 }
