@@ -86,6 +86,8 @@ type stage struct {
 	// commands is the plan for all members, unless planFor is set.
 	commands []command
 	planFor  func(member string) ([]command, error)
+	// onFrame, if set, receives each frame.
+	onFrame func(*clouddriverv1.RolloutResponse)
 
 	mu       sync.Mutex
 	started  time.Time
@@ -126,7 +128,7 @@ func (s *stage) request(plannedWave uint32) *clouddriverv1.RolloutRequest {
 	}
 	m := &clouddriverv1.RolloutRequest{
 		Id: s.id, Account: s.group, Operation: s.operation, Task: "task-" + s.id, Recorded: s.recorded,
-		AgeMs: uint64(time.Since(s.started).Milliseconds()), PlannedWave: plannedWave,
+		AgeMs: uint64(time.Since(s.started).Milliseconds()), PlannedWave: plannedWave, Execution: s.execution,
 	}
 	for _, member := range slices.Sorted(maps.Keys(s.plans)) {
 		p := &clouddriverv1.RolloutRequest_Plan{Member: member}
@@ -152,6 +154,9 @@ func (s *stage) call(ctx context.Context, g *Groups) (*clouddriverv1.RolloutResp
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			last, s.recorded, s.logs = frame, s.recorded || frame.GetRecorded(), append(s.logs, frame.GetLog())
+			if s.onFrame != nil {
+				s.onFrame(frame)
+			}
 		})
 		if err != nil {
 			return nil, err

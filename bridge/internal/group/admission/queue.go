@@ -25,6 +25,8 @@ type Limits struct {
 	// MaxPerAgent limits the admitted requests of one agent. It does not apply to an account that has no admitted
 	// request, so that an unresponsive cluster cannot block the agent's other accounts. Agents make the same exception.
 	MaxPerAgent int
+	// MaxSpare limits the requests that AcquireSpare has admitted.
+	MaxSpare int
 	// MaxStarting limits the requests that were admitted less than StartTimeout ago. Requests that end quickly are
 	// bound by the CPU, and running more of them at once only delays all other work. A request that takes longer is
 	// waiting for its cluster, so it no longer counts. Zero means no limit.
@@ -52,8 +54,8 @@ type Request struct {
 type Queue struct {
 	limits Limits
 
-	mu                          sync.Mutex
-	admitted, starting, waiting int
+	mu                                 sync.Mutex
+	admitted, starting, waiting, spare int
 	// byAccount and byAgent count the admitted requests. They have no entry for zero.
 	byAccount, byAgent map[string]int
 	// turns holds each *flow that has waiting requests, starting with the flow whose turn is next.
@@ -72,10 +74,10 @@ type ticket struct {
 	Request
 
 	// ready is closed when the request is admitted.
-	ready                  chan struct{}
-	isAdmitted, isStarting bool
-	startTimer             *time.Timer
-	startExtensions        int
+	ready                           chan struct{}
+	isAdmitted, isStarting, isSpare bool
+	startTimer                      *time.Timer
+	startExtensions                 int
 }
 
 // NewQueue returns an empty queue.
@@ -105,6 +107,20 @@ func (q *Queue) Acquire(ctx context.Context, r Request) (release func(), err err
 		release()
 		return nil, ctx.Err()
 	}
+}
+
+// AcquireSpare admits an optional request without waiting, or returns nil. Such requests do not count as starting. They
+// leave half of an agent's limit and one request of an account to the others, and need a connected agent.
+func (q *Queue) AcquireSpare(r Request) (release func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if r.Agent == "" || q.spare >= q.limits.MaxSpare || q.admitted >= q.limits.MaxTotal/2 ||
+		q.byAgent[r.Agent] >= q.limits.MaxPerAgent/2 || q.byAccount[r.Account] >= r.MaxPerAccount-1 {
+		return nil
+	}
+	t := &ticket{Request: r, isAdmitted: true, isSpare: true}
+	q.count(t, 1)
+	return func() { q.remove(t) }
 }
 
 func (q *Queue) admitOrEnqueue(t *ticket) (admitted bool) {
@@ -171,6 +187,9 @@ func (q *Queue) count(t *ticket, delta int) {
 		}
 	}
 	q.admitted += delta
+	if t.isSpare {
+		q.spare += delta
+	}
 	add(q.byAccount, t.Account)
 	add(q.byAgent, t.Agent)
 }

@@ -120,3 +120,31 @@ func TestQueue_CanceledRequestLeavesQueue(t *testing.T) {
 		h.expect("axp axr", 1)
 	})
 }
+
+func TestQueue_SpareRequestsLeaveCapacity(t *testing.T) {
+	for name, test := range map[string]struct {
+		limits  Limits
+		request Request
+		want    int
+	}{
+		"spare":        {Limits{MaxTotal: 99, MaxPerAgent: 99, MaxSpare: 2}, Request{Agent: "x", MaxPerAccount: 99}, 2},
+		"bridge":       {Limits{MaxTotal: 6, MaxPerAgent: 99, MaxSpare: 99}, Request{Agent: "x", MaxPerAccount: 99}, 3},
+		"agent":        {Limits{MaxTotal: 99, MaxPerAgent: 8, MaxSpare: 99}, Request{Agent: "x", MaxPerAccount: 99}, 4},
+		"account":      {Limits{MaxTotal: 99, MaxPerAgent: 99, MaxSpare: 99}, Request{Agent: "x", MaxPerAccount: 6}, 5},
+		"disconnected": {Limits{MaxTotal: 99, MaxPerAgent: 99, MaxSpare: 99}, Request{MaxPerAccount: 99}, 0},
+	} {
+		q := NewQueue(test.limits)
+		for range 2 { // The second round needs the capacity that the first has released.
+			var releases []func()
+			for release := q.AcquireSpare(test.request); release != nil; release = q.AcquireSpare(test.request) {
+				releases = append(releases, release)
+			}
+			if len(releases) != test.want {
+				t.Errorf("%s: admitted %d, want %d", name, len(releases), test.want)
+			}
+			for _, release := range releases {
+				release()
+			}
+		}
+	}
+}

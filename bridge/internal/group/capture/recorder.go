@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
@@ -129,8 +130,10 @@ func (r *Recorder) readEntries(ctx context.Context, detail *journal.MemberDetail
 	// Without autoRollback, the previous owner may have changed the member without storing its state.
 	mayBeChanged := r.IsResumed && !r.IsRequired
 	indexByKey, size := map[string]int{}, 0
+	objectOf := r.readAhead(ctx)
+	var creations []plan.Step
 	for _, step := range r.Steps {
-		refs, result := r.readStepObjects(ctx, step)
+		refs, result := r.readStepObjects(ctx, step, objectOf)
 		if !result.OK() {
 			r.OnReadFailure(result)
 			problem := result.ToProblem(nil, step.MayTouchSecret)
@@ -149,7 +152,7 @@ func (r *Recorder) readEntries(ctx context.Context, detail *journal.MemberDetail
 			entry := &r.entries[indexByKey[key]]
 			entry.Intent.AddStep(step)
 			if step.Manifest != nil && ref.IsController() && (read.Object == nil || entry.Intent.Deletes) {
-				entry.Adoptable = r.listAdoptable(ctx, step)
+				creations = append(creations, step)
 			}
 			entry.IsUncertain = entry.IsUncertain || mayBeChanged && mayHaveStep(read.Object, step, t)
 			if t.ExpectedFingerprint != nil {
@@ -160,14 +163,41 @@ func (r *Recorder) readEntries(ctx context.Context, detail *journal.MemberDetail
 			return rollout.Problemf(reasoncode.PreviousStateMissing, "%s", rollback.ErrTooLarge), false
 		}
 	}
+	adoptableOf := member.RunTogether(ctx, r.Client, r.Member, creations,
+		func(c member.Client, step plan.Step) (*rollback.Adoptable, bool) {
+			return r.listAdoptable(ctx, c, step), true
+		})
+	for i, step := range creations {
+		r.entries[indexByKey[step.Ref.Key()]].Adoptable = adoptableOf(i)
+	}
 	return rollout.Problem{}, true
 }
 
+// readAhead reads the named objects that are not in Before. The returned function gives the result for each of them.
+func (r *Recorder) readAhead(ctx context.Context) func(key string) member.ObjectResult {
+	var steps []plan.Step
+	indexByKey := map[string]int{}
+	for _, step := range r.Steps {
+		_, wasRead := r.Before[step.Ref.Key()]
+		if _, isListed := indexByKey[step.Ref.Key()]; !wasRead && !isListed && step.Ref.Name != "" {
+			indexByKey[step.Ref.Key()], steps = len(steps), append(steps, step)
+		}
+	}
+	var size atomic.Int64
+	objectOf := member.RunTogether(ctx, r.Client, r.Member, steps,
+		func(c member.Client, step plan.Step) (member.ObjectResult, bool) {
+			live, result := c.InVersionOf(step.Manifest).GetObjectWithRetry(ctx, r.AgentDeadline(), r.Member, step.Ref)
+			return member.ObjectResult{Live: live, Result: result},
+				result.OK() && size.Add(int64(len(result.Output))) <= rollback.MaxDecodedBytes
+		})
+	return func(key string) member.ObjectResult { return objectOf(indexByKey[key]) }
+}
+
 // listAdoptable returns what the workload that a step creates could adopt, or nil if a list fails.
-func (r *Recorder) listAdoptable(ctx context.Context, step plan.Step) *rollback.Adoptable {
+func (r *Recorder) listAdoptable(ctx context.Context, client member.Client, step plan.Step) *rollback.Adoptable {
 	adoptable := &rollback.Adoptable{}
 	add := func(o plan.Object) { adoptable.UIDs = append(adoptable.UIDs, rollback.IdentityOf(o).UID) }
-	client := r.Client.WithRepeatedReads() // Keep the lists out of the history.
+	client = client.WithRepeatedReads() // Keep the lists out of the history.
 	for _, q := range rollback.DependentQueries(step.Manifest) {
 		if result := client.VisitObjects(ctx, r.Member, step.Ref.Namespace, q, add); !result.OK() {
 			return nil
@@ -190,7 +220,8 @@ func mayHaveStep(live plan.Object, step plan.Step, t journal.TrackedObject) bool
 }
 
 // readStepObjects adds the objects that a step changes to before, and returns their references.
-func (r *Recorder) readStepObjects(ctx context.Context, step plan.Step) (refs []plan.Ref, result member.Result) {
+func (r *Recorder) readStepObjects(ctx context.Context, step plan.Step,
+	objectOf func(key string) member.ObjectResult) (refs []plan.Ref, result member.Result) {
 	if step.Ref.Name == "" {
 		items, result := r.Client.ListObjects(ctx, r.Member, step.Ref, step.Op.GetDelete().GetLabelSelector())
 		for _, item := range items {
@@ -201,12 +232,11 @@ func (r *Recorder) readStepObjects(ctx context.Context, step plan.Step) (refs []
 		return refs, result
 	}
 	if _, found := r.Before[step.Ref.Key()]; !found {
-		live, result := r.Client.InVersionOf(step.Manifest).GetObjectWithRetry(ctx,
-			r.AgentDeadline(), r.Member, step.Ref)
-		if !result.OK() {
-			return nil, result
+		read := objectOf(step.Ref.Key())
+		if !read.OK() {
+			return nil, read.Result
 		}
-		r.Before[step.Ref.Key()] = ObjectRead{Object: live, Content: result.Output}
+		r.Before[step.Ref.Key()] = ObjectRead{Object: read.Live, Content: read.Output}
 	}
 	return []plan.Ref{step.Ref}, member.Success(r.Member)
 }
@@ -268,8 +298,8 @@ func (r *Recorder) recordDeletedBySelector(step plan.Step, effects []*linkv1.Eff
 	}
 }
 
-// RecordFailure records that step i has failed, so that the later steps do not run. changedNothing is true if the step
-// certainly had no effect.
+// RecordFailure records that step i has failed, and that the later steps change nothing unless their results follow.
+// changedNothing is true if the step certainly had no effect.
 func (r *Recorder) RecordFailure(i int, changedNothing bool) {
 	steps := r.Steps
 	for _, step := range steps[i:] {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
@@ -74,6 +75,8 @@ type objectStatus struct {
 	namesProbe bool
 }
 
+func (o objectStatus) hasFailed() bool { return o.result != nil && o.result.Code != rollout.Success }
+
 // failsBefore reports whether fail-after expires for the object before t. A zero t means never.
 func (o objectStatus) failsBefore(t time.Time) bool {
 	return !o.failsAt.IsZero() && (t.IsZero() || o.failsAt.Before(t))
@@ -100,12 +103,15 @@ func (c *Checker) WaitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	problem := rollout.Problemf(reasoncode.Timeout, "the resource could not be read")
+	c.OnEarlyFailure = sync.OnceFunc(c.OnEarlyFailure) // Several concurrent reads can find a failure.
 	for verify := a.VerifyAllObjects; ctx.Err() == nil; verify = true {
-		step, o := c.readWorstStatus(ctx, verify)
+		pending, o := c.readWorstStatus(ctx, slices.DeleteFunc(slices.Clone(c.steps), func(s checkedStep) bool {
+			return !verify && !s.needsHealthCheck || c.Detail.Objects[s.Ref.Key()].RanToCompletion
+		}))
 		if o.result != nil {
 			return *o.result
 		}
-		// Watch the progressing object for up to WatchTimeout, and then read all objects again.
+		// Watch the progressing objects in turn for up to WatchTimeout, and then read all objects again.
 		for until := time.Now().Add(WatchTimeout); o.result == nil && ctx.Err() == nil; {
 			if o.problem != problem {
 				problem = o.problem
@@ -114,17 +120,19 @@ func (c *Checker) WaitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 			if !time.Now().Before(until) {
 				break
 			}
-			o = c.awaitChange(ctx, step, o, until)
+			if o = c.awaitChange(ctx, pending[0].Step, o, until); o.result != nil && !o.hasFailed() {
+				pending, o = c.readWorstStatus(ctx, pending[1:])
+			}
 		}
 		// A success is final only if there is no other object to read again.
-		if o.result != nil && (o.result.Code != rollout.Success || len(c.steps) == 1) {
+		if o.hasFailed() || o.result != nil && len(c.steps) == 1 {
 			return *o.result
 		}
 	}
 	return rollout.Result{Problem: problem.WithPrefix("not healthy after " + timeout.String() + ": ")}
 }
 
-// selectSteps returns the steps whose objects the health check reads, in the order in which it reads them.
+// selectSteps returns the steps whose objects the health check reads.
 func (c *Checker) selectSteps(ctx context.Context, steps []plan.Step) []checkedStep {
 	var selected []checkedStep
 	for _, step := range steps {
@@ -133,10 +141,7 @@ func (c *Checker) selectSteps(ctx context.Context, steps []plan.Step) []checkedS
 			selected = append(selected, checkedStep{Step: step, needsHealthCheck: awaited})
 		}
 	}
-	// Read the awaited objects before the others. In the opposite order, someone could repair a ConfigMap by hand just
-	// after it was verified, and the workload would look healthy with a change that is not the rollout's.
-	others := slices.DeleteFunc(slices.Clone(selected), func(s checkedStep) bool { return s.needsHealthCheck })
-	return append(slices.DeleteFunc(selected, func(s checkedStep) bool { return !s.needsHealthCheck }), others...)
+	return selected
 }
 
 // needsHealthCheck reports whether the member's policy waits for the object that a step leaves behind.
@@ -156,24 +161,6 @@ func (c *Checker) needsHealthCheck(ctx context.Context, step plan.Step) bool {
 	// be read, assume that it has.
 	live, a := c.Client.GetObject(ctx, c.MemberName, member.NewGet(step.Ref))
 	return !a.OK() || policy.ShouldWaitFor(live)
-}
-
-// readWorstStatus reads the status of the awaited objects. If verify is true, it also reads all other objects. It
-// returns the first failed object, or else the progressing object that will fail first, or else a success.
-func (c *Checker) readWorstStatus(ctx context.Context, verify bool) (step plan.Step, worst objectStatus) {
-	worst.result = &rollout.Result{Code: rollout.Success}
-	for _, s := range c.steps {
-		if !verify && !s.needsHealthCheck || c.Detail.Objects[s.Ref.Key()].RanToCompletion {
-			continue
-		}
-		switch o := c.readCurrentStatus(ctx, s.Step); {
-		case o.result != nil && o.result.Code != rollout.Success:
-			return s.Step, o
-		case o.result == nil && (worst.result != nil || o.failsBefore(worst.failsAt)):
-			step, worst = s.Step, o
-		}
-	}
-	return step, worst
 }
 
 // readCurrentStatus reads and assesses a step's object. The first read after a change waits briefly for the object's

@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -65,13 +66,14 @@ func (c *Checker) Soak(ctx context.Context, a rollout.SoakCheck) rollout.Result 
 func (c *Checker) soakObjects(ctx context.Context, a rollout.SoakCheck) rollout.Result {
 	// Read the objects without a health check only at the end of the soak, unless they are the only objects.
 	readAll := a.IsLast || !slices.ContainsFunc(c.steps, func(s checkedStep) bool { return s.needsHealthCheck })
-	var watched, polled []plan.Step
+	var watched []plan.Step
+	var polled []checkedStep
 	for _, s := range c.steps {
 		switch {
 		case s.needsHealthCheck && len(watched) < MaxSoakWatches:
 			watched = append(watched, s.Step)
 		case s.needsHealthCheck || readAll:
-			polled = append(polled, s.Step)
+			polled = append(polled, s)
 		}
 	}
 	end := time.Now().Add(a.Duration)
@@ -79,9 +81,16 @@ func (c *Checker) soakObjects(ctx context.Context, a rollout.SoakCheck) rollout.
 	if result.Code == rollout.Success && backoff.Sleep(ctx, time.Until(end)) != nil {
 		return unknownHealth(rollout.Problemf(reasoncode.Interrupted, "the check was interrupted"))
 	}
-	for _, step := range polled {
-		if result.Code == rollout.Success {
-			result = c.soakObject(ctx, step, 0, a.IsLast)
+	for _, batch := range splitAwaited(polled) {
+		if result.Code != rollout.Success {
+			break
+		}
+		resultOf := readEach(ctx, c, batch, func(c *Checker, s checkedStep) (rollout.Result, bool) {
+			r := c.soakObject(ctx, s.Step, 0, a.IsLast)
+			return r, r.Code == rollout.Success
+		})
+		for i := 0; i < len(batch) && result.Code == rollout.Success; i++ {
+			result = resultOf(i)
 		}
 	}
 	return result
@@ -90,20 +99,16 @@ func (c *Checker) soakObjects(ctx context.Context, a rollout.SoakCheck) rollout.
 // watchObjects runs soakObject for all steps concurrently. A failure takes precedence over an unknown result.
 func (c *Checker) watchObjects(ctx context.Context, steps []plan.Step, end time.Time,
 	isLast bool) rollout.Result {
-	results, checkers := make([]rollout.Result, len(steps)), make([]Checker, len(steps))
+	results, checkers := make([]rollout.Result, len(steps)), make([]*Checker, len(steps))
 	var wg sync.WaitGroup
 	for i, step := range steps {
-		// Give each goroutine its own copy of the member's detail, which a read modifies.
-		checkers[i] = *c
-		checkers[i].Detail = c.Detail.Clone()
+		checkers[i] = c.forObject(step.Ref.Key())
 		wg.Go(func() { results[i] = checkers[i].soakObject(ctx, step, time.Until(end), isLast) })
 	}
 	wg.Wait()
 	worst := rollout.Result{Code: rollout.Success}
-	for i, step := range steps {
-		if t, tracked := checkers[i].Detail.Objects[step.Ref.Key()]; tracked {
-			c.Detail.Objects[step.Ref.Key()] = t
-		}
+	for i := range steps {
+		maps.Copy(c.Detail.Objects, checkers[i].Detail.Objects)
 		if r := results[i]; r.Code != rollout.Success && (worst.Code == rollout.Success ||
 			worst.Code == rollout.Unknown && (r.Code != rollout.Unknown || r.PodsWereReplaced)) {
 			worst = r

@@ -6,6 +6,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
+	"sync/atomic"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
@@ -63,35 +65,23 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 	defer recorder.StoreOutcomes(ctx, detail)
 	detail.PlanDigest = p.Digest
 	results := &journal.Outputs{Member: account}
-	for i, step := range p.Steps {
-		var result member.Result
+	for next := 0; next < len(p.Steps); {
+		var batch []member.Result
 		if a.Resumed {
-			result = ap.resumeStep(ctx, account, i, detail, hasLedger)
+			batch = append(batch, ap.resumeStep(ctx, account, next, detail, hasLedger))
 		} else {
-			result = ap.runStep(ctx, account, i, "")
+			batch = ap.runSteps(ctx, account, p.IndependentSteps(next))
 		}
-		if step.IsTrafficPatch && result.IsNotFound() { // The pod has terminated since it was listed.
-			result = member.Success(account)
-		}
-		if !result.OK() {
-			ap.recordDisconnected(result)
-			r := ap.stepFailure(account, step, result.ToProblem(step.Op, step.MayTouchSecret))
-			r.NothingChanged = i == 0 && result.ChangedNothing(step)
-			if result.Outcome.GetState() == linkv1.Outcome_STATE_UNKNOWN {
-				detail.UnconfirmedKey = step.Ref.Key()
+		first, nothingChanged := rollout.Result{Code: rollout.Success}, next == 0
+		for _, result := range batch { // Record all results, because the steps after a failed one may have run.
+			r := ap.recordStep(ctx, next, result, detail, recorder, results)
+			if next, nothingChanged = next+1, nothingChanged && r.NothingChanged; first.Code == rollout.Success {
+				first = r
 			}
-			recorder.RecordFailure(i, result.ChangedNothing(step))
-			return r
 		}
-		after, failed := ap.recordFingerprint(ctx, step, detail, result)
-		if !failed.OK() {
-			recorder.RecordFailure(i, false)
-			problem := failed.ToProblem(nil, step.MayTouchSecret)
-			return ap.stepFailure(account, step, rollout.Problemf(problem.ReasonCode,
-				"the change was applied, but the result cannot be read: %s", problem.Reason))
+		if first.NothingChanged = nothingChanged; first.Code != rollout.Success {
+			return first
 		}
-		recorder.RecordSuccess(ctx, step, result, after)
-		results.Add(step, result)
 	}
 	ap.mu.Lock()
 	defer ap.mu.Unlock()
@@ -99,6 +89,50 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 		ap.outputs = results
 	}
 	return rollout.Result{Code: rollout.Success, NothingChanged: len(p.Steps) == 0 && !p.IsEmpty()}
+}
+
+// runSteps sends independent steps together. It returns the results of the steps that started, which include the first.
+func (ap applier) runSteps(ctx context.Context, account string, indexes []int) []member.Result {
+	var started atomic.Int64
+	resultOf := member.RunTogether(ctx, ap.client, account, indexes, func(_ member.Client, i int) (member.Result, bool) {
+		started.Add(1)
+		result := ap.runStep(ctx, account, i, "")
+		return result, result.OK()
+	})
+	results := make([]member.Result, started.Load())
+	for i := range results {
+		results[i] = resultOf(i)
+	}
+	return results
+}
+
+// recordStep records the result of step i.
+func (ap applier) recordStep(ctx context.Context, i int, result member.Result, detail *journal.MemberDetail,
+	recorder *capture.Recorder, outputs *journal.Outputs) rollout.Result {
+	account, step := recorder.Member, recorder.Steps[i]
+	if step.IsTrafficPatch && result.IsNotFound() { // The pod has terminated since it was listed.
+		result = member.Success(account)
+	}
+	if !result.OK() {
+		ap.recordDisconnected(result)
+		r := ap.stepFailure(account, step, result.ToProblem(step.Op, step.MayTouchSecret))
+		r.NothingChanged = result.ChangedNothing(step)
+		if result.Outcome.GetState() == linkv1.Outcome_STATE_UNKNOWN {
+			detail.AddUnconfirmed(step.Ref.Key())
+		}
+		recorder.RecordFailure(i, r.NothingChanged)
+		return r
+	}
+	after, failed := ap.recordFingerprint(ctx, step, detail, result)
+	if !failed.OK() {
+		recorder.RecordFailure(i, false)
+		problem := failed.ToProblem(nil, step.MayTouchSecret)
+		return ap.stepFailure(account, step, rollout.Problemf(problem.ReasonCode,
+			"the change was applied, but the result cannot be read: %s", problem.Reason))
+	}
+	recorder.RecordSuccess(ctx, step, result, after)
+	outputs.Add(step, result)
+	return rollout.Result{Code: rollout.Success}
 }
 
 // checkForConcurrentChanges reads a member's objects again just before they are changed, and returns a conflict if
@@ -109,13 +143,17 @@ func (ap applier) checkForConcurrentChanges(ctx context.Context, a rollout.Apply
 	ap.mu.Lock()
 	overlapped := ap.detail.ConflictingMembers[a.Member]
 	ap.mu.Unlock()
-	for _, step := range ap.Plans[a.Member].Steps {
-		t, tracked := detail.Objects[step.Ref.Key()]
-		if !tracked || t.FingerprintBefore == nil || step.Op.GetDelete() != nil {
-			continue
-		}
-		live, res := ap.client.InVersionOf(step.Manifest).GetObjectWithRetry(ctx,
-			ap.Pool.ReconnectDeadline(), a.Member, t.Ref)
+	steps := slices.DeleteFunc(slices.Clone(ap.Plans[a.Member].Steps), func(step plan.Step) bool {
+		return detail.Objects[step.Ref.Key()].FingerprintBefore == nil || step.Op.GetDelete() != nil
+	})
+	objectOf := member.RunTogether(ctx, ap.client, a.Member, steps,
+		func(c member.Client, step plan.Step) (member.ObjectResult, bool) {
+			live, res := c.InVersionOf(step.Manifest).GetObjectWithRetry(ctx, ap.Pool.ReconnectDeadline(), a.Member,
+				detail.Objects[step.Ref.Key()].Ref)
+			return member.ObjectResult{Live: live, Result: res}, res.OK()
+		})
+	for i, step := range steps {
+		t, live, res := detail.Objects[step.Ref.Key()], objectOf(i).Live, objectOf(i).Result
 		if !res.OK() {
 			ap.recordDisconnected(res)
 			return ap.stepFailure(a.Member, step, res.ToProblem(nil, step.MayTouchSecret))

@@ -14,6 +14,7 @@
 //   - Each step changes a member at most once. The ID of a step follows from the rollout and the member, so the agent's
 //     ledger has the result of a step that is sent again. If it does not, the step is repeated only if it is idempotent
 //     or the live object shows that it did not happen. Otherwise the member fails with an unknown result.
+//   - The steps of a member run in order and end at the first failure, except for plan.Plan.IndependentSteps.
 //   - A member that fails or is skipped in one stage is excluded from the later stages of the same pipeline execution.
 //   - A stage does not start after the rollback of an earlier stage of its pipeline.
 //   - A diff never fails a rollout. The journal and the task log have only the values that viewers may see.

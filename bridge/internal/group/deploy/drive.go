@@ -45,6 +45,8 @@ type actionDriver struct {
 	// writesInFlight counts the running applies and saves.
 	writesInFlight int
 	suspended      bool
+	// stageQueriedFor identifies the last wait for which the plugin was asked to query Orca.
+	stageQueriedFor time.Time
 
 	progress            job.Progress
 	lastProgressCode    reasoncode.Code
@@ -96,6 +98,7 @@ func (c *coordinator) runStateMachine(ctx context.Context, m *rollout.Machine) (
 			}
 		}
 		d.reportProgress()
+		d.notifyPlugin()
 		select {
 		case event := <-d.events:
 			event()

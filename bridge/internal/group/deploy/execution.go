@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -27,7 +28,7 @@ type execution struct {
 	detail journal.Detail
 	// outputs holds the command output of the first member that applied the change.
 	outputs *journal.Outputs
-	// failedObjectByMember maps each failed member to the key of the object whose step failed.
+	// failedObjectByMember maps each failed member to the key of the first object whose step failed.
 	failedObjectByMember map[string]string
 }
 
@@ -60,7 +61,7 @@ func (e *execution) claimedObjects() map[string]string {
 // stepFailure returns the result for a step that failed in a member.
 func (e *execution) stepFailure(account string, step plan.Step, problem rollout.Problem) rollout.Result {
 	e.mu.Lock()
-	e.failedObjectByMember[account] = step.Ref.Key()
+	e.failedObjectByMember[account] = cmp.Or(e.failedObjectByMember[account], step.Ref.Key())
 	e.mu.Unlock()
 	if len(e.Plans[account].AllSteps()) > 1 {
 		problem.Reason = step.Ref.String() + ": " + problem.Reason

@@ -14,7 +14,8 @@ const (
 	busyMemberCount, maxActiveMembers, minConcurrentMembers = 256, 512, 4
 	// minBurstRollouts is the number of rollouts from which the bridge uses its spare memory to save CPU time.
 	minBurstRollouts = 20
-	// progressSaveDelayPerRollout and maxProgressSaveDelay determine rollout.Signals.ProgressSaveDelay.
+	// These delays determine rollout.Signals.ProgressSaveDelay.
+	progressSaveDelayPerObject                        = time.Millisecond
 	progressSaveDelayPerRollout, maxProgressSaveDelay = 100 * time.Millisecond, 10 * time.Second
 )
 
@@ -40,7 +41,9 @@ func (l *load) maxMembersPerRollout() int {
 	return min(max(maxActiveMembers/int(max(l.runningRollouts.Load(), 1)), minConcurrentMembers), member.MaxConcurrent)
 }
 
-// progressSaveDelay grows with the number of rollouts, so that together they save their progress at a constant rate.
-func (l *load) progressSaveDelay() time.Duration {
-	return min(time.Duration(l.runningRollouts.Load()-1)*progressSaveDelayPerRollout, maxProgressSaveDelay)
+// progressSaveDelay grows with the number of rollouts, and with the objects in all members of one rollout, because each
+// save writes them all. Saving progress therefore takes a constant share of the CPU.
+func (l *load) progressSaveDelay(objectCount int) time.Duration {
+	return min(time.Duration(l.runningRollouts.Load()-1)*progressSaveDelayPerRollout+
+		time.Duration(objectCount)*progressSaveDelayPerObject, maxProgressSaveDelay)
 }

@@ -51,13 +51,22 @@ func (pf *preflight) dryRunPlan(ctx context.Context, account string, detail *jou
 		return pf.skipIfDisconnected(rollout.Result{Problem: p.Problem})
 	}
 	detail.PlanDigest = p.Digest
+	responsesOf := member.RunTogether(ctx, pf.client, account, p.Steps,
+		func(c member.Client, step plan.Step) (stepResponses, bool) {
+			return pf.queryStep(ctx, c, account, step)
+		})
 	for i, step := range p.Steps {
+		responses := responsesOf(i)
+		if responses.object != nil && responses.object.OK() {
+			changes.setLive(step.Ref, responses.object.Live)
+		}
 		if _, tracked := detail.Objects[step.Ref.Key()]; !tracked && needsBaseline(step) {
-			if r, ok := pf.recordBaseline(ctx, account, step, detail, changes); !ok || detail.AppliedByEarlierAttempt {
+			r, ok := pf.recordBaseline(ctx, account, step, detail, *responses.object)
+			if !ok || detail.AppliedByEarlierAttempt {
 				return r
 			}
 		}
-		a := pf.dryRunStep(ctx, account, step)
+		a, expected := responses.dryRun, responses.expected
 		if !a.OK() {
 			a = pf.ignoreSpuriousFailure(ctx, p.Plan, i, detail, a)
 		}
@@ -65,10 +74,6 @@ func (pf *preflight) dryRunPlan(ctx context.Context, account string, detail *jou
 			return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret)))
 		}
 		pf.recordDeletions(step, a.Outcome.GetEffects())
-		var expected plan.Object
-		if step.Manifest != nil {
-			expected, _ = a.DecodeObject() // A dry run whose failure was ignored has no output.
-		}
 		if t, tracked := detail.Objects[step.Ref.Key()]; tracked && expected != nil {
 			t.Ref, t.ExpectedFingerprint = expected.Ref(), new(a.Decoder.Fingerprint(expected))
 			detail.Objects[step.Ref.Key()] = t
@@ -83,7 +88,7 @@ func (pf *preflight) dryRunVerifications(ctx context.Context, account string,
 	detail *journal.MemberDetail) rollout.Result {
 	p := pf.Plans[account]
 	for i, step := range p.Verifications {
-		a := pf.dryRunOp(ctx, account, step.Op)
+		a := pf.dryRunOp(ctx, pf.client, account, step.Op)
 		if a.OK() {
 			_, a = pf.client.WithRepeatedReads().GetObjectWithRetry(ctx, pf.agentDeadline, account, step.Ref)
 		} else {
@@ -119,14 +124,11 @@ func needsBaseline(step plan.Step) bool {
 }
 
 func (pf *preflight) recordBaseline(ctx context.Context, account string, step plan.Step,
-	detail *journal.MemberDetail, changes *memberDiff) (_ rollout.Result, ok bool) {
-	// Keep the read out of the history, which has the dry run of the same object.
-	live, a := pf.client.WithRepeatedReads().InVersionOf(step.Manifest).GetObjectWithRetry(ctx, pf.agentDeadline,
-		account, step.Ref)
+	detail *journal.MemberDetail, baseline member.ObjectResult) (_ rollout.Result, ok bool) {
+	live, a := baseline.Live, baseline.Result
 	if !a.OK() {
 		return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret))), false
 	}
-	changes.setLive(step.Ref, live)
 	if hasVersionCollision(step, live) {
 		return pf.stepFailure(account, step, versionCollisionProblem(step)), false
 	}
@@ -151,30 +153,6 @@ func hasVersionCollision(step plan.Step, live plan.Object) bool {
 func versionCollisionProblem(step plan.Step) rollout.Problem {
 	return rollout.Problemf(reasoncode.VersionConflict,
 		"version %s already exists with different content; deploy again to get a new version", step.Ref.Name)
-}
-
-func (pf *preflight) dryRunStep(ctx context.Context, account string, step plan.Step) member.Result {
-	a := pf.dryRunOp(ctx, account, step.Op)
-	switch {
-	case step.Op.GetReplace() != nil && a.FailedWith("NotFound"):
-		return pf.dryRunOp(ctx, account, plan.AsCreate(step.Op))
-	case step.IsRecreate && step.Manifest != nil && !a.OK() && !a.IsDisconnected():
-		// Retry the dry run as a create. The dry run of the delete removed nothing, so the apply was validated as an
-		// update, which fails for immutable fields. AlreadyExists counts as a success, because the API server checks
-		// the name only after validation and admission.
-		if a = pf.dryRunOp(ctx, account, plan.AsCreate(step.Op)); a.FailedWith("AlreadyExists") {
-			return member.Inconclusive(account)
-		}
-	}
-	return a
-}
-
-func (pf *preflight) dryRunOp(ctx context.Context, account string, op *linkv1.Operation) member.Result {
-	return member.RetryWhileDisconnected(ctx, pf.agentDeadline, func() member.Result {
-		ctx, cancel := context.WithTimeout(ctx, member.StepTimeout)
-		defer cancel()
-		return pf.client.Read(ctx, account, plan.AsDryRun(op))
-	})
 }
 
 // ignoreSpuriousFailure returns a success instead of a dry run failure that does not predict a failure of the real
@@ -221,7 +199,7 @@ func (pf *preflight) validateInDefaultNamespace(ctx context.Context, account str
 		return member.Result{Member: account, Err: err}
 	}
 	op.GetCreate().Namespace = ""
-	a := pf.dryRunOp(ctx, account, op)
+	a := pf.dryRunOp(ctx, pf.client, account, op)
 	if (a.FailedWith("Invalid") || a.FailedWith("BadRequest")) && !strings.Contains(a.ErrorMessage(nil), "denied") {
 		return a
 	}

@@ -119,8 +119,7 @@ func (m *memberDiff) addStep(ctx context.Context, step plan.Step, expected plan.
 
 // readLive reads the live object unless it is already known, and reports whether it is known now.
 func (m *memberDiff) readLive(ctx context.Context, o *objectDiff, expected plan.Object) bool {
-	// The result of a dry run has no resourceVersion if the dry run created the object.
-	if o.wasRead || expected != nil && expected.NestedObject("metadata").StringField("resourceVersion") == "" {
+	if o.wasRead || expected != nil && wasCreatedByDryRun(expected) {
 		return true
 	}
 	live, a := m.client.InVersionOf(expected).GetObject(ctx, m.member, member.NewGet(o.ref))

@@ -35,4 +35,6 @@ type rolloutRequest struct {
 	// caller. Both may be nil.
 	onRecorded func()
 	onProgress func(line string)
+	// onStageQuery and onFinishing send the fields of the same names in RolloutResponse. Both may be nil.
+	onStageQuery, onFinishing func()
 }

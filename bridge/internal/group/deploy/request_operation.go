@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
@@ -41,6 +42,10 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		plannedWave: int(m.GetPlannedWave()), resumable: true,
 		onRecorded: func() { send(&clouddriverv1.RolloutResponse{Recorded: true}) },
 		onProgress: func(line string) { send(&clouddriverv1.RolloutResponse{Log: line}) },
+	}
+	if query := supervise.NewStageQuery(req.id, m.GetExecution(), m.GetUser()); query != nil {
+		req.onStageQuery = func() { send(&clouddriverv1.RolloutResponse{StageQuery: query}) }
+		req.onFinishing = func() { send(&clouddriverv1.RolloutResponse{Finishing: true}) }
 	}
 	if !d.Directory.IsComplete() {
 		// Make the plugin retry until the accounts are loaded. The bridge loads groups before accounts, so a missing

@@ -48,7 +48,7 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 		return signals, err
 	}
 	defer releaseSlot()
-	signals.ProgressSaveDelay = s.load.progressSaveDelay()
+	signals.ProgressSaveDelay = s.load.progressSaveDelay(len(a.State.Members) * len(s.claimedObjects()))
 	if err := s.prepareRollback(ctx, a.State); err != nil {
 		return signals, err
 	}

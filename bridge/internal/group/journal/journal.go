@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/utils/lru"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -63,6 +64,7 @@ type Journal struct {
 	encrypter                 Encrypter
 	bridgeName                string
 	saveSlots, heartbeatSlots chan struct{}
+	sharedDetails             *lru.Cache
 }
 
 // ErrNotRecorded means that a rollout that has started cannot be found.
@@ -75,22 +77,32 @@ var ErrNoRollout = errors.New("no rollout")
 func New(s Store, encrypter Encrypter, bridgeName string, metrics prometheus.Registerer) *Journal {
 	return &Journal{Store: s, Previous: newPreviousStates(s, encrypter, metrics), encrypter: encrypter,
 		bridgeName: bridgeName, saveSlots: make(chan struct{}, MaxConcurrentSaves),
-		heartbeatSlots: make(chan struct{}, maxConcurrentHeartbeats)}
+		heartbeatSlots: make(chan struct{}, maxConcurrentHeartbeats), sharedDetails: lru.New(maxSharedDetails)}
 }
 
 // FindRecord returns the rollout with the given ID, or nil if there is none.
 func (j *Journal) FindRecord(ctx context.Context, id string) (*Record, error) {
+	return j.findRecord(ctx, id, j.DecodeRecord)
+}
+
+func (j *Journal) findRecord(ctx context.Context, id string,
+	decode func(context.Context, store.Rollout) (*Record, error)) (*Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()
 	rows, err := j.FindRollout(ctx, id)
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
-	return j.DecodeRecord(ctx, rows[0])
+	return decode(ctx, rows[0])
 }
 
 // DecodeRecord decodes a row of the journal.
 func (j *Journal) DecodeRecord(ctx context.Context, row store.Rollout) (*Record, error) {
+	return j.decodeRecord(ctx, row, func(d *Detail) error { return j.decryptJSON(row.ID, row.EncryptedDetail, d) })
+}
+
+func (j *Journal) decodeRecord(ctx context.Context, row store.Rollout,
+	decodeDetail func(*Detail) error) (*Record, error) {
 	r := &Record{Row: row}
 	err := json.Unmarshal([]byte(row.Plan), &r.Summary)
 	switch {
@@ -98,7 +110,7 @@ func (j *Journal) DecodeRecord(ctx context.Context, row store.Rollout) (*Record,
 	case r.Summary.State == nil:
 		err = j.convertLegacyRecord(ctx, r)
 	case len(row.EncryptedDetail) > 0:
-		err = j.decryptJSON(row.ID, row.EncryptedDetail, &r.Detail)
+		err = decodeDetail(&r.Detail)
 		fallthrough
 	default:
 		r.State = *r.Summary.State

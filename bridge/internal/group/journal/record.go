@@ -82,6 +82,8 @@ type MemberDetail struct {
 	LeftUnchanged bool `json:"unchanged,omitempty"`
 	// UnconfirmedKey is the key of an object whose write got no response, and can still take effect.
 	UnconfirmedKey string `json:"unconfirmed,omitempty"`
+	// OtherUnconfirmedKeys has the keys of further such objects, whose writes were sent together.
+	OtherUnconfirmedKeys []string `json:"otherUnconfirmed,omitempty"`
 	// AgentProcessIDs lists the agent processes that served the member when its wave started. StartedAt is when that
 	// wave started.
 	AgentProcessIDs []string  `json:"processes,omitempty"`
@@ -142,14 +144,31 @@ func (m *MemberDetail) Clone() *MemberDetail {
 	return c
 }
 
+// AddUnconfirmed records that the write of an object got no response.
+func (m *MemberDetail) AddUnconfirmed(key string) {
+	if m.UnconfirmedKey == "" {
+		m.UnconfirmedKey = key
+	} else {
+		m.OtherUnconfirmedKeys = append(slices.Clip(m.OtherUnconfirmedKeys), key)
+	}
+}
+
+// IsUnconfirmed reports whether AddUnconfirmed has recorded the key. m may be nil.
+func (m *MemberDetail) IsUnconfirmed(key string) bool {
+	return m != nil && (m.UnconfirmedKey == key || slices.Contains(m.OtherUnconfirmedKeys, key))
+}
+
 // FindObject returns the tracked object with the given key. It matches both the step's key, which may lack a namespace,
 // and the key with the namespace that the cluster assigned.
 func (m *MemberDetail) FindObject(key string) (TrackedObject, bool) {
 	if m == nil {
 		return TrackedObject{}, false
 	}
-	for stepKey, t := range m.Objects {
-		if stepKey == key || t.Ref.Key() == key {
+	if t, found := m.Objects[key]; found {
+		return t, true
+	}
+	for _, t := range m.Objects {
+		if t.Ref.Key() == key {
 			return t, true
 		}
 	}

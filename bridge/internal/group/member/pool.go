@@ -33,6 +33,8 @@ const (
 	// maxStartingOperations and operationStartTimeout are admission.Limits.MaxStarting and StartTimeout. However slow
 	// the clusters are, they allow 640 operations per second while the CPU is not saturated.
 	maxStartingOperations, operationStartTimeout = 32, 50 * time.Millisecond
+	// maxSpareOperations limits the additional operations of all calls of RunTogether.
+	maxSpareOperations = 256
 	// OperationQueueTimeout is how long an operation waits for capacity.
 	OperationQueueTimeout = 10 * time.Minute
 )
@@ -84,7 +86,7 @@ func NewPool(opts PoolOptions, metrics prometheus.Registerer) *Pool {
 	newQueue := func(name string, share, starting int, upstream *admission.Queue) shareQueue {
 		q := admission.NewQueue(admission.Limits{MaxTotal: limits.Operations / share,
 			MaxPerAgent: agentOperations / share, MaxStarting: starting, StartTimeout: operationStartTimeout,
-			IsCPUBusy: admission.IsCPUBusy})
+			IsCPUBusy: admission.IsCPUBusy, MaxSpare: maxSpareOperations})
 		metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Namespace:   "fairlead",
 			Subsystem:   "bridge",

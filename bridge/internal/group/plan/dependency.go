@@ -37,3 +37,19 @@ func (p *Plan) FindCRDStep(i int) (Step, bool) {
 	}
 	return Step{}, false
 }
+
+// IndependentSteps returns the index first, and the indexes of the following steps that may run at the same time. Only
+// versions of ConfigMaps and Secrets qualify, because they have no effect until a later step refers to them.
+func (p *Plan) IndependentSteps(first int) []int {
+	indexes, keys := []int{first}, map[string]bool{}
+	for i := first; i < len(p.Steps); i++ {
+		s := p.Steps[i]
+		if s.IsRecreate || !s.Manifest.IsVersioned() || !s.Ref.HasKind("configMap", "secret") || keys[s.Ref.Key()] {
+			break
+		}
+		if keys[s.Ref.Key()] = true; i > first {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}

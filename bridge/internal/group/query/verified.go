@@ -76,7 +76,7 @@ func (q *Reader) healthyFingerprints(ctx context.Context, group string, ref plan
 		call.CallerOf(ctx).Execution != "" && rows[0].HeartbeatAge > VerifiedRolloutTTL {
 		return nil
 	}
-	r, err := q.Journal.DecodeRecord(ctx, rows[0])
+	r, err := q.Journal.DecodeSharedRecord(ctx, rows[0])
 	if err != nil {
 		return nil
 	}

@@ -222,7 +222,7 @@ func (r *memberRestorer) decideObject(ctx context.Context, c rollback.Change, in
 // arrive. The time counts from the member's first response, because an agent's deadline starts when it reads a request.
 func (r *memberRestorer) watchForLateChange(c rollback.Change, live plan.Object) {
 	m := r.result
-	if detail := r.target.Detail.Members[m.Name]; !r.DryRun && detail != nil && detail.UnconfirmedKey == c.PlanKey &&
+	if detail := r.target.Detail.Members[m.Name]; !r.DryRun && detail.IsUnconfirmed(c.PlanKey) &&
 		c.MayArriveLate(live) {
 		m.LateChangeLimit = cmp.Or(m.LateChangeLimit, r.rowAge()+member.StepTimeout)
 		if r.rowAge() < m.LateChangeLimit {

@@ -19,7 +19,7 @@ const (
 	resumedPollTimeout = 10 * time.Minute
 	// maxFastWaveDuration is the longest that a wave may take for the next wave to start immediately. After a slower
 	// wave, the next wave waits for a new poll from Orca, which proves that the pipeline was not canceled during the
-	// wave. That wait is short compared with the slow wave.
+	// wave.
 	maxFastWaveDuration = 3 * time.Second
 	// healthTTL is how long a member counts as healthy without another check.
 	healthTTL = 2 * time.Second
@@ -45,6 +45,7 @@ type waveGate struct {
 	// recheckStartedAt is set while the members of earlier waves are being checked again. Each of those members must
 	// have passed a health check after this time. verifiedAt is when all of them last passed.
 	recheckStartedAt, verifiedAt time.Time
+	awaitsPollSince              time.Time
 	// hasStalePlans is true if the rollout has been delayed since its plans were made, so that they may be out of date.
 	hasStalePlans bool
 	waveCount     int
@@ -139,8 +140,7 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 	}
 	needsPoll := m.state.StartedWaveCount > 0 && !isPlanned && g.waveEndedAt.Sub(g.waveStartedAt) > maxFastWaveDuration
 	needsPlans := m.cfg.ReplanEachWave && (!isPlanned || g.hasStalePlans)
-	if !m.signalsAllowChange(now) || needsPoll && m.journal.signals.OrcaHasPolled &&
-		m.journal.orcaPolledAt.Before(g.waveEndedAt) || needsPlans && m.mustWaitForPreviousOwner(now) {
+	if !m.signalsAllowChange(now) || needsPoll && m.mustWaitForPoll() || needsPlans && m.mustWaitForPreviousOwner(now) {
 		g.recheckStartedAt = time.Time{}
 		return nil
 	}
@@ -168,7 +168,26 @@ func (m *Machine) mustWaitForFinalPoll(now time.Time) bool {
 	if m.gate.waveEndedAt.IsZero() {
 		m.gate.waveEndedAt = now
 	}
-	return m.cfg.AutoRollback && m.journal.signals.OrcaHasPolled && m.journal.orcaPolledAt.Before(m.gate.waveEndedAt)
+	return m.cfg.AutoRollback && m.mustWaitForPoll()
+}
+
+// mustWaitForPoll reports whether Orca has yet to confirm the stage since the end of the last wave.
+func (m *Machine) mustWaitForPoll() bool {
+	if !m.journal.signals.OrcaHasPolled || !m.journal.orcaPolledAt.Before(m.gate.waveEndedAt) {
+		return false
+	}
+	m.gate.awaitsPollSince = m.gate.waveEndedAt
+	return true
+}
+
+// AwaitsPollSince returns the start of the latest wait for a poll, or zero. The caller can shorten each wait with a
+// StageReport, followed by RefreshSignals.
+func (m *Machine) AwaitsPollSince() time.Time { return m.gate.awaitsPollSince }
+
+// IsFinishing reports whether the rollout has started and has no long soak left, so that it may end at any moment.
+func (m *Machine) IsFinishing() bool {
+	return m.state.StartedWaveCount > 0 &&
+		!slices.ContainsFunc(m.state.Waves, func(w Wave) bool { return w.SoakLeft > OrcaPollTTL })
 }
 
 // mayApply reports whether members of the current wave can be changed now. If the members of earlier waves must be

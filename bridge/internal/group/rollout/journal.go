@@ -32,6 +32,8 @@ type journalState struct {
 	// resumed is true if an earlier owner has already written the rollout to the journal.
 	resumed bool
 
+	// hasNewSignals is true if the next write must not wait for the heartbeat interval.
+	hasNewSignals   bool
 	saveInFlight    bool
 	inFlightVersion int
 	saveSentAt      time.Time
@@ -94,7 +96,7 @@ func (m *Machine) saveOrFinish(now time.Time) []Action {
 	delay := heartbeatInterval
 	switch {
 	case j.lastError != "":
-	case j.savedVersion < j.requiredVersion:
+	case j.savedVersion < j.requiredVersion || j.hasNewSignals:
 		delay = 0
 	case stateIsDue:
 		delay = TickInterval
@@ -102,12 +104,15 @@ func (m *Machine) saveOrFinish(now time.Time) []Action {
 	if !j.saveSentAt.IsZero() && now.Sub(j.saveSentAt) < delay {
 		return nil
 	}
-	j.saveInFlight, j.inFlightVersion, j.saveSentAt = true, j.savedVersion, now
+	j.saveInFlight, j.inFlightVersion, j.saveSentAt, j.hasNewSignals = true, j.savedVersion, now, false
 	if stateIsDue {
 		j.inFlightVersion, j.stateSentAt = j.version, now
 	}
 	return []Action{Save{State: m.State(), StateChanged: stateIsDue}}
 }
+
+// RefreshSignals makes the machine read the signals again without delay.
+func (m *Machine) RefreshSignals() { m.journal.hasNewSignals = true }
 
 // RecordSaveSuccess reports to the machine that a Save succeeded, together with the signals that the Save read.
 func (m *Machine) RecordSaveSuccess(s Signals) {

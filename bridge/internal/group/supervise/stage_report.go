@@ -35,18 +35,28 @@ func (s *Supervisor) ListOverdueStages(ctx context.Context) (*clouddriverv1.List
 	defer cancel()
 	rows, err := s.Journal.UnpolledRollouts(ctx, rollout.StageCheckDelay, maxOverdueStages)
 	for _, row := range rows {
-		stage, task := journal.SplitExecutionHeader(row.ExecutionHeader)
-		if task == 0 { // The column truncates the header of an execution with a long custom ID.
+		query := NewStageQuery(row.ID, row.ExecutionHeader, row.User)
+		if query == nil { // The column truncates the header of an execution with a long custom ID.
 			if r, err := s.Journal.FindRecord(ctx, row.ID); err == nil && r != nil {
-				stage, task = journal.SplitExecutionHeader(r.Detail.Caller.Execution)
+				query = NewStageQuery(row.ID, r.Detail.Caller.Execution, row.User)
 			}
 		}
-		if i := strings.LastIndex(stage, ":"); task != 0 {
-			list.Stages = append(list.Stages, &clouddriverv1.ListOverdueStagesResponse_Stage{RolloutId: row.ID,
-				ExecutionId: stage[:i], StageId: stage[i+1:], SubmitTaskId: strconv.Itoa(task), User: row.User})
+		if query != nil {
+			list.Stages = append(list.Stages, query)
 		}
 	}
 	return list, err
+}
+
+// NewStageQuery returns the request to read a rollout's stage from Orca, or nil if the header names no task of Orca.
+func NewStageQuery(rolloutID, executionHeader, user string) *clouddriverv1.ListOverdueStagesResponse_Stage {
+	stage, task := journal.SplitExecutionHeader(executionHeader)
+	if task == 0 {
+		return nil
+	}
+	i := strings.LastIndex(stage, ":")
+	return &clouddriverv1.ListOverdueStagesResponse_Stage{RolloutId: rolloutID, ExecutionId: stage[:i],
+		StageId: stage[i+1:], SubmitTaskId: strconv.Itoa(task), User: user}
 }
 
 // ReportStage stops, pauses or continues a running rollout according to the status of its stage.

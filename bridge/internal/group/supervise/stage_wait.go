@@ -52,7 +52,7 @@ func (s *Supervisor) FindStageWait(ctx context.Context, group string, get *linkv
 		if task <= rolloutTask { // The stage was restarted, and has not deployed again yet.
 			break
 		}
-		r, err := s.Journal.FindRecord(ctx, row.ID)
+		r, err := s.Journal.FindSharedRecord(ctx, row.ID)
 		if r != nil && (r.IsAwaitedByStage() || r.State.Outcome.Succeeded() &&
 			r.Row.HeartbeatAge < journal.StageWaitTTL) {
 			w = &StageWait{Record: r, supervisor: s,
