@@ -25,6 +25,7 @@ func TestFleetCancel(t *testing.T) {
 	var cases sync.WaitGroup
 	for name, run := range map[string]func(*cancelCase){
 		"cancel":              (*cancelCase).cancelPipeline,
+		"cancel_in_last_wave": (*cancelCase).cancelInLastWave,
 		"cancel_ad_hoc_task":  (*cancelCase).cancelAdHocTask,
 		"cancel_while_paused": (*cancelCase).cancelWhilePaused,
 		"timeout":             func(c *cancelCase) { c.timeOut(object{}) },
@@ -109,6 +110,18 @@ func (c *cancelCase) cancelPipeline() {
 	c.id = c.startBlocked(c.release, badImage)
 	c.callOrca(http.MethodPut, "/pipelines/"+c.id+"/cancel", nil)
 	c.expectRollback(reasoncode.PipelineCanceled, "canceled by operator")
+}
+
+// The wave ends right after the cancellation, so the rollout asks Orca before a poll is overdue.
+func (c *cancelCase) cancelInLastWave() {
+	must.NoError(c.t, c.setOwnGroup(object{"autoRollback": true, "waves": []object{{"size": 3, "soak": "0s"}}}))
+	c.id = c.startBlocked(c.release, badImage)
+	c.callOrca(http.MethodPut, "/pipelines/"+c.id+"/cancel", nil)
+	c.openGate(canary)
+	r := c.await("has a rollback", func(r *adminv1.Rollout) bool { return r.GetRollback().GetState() != "" })
+	c.expectMatches("reason", r.GetReasonCode(), string(reasoncode.PipelineCanceled))
+	c.awaitStatus(c.id, orca.Canceled)
+	c.awaitState(canary, healthyWeb("web:1")...)
 }
 
 func (c *cancelCase) cancelWhileClouddriverIsDown() {

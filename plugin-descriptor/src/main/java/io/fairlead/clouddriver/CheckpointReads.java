@@ -17,20 +17,29 @@ final class CheckpointReads {
 
   private CheckpointReads() {}
 
-  /** Returns the reads of a plan that deploys the given manifests. */
-  static List<Checkpoint.Read> store(Map<List<String>, CommandResult> reads, List<Map<?, ?>> manifests) {
+  /** Returns the part of a shared read that a deploy of the given manifests uses. */
+  static CommandResult reduce(List<String> arguments, CommandResult result, List<Map<?, ?>> manifests) {
+    if (manifests.isEmpty() || arguments.stream().anyMatch(CACHED_KINDS::contains)) {
+      return result;
+    }
     Set<Object> names = new HashSet<>();
     for (Map<?, ?> manifest : manifests) {
       if (manifest.get("metadata") instanceof Map) {
         names.add(((Map<?, ?>) manifest.get("metadata")).get("name"));
       }
     }
+    CommandResult reduced = new CommandResult(keepVersions(result.output, names), result.error, result.success);
+    reduced.shared = true;
+    return reduced;
+  }
+
+  static List<Checkpoint.Read> store(Map<List<String>, CommandResult> reads) {
     List<Checkpoint.Read> stored = new ArrayList<>();
     reads.forEach((arguments, result) -> {
       if (!result.shared || arguments.stream().noneMatch(CACHED_KINDS::contains)) {
         Checkpoint.Read read = new Checkpoint.Read();
         read.arguments = arguments;
-        read.output = result.shared ? keepVersions(result.output, names) : result.output;
+        read.output = result.output;
         read.error = result.error;
         read.success = result.success;
         read.shared = result.shared;

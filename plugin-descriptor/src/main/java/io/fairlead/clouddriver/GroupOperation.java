@@ -41,6 +41,7 @@ final class GroupOperation implements AtomicOperation<Object> {
   private final Duration retryInterval;
   private final Map<String, Object> request = new HashMap<>();
   private final TaskLease lease;
+  private final Stages stages;
   /** The checkpoint is null if the task cannot be resumed. */
   private final Checkpoint checkpoint;
   private String id = UUID.randomUUID().toString().replace("-", "");
@@ -61,7 +62,8 @@ final class GroupOperation implements AtomicOperation<Object> {
   private volatile CommandResult failedRead;
 
   GroupOperation(AtomicOperation<Object> delegate, String group, BridgeClient bridge, AgentJobExecutor executor,
-      ManifestValidation validation, Duration retryInterval, TaskLease lease, Checkpoint checkpoint) {
+      ManifestValidation validation, Duration retryInterval, TaskLease lease, Checkpoint checkpoint, Stages stages) {
+    this.stages = stages;
     this.delegate = delegate;
     this.group = group;
     this.bridge = bridge;
@@ -119,7 +121,8 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   private Object run(List<Object> priorOutputs) {
     refreshAccess();
-    Plans plans = new Plans(group, () -> delegate.operate(priorOutputs), this::read, task);
+    Plans plans = new Plans(group, () -> delegate.operate(priorOutputs), this::read, task,
+        Clouddriver.deployedManifests(delegate), PlanningPool.SHARED);
     OperationRun sharedPlan = null;
     if (mayHaveStarted) {
       plans.restore(checkpoint);
@@ -139,7 +142,7 @@ final class GroupOperation implements AtomicOperation<Object> {
     while (true) {
       plans.addTo(request);
       if (checkpoint != null) {
-        plans.addTo(checkpoint, Clouddriver.deployedManifests(delegate));
+        plans.addTo(checkpoint);
       }
       JsonNode lastFrame = rollOut();
       if (lastFrame.has("result")) {
@@ -159,6 +162,10 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   private Object finish(Plans plans, JsonNode result) {
     if (result.has("error")) {
+      // A cancellation fails the rollout. If a held poll reported that failure, the pipeline would not end as canceled.
+      if (stages.readCallerStatus() == Stages.Status.STOPPED) {
+        sleep(TaskHolds.MAX_ROLLOUT_HOLD.plusSeconds(2));
+      }
       throw new IllegalStateException(StageError.format(result));
     }
     List<CommandResult> outputs = new ArrayList<>();
@@ -246,9 +253,7 @@ final class GroupOperation implements AtomicOperation<Object> {
             recorded = true;
             disconnectedAt = 0;
           }
-          if (frame.has("log")) {
-            taskLog.add(frame.get("log").asText());
-          }
+          handleProgress(frame);
           if (frame.has("plan") || frame.has("result")) {
             stream.drain();
             return frame;
@@ -275,6 +280,18 @@ final class GroupOperation implements AtomicOperation<Object> {
     }
   }
 
+  private void handleProgress(JsonNode frame) {
+    if (frame.has("stageQuery")) {
+      stages.reportNow(frame.get("stageQuery"));
+    }
+    if (frame.has("log")) {
+      taskLog.add(frame.get("log").asText());
+    }
+    if (frame.path("finishing").asBoolean()) {
+      taskLog.markFinishing(group);
+    }
+  }
+
   /**
    * Looks up the user again, and reports whether the result has changed. Lookups are spaced, because each one blocks
    * for seconds while Fiat is unavailable.
@@ -290,12 +307,14 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   /** Sleeps before the next attempt. Returns false if the bridge has been unavailable for too long. */
   private boolean awaitRetry(long since) {
-    if (lease.state != TaskLease.State.HELD
-        || System.nanoTime() - since > (recorded ? RESUME_TIMEOUT : START_TIMEOUT).toNanos()) {
-      return false;
-    }
+    return lease.state == TaskLease.State.HELD
+        && System.nanoTime() - since <= (recorded ? RESUME_TIMEOUT : START_TIMEOUT).toNanos() && sleep(retryInterval);
+  }
+
+  /** Returns false if the thread was interrupted. */
+  private static boolean sleep(Duration time) {
     try {
-      Thread.sleep(retryInterval.toMillis());
+      Thread.sleep(time.toMillis());
       return true;
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();

@@ -15,7 +15,7 @@ import java.util.function.LongSupplier;
  * resource once, in sequence. These invariants protect Orca:
  *
  * <ul>
- *   <li>All regular holds of one poll end within one timeout.
+ *   <li>All regular holds of one poll end within one timeout, which is longer for a rollout that is about to end.
  *   <li>The number of concurrent holds is limited, and no read waits for a slot.
  *   <li>Only the first poll of a wait may use more than half of the slots, so long waits leave room for new stages.
  *   <li>Nothing is held during a burst of new waits, because Orca's workers then have other work.
@@ -35,9 +35,11 @@ final class HoldLimiter {
   /** The permission to hold one read. Closing the hold frees its slot. */
   final class Hold implements AutoCloseable {
     private final boolean isFinal;
+    private final long latestDeadline;
     private long deadline;
 
-    private Hold(long deadline, boolean isFinal) {
+    private Hold(long deadline, long latestDeadline, boolean isFinal) {
+      this.latestDeadline = latestDeadline;
       this.deadline = deadline;
       this.isFinal = isFinal;
     }
@@ -46,6 +48,15 @@ final class HoldLimiter {
     void limitTo(Duration timeout) {
       long now = nanoTime.getAsLong();
       deadline = now + Math.min(deadline - now, timeout.toNanos());
+    }
+
+    /** Extends the hold of a rollout by up to the given time, unless new stages may need its slot or Orca's worker. */
+    boolean tryExtend(Duration extension) {
+      synchronized (HoldLimiter.this) {
+        long now = nanoTime.getAsLong();
+        deadline = now + Math.min(extension.toNanos(), latestDeadline - now);
+        return remainingMillis() > 0 && activeHolds <= settings.maxConcurrent / 2 && !isBurst(now);
+      }
     }
 
     /** Returns the time until the read must be answered, or zero. */
@@ -124,7 +135,8 @@ final class HoldLimiter {
       return null;
     }
     activeHolds++;
-    return new Hold(now + remaining, false);
+    // Deck shows a rollout only after Orca's first poll has ended.
+    return new Hold(now + remaining, now + (poll.first ? remaining : settings.rolloutTimeout.toNanos()), false);
   }
 
   /**
@@ -142,7 +154,7 @@ final class HoldLimiter {
       return null;
     }
     activeFinalHolds++;
-    return new Hold(failure.deadline, true);
+    return new Hold(failure.deadline, failure.deadline, true);
   }
 
   /** Records when a resource fails: zero if it has failed, or null if no fail-after limit is running. */

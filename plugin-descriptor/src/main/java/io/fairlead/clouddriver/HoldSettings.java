@@ -21,16 +21,20 @@ final class HoldSettings {
   final boolean enabled;
   /** How long one poll of one stage may be held, in total over all of its reads. */
   final Duration timeout;
+  /** The limit for the task of a rollout that is about to end. It differs only if the timeout is not configured. */
+  final Duration rolloutTimeout;
   final int maxConcurrent;
 
-  HoldSettings(boolean enabled, Duration timeout, int maxConcurrent) {
+  HoldSettings(boolean enabled, Duration timeout, Duration rolloutTimeout, int maxConcurrent) {
+    this.rolloutTimeout = rolloutTimeout;
     this.enabled = enabled;
     this.timeout = timeout;
     this.maxConcurrent = maxConcurrent;
   }
 
   static HoldSettings read(Environment env) {
-    return new HoldSettings(readEnabled(env), readTimeout(env),
+    Duration timeout = readTimeout(env);
+    return new HoldSettings(readEnabled(env), timeout, env.containsProperty(PREFIX + "timeout") ? timeout : MAX_TIMEOUT,
         (int) Settings.readPositiveLong(env, PREFIX + "max-concurrent", DEFAULT_CONCURRENT, MAX_CONCURRENT));
   }
 

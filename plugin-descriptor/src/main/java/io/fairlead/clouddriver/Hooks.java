@@ -32,6 +32,7 @@ final class Hooks implements BeanPostProcessor {
   private final BridgeClient bridge;
   private final HoldLimiter limiter;
   private final TaskLeases leases;
+  private final StageReporter stages;
   private final OperationInputs inputs = new OperationInputs(account -> accounts().isGroup(account));
   private final SelfCheck selfCheck = new SelfCheck();
   private final CacheProbe cacheProbe = new CacheProbe();
@@ -49,6 +50,8 @@ final class Hooks implements BeanPostProcessor {
     this.selfCheck.setCache(Preconditions.findCache(environment));
     this.bridge = new BridgeClient(settings);
     this.leases = new TaskLeases(bridge);
+    this.stages =
+        new StageReporter(bridge, this::createOrcaClient, selfCheck::setOrcaError, StageReporter.LIST_INTERVAL);
     this.limiter = new HoldLimiter(HoldSettings.read(environment), System::nanoTime);
   }
 
@@ -69,8 +72,7 @@ final class Hooks implements BeanPostProcessor {
             clouddriver::otherAccounts,
             new CredentialResolver(clouddriver::localPath, SERVICE_ACCOUNT_DIR, System::getenv)));
     registerBean("fairleadAnchors", CleanupGuard.class, () -> new CleanupGuard(bridge));
-    registerBean("fairleadStageReporter", StageReporter.class,
-        () -> new StageReporter(bridge, this::createOrcaClient, selfCheck::setOrcaError, StageReporter.LIST_INTERVAL));
+    registerBean("fairleadStageReporter", StageReporter.class, () -> stages);
     HealthIndicators.register(beans, () -> HealthReport.of(accounts(), selfCheck));
 
     missingControllers.addAll(
@@ -113,7 +115,7 @@ final class Hooks implements BeanPostProcessor {
       userAccess.observeBean(bean);
       if (type.equals(Clouddriver.OPERATIONS_CONTROLLER)) {
         new OperationInterceptor(bridge, isAgentAccount, account -> accounts().isGroup(account), () -> executor,
-            new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL), leases, inputs).install(bean);
+            new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL, stages), leases, inputs).install(bean);
       } else if (type.equals(Clouddriver.OPERATIONS_SERVICE) && !inputs.install(bean)) {
         selfCheck.addWarning("the plugin cannot extend " + type + ", so rollouts fail when Clouddriver restarts");
       } else if (type.equals(Clouddriver.MANIFEST_CONTROLLER)) {

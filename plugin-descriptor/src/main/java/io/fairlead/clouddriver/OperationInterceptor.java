@@ -147,7 +147,7 @@ final class OperationInterceptor {
     }
     BridgeRetry retry = new BridgeRetry(GroupOperation.START_TIMEOUT, RETRY_INTERVAL);
     return new GroupOperation(operation, account, bridge, executor.get(),
-        new ManifestValidation(bridge, retry, account, manifests), RETRY_INTERVAL, lease, checkpoint);
+        new ManifestValidation(bridge, retry, account, manifests), RETRY_INTERVAL, lease, checkpoint, holds.stages);
   }
 
   private Task poll(TaskRepository tasks, String id) {

@@ -27,6 +27,8 @@ final class OperationRun {
   final List<Map<String, Object>> writes = new ArrayList<>();
   final Map<List<String>, CommandResult> reads = new HashMap<>();
   boolean deploysManifests;
+  /** The total length of the outputs of the reads and the inputs of the writes. */
+  long jsonLength;
   Object result;
   RuntimeException failure;
 
@@ -62,9 +64,11 @@ final class OperationRun {
     if (AgentJobExecutor.isReadOnly(arguments)) {
       CommandResult result = reader.apply(List.copyOf(arguments));
       reads.put(List.copyOf(arguments), result);
+      jsonLength += result.output.length();
       return result;
     }
     String input = new String(stdin, StandardCharsets.UTF_8);
+    jsonLength += stdin.length;
     deploysManifests |= !input.isEmpty();
     writes.add(Map.of("arguments", List.copyOf(arguments), "stdin", Base64.getEncoder().encodeToString(stdin)));
     return writes.size() <= outputs.size() ? outputs.get(writes.size() - 1) : new CommandResult(input, "", true);

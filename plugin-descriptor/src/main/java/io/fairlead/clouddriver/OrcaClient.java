@@ -25,12 +25,16 @@ import okhttp3.Response;
 final class OrcaClient {
   static final String ADDRESS_SETTING = "services.orca.baseUrl";
   private static final Duration CALL_TIMEOUT = Duration.ofSeconds(20);
+  /** The limit for a call that delays one of Orca's polls. */
+  private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(1);
+  /** Orca's timeout for a Clouddriver task, and the time before a timeout that covers one hold and one sleep. */
+  private static final Duration TASK_TIMEOUT = Duration.ofHours(1), TIMEOUT_MARGIN = Duration.ofSeconds(10);
   private static final int MAX_TEXT_LENGTH = 255;
   private static final ObjectMapper JSON =
       new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
 
   private final HttpUrl address;
-  private final OkHttpClient http;
+  private final OkHttpClient http, statusHttp;
 
   /** {@code clients} returns the OkHttpClient that has Clouddriver's TLS settings for an address. */
   OrcaClient(String setting, Function<String, Object> clients) throws IOException {
@@ -45,19 +49,47 @@ final class OrcaClient {
     builder.interceptors().clear();
     builder.networkInterceptors().clear();
     http = builder.followRedirects(false).callTimeout(CALL_TIMEOUT).build();
+    statusHttp = builder.callTimeout(STATUS_TIMEOUT).build();
   }
 
   /** Checks that Orca responds. Without a filter, Orca lists no pipelines and reads nothing from its database. */
   void probe() throws IOException {
-    if (get(Execution[].class, "", "pipelines") == null) {
+    if (get(http, Execution[].class, "", "pipelines") == null) {
       throw failure("HTTP 404");
     }
   }
 
-  /** Returns the protocol's {@code ReportStageRequest} for a stage of a {@code ListOverdueStagesResponse}. */
-  Map<String, Object> readStage(JsonNode query) throws IOException {
+  /** Returns the status of the stage in a header of the form "execution:stage:task". */
+  Stages.Status readStatus(String header, String user) throws IOException {
+    String[] ids = header.split(":");
+    if (ids.length != 3) {
+      return Stages.Status.UNKNOWN;
+    }
+    Execution execution = readExecution(statusHttp, ids[0], user);
+    if (execution.canceled || !"RUNNING".equals(execution.status)) {
+      return Stages.Status.STOPPED;
+    }
+    boolean isRunning = execution.stages.stream().anyMatch(s -> ids[1].equals(s.id) && "RUNNING".equals(s.status));
+    return isRunning && !mayTimeOutSoon(execution) ? Stages.Status.WAITING : Stages.Status.UNKNOWN;
+  }
+
+  /** Considers all running stages, because a stage inherits the timeout of its parent. */
+  private static boolean mayTimeOutSoon(Execution execution) {
+    long soon = System.currentTimeMillis() + TIMEOUT_MARGIN.toMillis();
+    return execution.stages.stream().anyMatch(stage -> "RUNNING".equals(stage.status) && soon - stage.startTime
+        > Math.min(stage.context.stageTimeoutMs.asLong(Long.MAX_VALUE), TASK_TIMEOUT.toMillis()));
+  }
+
+  /**
+   * Returns the protocol's {@code ReportStageRequest} for a stage of a {@code ListOverdueStagesResponse}. With {@code
+   * skipBeforeTimeout}, the result is empty if the stage may be running only because Orca has not checked its timeout.
+   */
+  Map<String, Object> readStage(JsonNode query, boolean skipBeforeTimeout) throws IOException {
     long start = System.nanoTime();
-    Execution execution = readExecution(query.path("executionId").asText(), query.path("user").asText());
+    Execution execution = readExecution(http, query.path("executionId").asText(), query.path("user").asText());
+    if (skipBeforeTimeout && mayTimeOutSoon(execution)) {
+      return Map.of();
+    }
     Map<String, Object> report = new HashMap<>(Map.of("rolloutId", query.path("rolloutId").asText(),
         "executionStatus", truncate(execution.status), "canceled", execution.canceled,
         "canceledBy", truncate(execution.canceledBy)));
@@ -74,10 +106,10 @@ final class OrcaClient {
     return report;
   }
 
-  private Execution readExecution(String id, String user) throws IOException {
-    Execution execution = get(Execution.class, user, "pipelines", id);
+  private Execution readExecution(OkHttpClient client, String id, String user) throws IOException {
+    Execution execution = get(client, Execution.class, user, "pipelines", id);
     if (execution == null) {
-      AdHocTask task = get(AdHocTask.class, user, "tasks", id);
+      AdHocTask task = get(client, AdHocTask.class, user, "tasks", id);
       if (task == null) {
         throw failure("the execution does not exist (HTTP 404)");
       }
@@ -90,13 +122,13 @@ final class OrcaClient {
   }
 
   /** Returns null if Orca responds with 404. */
-  private <T> T get(Class<T> type, String user, String... path) throws IOException {
+  private <T> T get(OkHttpClient client, Class<T> type, String user, String... path) throws IOException {
     HttpUrl.Builder url = address.newBuilder();
     List.of(path).forEach(url::addPathSegment);
     Request request = new Request.Builder().url(url.build()).header("Accept", "application/json")
         .header(RequestContext.USER, user.isEmpty() ? "anonymous" : user).build();
     String problem;
-    try (Response response = http.newCall(request).execute()) {
+    try (Response response = client.newCall(request).execute()) {
       if (response.code() == 404) {
         return null;
       }
@@ -132,6 +164,7 @@ final class OrcaClient {
 
   static final class Stage {
     public String id, status;
+    public long startTime;
     public List<StageTask> tasks = List.of();
     public StageContext context = new StageContext();
   }
@@ -142,7 +175,7 @@ final class OrcaClient {
 
   /** A pipeline can put any value into the context of a stage, so these fields accept any JSON. */
   static final class StageContext {
-    public JsonNode exception = MissingNode.getInstance();
+    public JsonNode exception = MissingNode.getInstance(), stageTimeoutMs = MissingNode.getInstance();
     @JsonProperty("kato.last.task.id")
     public JsonNode lastTask = MissingNode.getInstance();
   }

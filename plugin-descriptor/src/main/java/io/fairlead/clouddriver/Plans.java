@@ -2,17 +2,16 @@ package io.fairlead.clouddriver;
 
 import com.netflix.spinnaker.clouddriver.data.task.Task;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiFunction;
 import java.util.function.Supplier;
-import org.slf4j.MDC;
 
 /**
  * The changes that one operation would make in the members of a group. A plan is a run of Clouddriver's own code whose
@@ -21,7 +20,6 @@ import org.slf4j.MDC;
 final class Plans {
   /** The member name of the plan that applies to all members. */
   private static final String ALL_MEMBERS = "";
-  private static final int MAX_THREADS = 32;
 
   private final String group;
   private final Supplier<Object> operation;
@@ -31,9 +29,20 @@ final class Plans {
   private final Map<List<String>, CommandResult> sharedReads = new ConcurrentHashMap<>();
   private final Map<String, OperationRun> runs = new ConcurrentHashMap<>();
   private final Map<String, Boolean> disconnected = new ConcurrentHashMap<>();
+  /** The distinct commands, which the runs share. */
+  private final Map<Map<String, Object>, Map<String, Object>> distinctWrites = new ConcurrentHashMap<>();
+  /** The length of the JSON that the largest run has handled, which is the estimate for further runs. */
+  private final AtomicLong maxRunLength = new AtomicLong();
   private final Task task;
+  private final List<Map<?, ?>> manifests;
+  private final PlanningPool pool;
+  /** The reads of one member's deploy. They serve any replay, because the result comes from the outputs. */
+  private volatile Map<List<String>, CommandResult> deployReads = Map.of();
 
-  Plans(String group, Supplier<Object> operation, BiFunction<String, List<String>, CommandResult> reader, Task task) {
+  Plans(String group, Supplier<Object> operation, BiFunction<String, List<String>, CommandResult> reader, Task task,
+      List<Map<?, ?>> manifests, PlanningPool pool) {
+    this.manifests = manifests;
+    this.pool = pool;
     this.group = group;
     this.operation = operation;
     this.reader = reader;
@@ -46,49 +55,59 @@ final class Plans {
     if (run.reads.values().stream().anyMatch(result -> result.needsMember)) {
       return null;
     }
+    deployReads = run.deploysManifests ? run.reads : Map.of();
     runs.put(ALL_MEMBERS, run);
     return run;
   }
 
   /** Creates new plans for the given members. */
   void plan(List<String> members) {
-    if (members.isEmpty()) {
-      return;
+    List<CompletableFuture<?>> started = new ArrayList<>();
+    for (String member : members) {
+      // The first plan shows how much memory a plan needs. It also fills sharedReads, which query every member.
+      CompletableFuture<?> plan =
+          maxRunLength.get() == 0 ? null : pool.tryStart(maxRunLength.get(), () -> planMember(member));
+      started.add(plan == null ? CompletableFuture.completedFuture(planMember(member)) : plan);
     }
-    planMember(members.get(0)); // The first plan fills sharedReads, and each shared read queries every member.
-    Map<String, String> context = Objects.requireNonNullElse(MDC.getCopyOfContextMap(), Map.of());
-    ExecutorService threads = Executors.newFixedThreadPool(MAX_THREADS);
-    try {
-      CompletableFuture.allOf(members.stream().skip(1).map(member -> CompletableFuture.runAsync(() -> {
-        MDC.setContextMap(context);
-        planMember(member);
-      }, threads)).toArray(CompletableFuture<?>[]::new)).join();
-    } finally {
-      threads.shutdown();
-    }
+    started.forEach(CompletableFuture::join);
   }
 
-  private void planMember(String member) {
+  /** Plans a member, and keeps only what differs from the other members. */
+  private OperationRun planMember(String member) {
     OperationRun run = run(member);
+    maxRunLength.accumulateAndGet(run.jsonLength + 1, Math::max);
     disconnected.put(member, run.reads.values().stream().anyMatch(result -> result.killed));
-    if (!run.deploysManifests) {
-      run.reads.clear(); // Reads can be as large as a list of all pods, and only deploys are replayed.
+    if (run.deploysManifests && run.failure == null && deployReads.isEmpty()) {
+      deployReads = Map.copyOf(run.reads);
     }
-    runs.put(member, run);
+    OperationRun plan = new OperationRun(group, null, List.of());
+    run.writes.forEach(write -> plan.writes.add(distinctWrites.computeIfAbsent(write, added -> added)));
+    plan.deploysManifests = run.deploysManifests;
+    plan.failure = run.failure;
+    plan.result = run.deploysManifests ? null : run.result; // A deploy is replayed.
+    runs.put(member, plan);
+    return plan;
   }
 
   private OperationRun run(String member) {
-    return new OperationRun(group, arguments -> read(member, arguments), List.of())
-        .run(operation, discardUpdates(task));
+    // Clouddriver reads one resource at a time. Start the reads that it made for another member all at once.
+    Map<List<String>, CompletableFuture<CommandResult>> started = new HashMap<>();
+    deployReads.forEach((arguments, earlier) -> {
+      if (!earlier.shared) {
+        started.put(arguments, pool.tryStart(earlier.output.length(), () -> read(member, arguments)));
+      }
+    });
+    return new OperationRun(group, arguments -> {
+      CompletableFuture<CommandResult> result = started.remove(arguments);
+      return result == null ? read(member, arguments) : result.join();
+    }, List.of()).run(operation, discardUpdates(task));
   }
 
   private CommandResult read(String member, List<String> arguments) {
-    CommandResult result = sharedReads.get(arguments);
-    if (result == null) {
-      result = reader.apply(member, arguments);
-    }
-    return result.shared && result.success ? Objects.requireNonNullElse(sharedReads.putIfAbsent(arguments, result),
-        result) : result;
+    CommandResult known = sharedReads.get(arguments);
+    CommandResult result = known == null ? reader.apply(member, arguments) : known;
+    return result.shared && result.success
+        ? sharedReads.computeIfAbsent(arguments, key -> CheckpointReads.reduce(key, result, manifests)) : result;
   }
 
   /** Returns a task that ignores updates: the log must not show what was only planned. */
@@ -119,22 +138,20 @@ final class Plans {
 
   /** Adds the plans to a checkpoint, with the reads that later plans and the result need. */
   @SuppressWarnings("unchecked")
-  void addTo(Checkpoint checkpoint, List<Map<?, ?>> manifests) {
+  void addTo(Checkpoint checkpoint) {
     Map<String, Object> request = new LinkedHashMap<>();
     addTo(request);
     checkpoint.commands = (List<Map<String, Object>>) request.get("commands");
     checkpoint.plans = (List<Map<String, Object>>) request.get("plans");
     if (checkpoint.reads.isEmpty()) {
-      // All members have the same shared reads. The result comes from the outputs, so any member's other reads serve.
-      runs.values().stream().filter(run -> run.failure == null && run.deploysManifests).findFirst()
-          .ifPresent(run -> checkpoint.reads = CheckpointReads.store(run.reads, manifests));
+      checkpoint.reads = CheckpointReads.store(deployReads);
     }
   }
 
   /** Loads the plans of a checkpoint. Planning again would see the rollout's own changes, such as its new versions. */
   void restore(Checkpoint checkpoint) {
-    Map<List<String>, CommandResult> reads = CheckpointReads.restore(checkpoint.reads);
-    sharedReads.putAll(reads);
+    deployReads = CheckpointReads.restore(checkpoint.reads);
+    sharedReads.putAll(deployReads);
     sharedReads.values().removeIf(result -> !result.shared || !result.success);
     for (Map<String, Object> plan : checkpoint.plans) {
       OperationRun run = new OperationRun(group, null, List.of());
@@ -142,7 +159,6 @@ final class Plans {
         run.writes.add(checkpoint.commands.get((Integer) index));
       }
       run.deploysManifests = run.writes.stream().anyMatch(write -> !"".equals(write.get("stdin")));
-      run.reads.putAll(reads);
       run.failure = plan.containsKey("error") ? new IllegalStateException((String) plan.get("error")) : null;
       disconnected.put((String) plan.get("member"), Boolean.TRUE.equals(plan.get("disconnected")));
       runs.put((String) plan.get("member"), run);
@@ -156,8 +172,11 @@ final class Plans {
       return planned == null ? null : planned.result;
     }
     OperationRun run = new OperationRun(group,
-        arguments -> planned.reads.containsKey(arguments) ? planned.reads.get(arguments) : read(member, arguments),
-            outputs).run(operation, task);
+        arguments -> deployReads.containsKey(arguments) ? deployReads.get(arguments) : read(member, arguments),
+            outputs);
+    try (BufferedLog log = new BufferedLog(task)) {
+      run.run(operation, log.task());
+    }
     if (run.failure != null) {
       throw run.failure;
     }

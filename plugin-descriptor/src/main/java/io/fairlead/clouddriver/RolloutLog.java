@@ -10,6 +10,8 @@ import org.slf4j.LoggerFactory;
 final class RolloutLog {
   /** The phase of the entries that the Deck plugin shows as warnings. */
   static final String WARNING_PHASE = "FAIRLEAD_WARNING";
+  /** The phase of the entry that tells every Clouddriver replica that the rollout may end at any moment. */
+  static final String FINISHING_PHASE = "FAIRLEAD_FINISHING";
   /** The limit for the progress entries, and separately for the warnings, in characters. */
   static final int MAX_LENGTH = 16_000;
   private static final int MAX_ENTRY_LENGTH = 2000, MAX_HEARTBEAT_LENGTH = 100;
@@ -21,6 +23,7 @@ final class RolloutLog {
   private final LongSupplier nanoTime;
   private int progressLength, warningLength;
   private long lastEntryAt;
+  private boolean isMarkedFinishing;
 
   RolloutLog(Task task, LongSupplier nanoTime) {
     this.task = task;
@@ -42,6 +45,17 @@ final class RolloutLog {
   /** Adds the warnings in a command's standard error. */
   void addWarnings(String stderr) {
     stderr.lines().filter(line -> line.startsWith(TaskWarnings.PREFIX)).forEach(this::add);
+  }
+
+  void markFinishing(String group) {
+    if (!isMarkedFinishing) {
+      isMarkedFinishing = true;
+      write(FINISHING_PHASE, "group " + group + ": the stage ends when all clusters are healthy", MAX_ENTRY_LENGTH);
+    }
+  }
+
+  static boolean isFinishing(Task task) {
+    return task.getHistory().stream().anyMatch(entry -> FINISHING_PHASE.equals(entry.getPhase()));
   }
 
   void addProgress(String phase, String line) {

@@ -8,6 +8,7 @@ import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -20,7 +21,7 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
  * Asks the bridge which rollouts Orca has stopped polling, and reports the status of their stages. The rollouts may run
  * on any replica. The bridge makes every decision, and gets no report of a stage that cannot be read.
  */
-final class StageReporter implements SmartInitializingSingleton, DisposableBean {
+final class StageReporter implements Stages, SmartInitializingSingleton, DisposableBean {
   static final Duration LIST_INTERVAL = Duration.ofSeconds(1);
   private static final Duration BRIDGE_TIMEOUT = Duration.ofSeconds(5);
   /** How long "fairlead doctor" shows a failed read, unless a later read for the same rollout succeeds. */
@@ -42,7 +43,8 @@ final class StageReporter implements SmartInitializingSingleton, DisposableBean 
   /** The keys of the calls that are queued, running or not due again. They bound the queue by the bridge's list. */
   private final Set<String> busy = ConcurrentHashMap.newKeySet();
   private OrcaClient orca;
-  private String probeError = "", lastError = "", failedRollout, readError;
+  private volatile String probeError = "";
+  private String lastError = "", failedRollout, readError;
   private long readFailedAt;
 
   /** {@code onResult} receives why Orca cannot be queried, or an empty string if it can. */
@@ -70,7 +72,7 @@ final class StageReporter implements SmartInitializingSingleton, DisposableBean 
     }
     for (JsonNode stage : list.path("stages")) {
       String rollout = stage.path("rolloutId").asText();
-      submit(rollout, REREAD_INTERVALS, () -> report(rollout, stage));
+      submit(rollout, REREAD_INTERVALS, () -> report(stage, false));
     }
   }
 
@@ -105,9 +107,35 @@ final class StageReporter implements SmartInitializingSingleton, DisposableBean 
     }
   }
 
-  private void report(String rollout, JsonNode stage) {
+  @Override
+  public void reportNow(JsonNode stage) {
     try {
-      callBridge("ReportStage", client().readStage(stage));
+      threads.execute(() -> report(stage, true));
+    } catch (RejectedExecutionException e) {
+      log.debug("Fairlead: not querying Orca during the shutdown");
+    }
+  }
+
+  @Override
+  public Status readCallerStatus() {
+    if (RequestContext.executionId() == null || !probeError.isEmpty()) {
+      return Status.UNKNOWN;
+    }
+    try {
+      return client().readStatus(RequestContext.executionId(),
+          RequestContext.headers().getOrDefault(RequestContext.USER, ""));
+    } catch (Exception | LinkageError e) { // The probe and the reports publish the reason.
+      return Status.UNKNOWN;
+    }
+  }
+
+  private void report(JsonNode stage, boolean skipBeforeTimeout) {
+    String rollout = stage.path("rolloutId").asText();
+    try {
+      Map<String, Object> report = client().readStage(stage, skipBeforeTimeout);
+      if (!report.isEmpty()) {
+        callBridge("ReportStage", report);
+      }
       recordRead(rollout, "");
     } catch (Exception | LinkageError e) {
       recordRead(rollout, describe(e));

@@ -25,7 +25,10 @@ final class TaskHolds {
   private static final Duration MIN_POLL_INTERVAL = Duration.ofMillis(50), MAX_POLL_INTERVAL = Duration.ofMillis(400);
   /** The interval between reads of a task that will signal its completion. */
   static final Duration RECHECK_INTERVAL = Duration.ofSeconds(2);
-  /** A rollout pauses 10 s after Orca's last poll arrived, and Orca sleeps for 5 s after each hold. */
+  /**
+   * A rollout pauses 10 s after Orca's last poll arrived, and Orca sleeps for 5 s after each hold. A hold is extended by
+   * this time only while Orca confirms the stage, because Orca acts on no cancellation or timeout during a poll.
+   */
   static final Duration MAX_ROLLOUT_HOLD = Duration.ofSeconds(3);
   private static final Set<String> COMPLETING_METHODS = Set.of("complete", "fail");
   /** A released latch, for tasks that do not signal their completion. */
@@ -37,6 +40,7 @@ final class TaskHolds {
     Object start() throws ReflectiveOperationException;
   }
 
+  final Stages stages;
   private final HoldLimiter limiter;
   private final Predicate<String> isAgentAccount;
   private final Duration recheckInterval;
@@ -44,7 +48,8 @@ final class TaskHolds {
   private final Map<String, CountDownLatch> signals = Collections.synchronizedMap(new BoundedMap<>());
   private final ThreadLocal<Boolean> startingAgentTask = ThreadLocal.withInitial(() -> false);
 
-  TaskHolds(HoldLimiter limiter, Predicate<String> isAgentAccount, Duration recheckInterval) {
+  TaskHolds(HoldLimiter limiter, Predicate<String> isAgentAccount, Duration recheckInterval, Stages stages) {
+    this.stages = stages;
     this.limiter = limiter;
     this.isAgentAccount = isAgentAccount;
     this.recheckInterval = recheckInterval;
@@ -104,26 +109,41 @@ final class TaskHolds {
     if (!limiter.isEnabled() || executionId == null || !isRunning(task) || !isAgentTask(task)) {
       return task;
     }
-    CountDownLatch completed = signals.getOrDefault(task.getId(), NO_SIGNAL);
     try (HoldLimiter.Hold hold = limiter.tryAcquire(executionId, task.getId())) {
-      if (hold != null && GroupOperation.isRollout(task)) {
-        hold.limitTo(MAX_ROLLOUT_HOLD);
+      if (hold == null) {
+        return task;
       }
-      long pollMillis = MIN_POLL_INTERVAL.toMillis();
-      boolean signalExpected = completed != NO_SIGNAL;
-      while (hold != null && hold.remainingMillis() > 0 && isRunning(task)) {
-        if (signalExpected) {
-          // After the signal, polling continues if the task is still running, as it is after a restart.
-          signalExpected =
-              !completed.await(Math.min(recheckInterval.toMillis(), hold.remainingMillis()), TimeUnit.MILLISECONDS);
-        } else {
-          Thread.sleep(Math.min(pollMillis, hold.remainingMillis()));
-          pollMillis = Math.min(2 * pollMillis, MAX_POLL_INTERVAL.toMillis());
-        }
-        task = reader.get();
-      }
+      return GroupOperation.isRollout(task) ? awaitRollout(task, reader, hold) : await(task, reader, hold);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
+      return task;
+    }
+  }
+
+  private Task awaitRollout(Task running, Supplier<Task> reader, HoldLimiter.Hold hold) throws InterruptedException {
+    hold.limitTo(MAX_ROLLOUT_HOLD);
+    Task task = await(running, reader, hold);
+    while (isRunning(task) && RolloutLog.isFinishing(task) && hold.tryExtend(MAX_ROLLOUT_HOLD)
+        && stages.readCallerStatus() == Stages.Status.WAITING) {
+      task = await(task, reader, hold);
+    }
+    return task;
+  }
+
+  private Task await(Task task, Supplier<Task> reader, HoldLimiter.Hold hold) throws InterruptedException {
+    CountDownLatch completed = signals.getOrDefault(task.getId(), NO_SIGNAL);
+    long pollMillis = MIN_POLL_INTERVAL.toMillis();
+    boolean signalExpected = completed != NO_SIGNAL;
+    while (hold.remainingMillis() > 0 && isRunning(task)) {
+      if (signalExpected) {
+        // After the signal, polling continues if the task is still running, as it is after a restart.
+        signalExpected =
+            !completed.await(Math.min(recheckInterval.toMillis(), hold.remainingMillis()), TimeUnit.MILLISECONDS);
+      } else {
+        Thread.sleep(Math.min(pollMillis, hold.remainingMillis()));
+        pollMillis = Math.min(2 * pollMillis, MAX_POLL_INTERVAL.toMillis());
+      }
+      task = reader.get();
     }
     return task;
   }

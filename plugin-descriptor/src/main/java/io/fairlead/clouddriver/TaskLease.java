@@ -29,6 +29,8 @@ final class TaskLease {
   private static final Duration CONFIRMATION_TTL = Duration.ofSeconds(8);
   private static final Duration SAVE_TIMEOUT = Duration.ofSeconds(15);
   private static final Set<String> COMPLETING_METHODS = Set.of("complete", "fail");
+  private static final Set<String> PROGRESS_PHASES =
+      Set.of(GroupOperation.PHASE, GroupOperation.START_PHASE, RolloutLog.WARNING_PHASE, RolloutLog.FINISHING_PHASE);
 
   private final BridgeClient bridge;
   private final String holder;
@@ -144,9 +146,7 @@ final class TaskLease {
       }
       return result;
     } catch (InvocationTargetException | RuntimeException e) {
-      boolean isProgress = name.equals("updateStatus")
-          && (GroupOperation.PHASE.equals(arguments[0]) || GroupOperation.START_PHASE.equals(arguments[0])
-              || RolloutLog.WARNING_PHASE.equals(arguments[0]));
+      boolean isProgress = name.equals("updateStatus") && PROGRESS_PHASES.contains(String.valueOf(arguments[0]));
       if (!isProgress && state == State.HELD) {
         // The task repository is unavailable, and the operation ends. The next holder records the true result.
         hasFailedWrite = true;

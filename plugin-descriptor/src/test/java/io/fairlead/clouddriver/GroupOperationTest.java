@@ -141,7 +141,8 @@ class GroupOperationTest {
     TaskLease lease = new TaskLease(client, "holder");
     lease.attach(task, new InMemoryTaskRepository());
     return new GroupOperation(new FakeOperation("fleet", body), "fleet", client, executor,
-        new ManifestValidation(client, BridgeRetry.NONE, "fleet", List.of()), Duration.ZERO, lease, checkpoint);
+        new ManifestValidation(client, BridgeRetry.NONE, "fleet", List.of()), Duration.ZERO, lease, checkpoint,
+        new FakeStages());
   }
 
   String failureOf(Supplier<Object> body) {
@@ -270,10 +271,10 @@ class GroupOperationTest {
   }
 
   @Test
-  void replaysThePlanOfTheMemberThatGaveTheOutputs() {
+  void replaysADeployWithTheReadsOfTheFirstPlan() {
     bridge.rollouts.addAll(List.of(frames(PLAN_ALL_MEMBERS),
         frames("{'result':{'member':'b','outputs':[{'stdout':'" + base64("live") + "'}]}}")));
-    assertEquals("2 live", operate(() -> kubectl("get replicas", "") + " " + kubectl("apply", "web")));
+    assertEquals("1 live", operate(() -> kubectl("get replicas", "") + " " + kubectl("apply", "web")));
   }
 
   @Test

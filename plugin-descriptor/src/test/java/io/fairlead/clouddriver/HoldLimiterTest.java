@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
 import java.util.ArrayList;
@@ -14,7 +15,8 @@ import org.junit.jupiter.api.Test;
 
 class HoldLimiterTest {
   final AtomicLong now = new AtomicLong();
-  final HoldLimiter limiter = new HoldLimiter(new HoldSettings(true, Duration.ofSeconds(5), 4), now::get);
+  final HoldLimiter limiter =
+        new HoldLimiter(new HoldSettings(true, Duration.ofSeconds(5), Duration.ofSeconds(30), 4), now::get);
 
   void advanceSeconds(int seconds) {
     now.addAndGet(Duration.ofSeconds(seconds).toNanos());
@@ -30,7 +32,8 @@ class HoldLimiterTest {
   @Test
   void holdsNothingIfDisabledOrWithoutExecutionId() {
     assertNull(limiter.tryAcquire(null, "a"));
-    assertNull(new HoldLimiter(new HoldSettings(false, Duration.ofSeconds(5), 4), now::get).tryAcquire("e", "a"));
+    assertNull(new HoldLimiter(new HoldSettings(false, Duration.ofSeconds(5), Duration.ZERO, 4), now::get)
+        .tryAcquire("e", "a"));
   }
 
   @Test
@@ -124,5 +127,15 @@ class HoldLimiterTest {
     }
     assertEquals(BoundedMap.MAX_ENTRIES, map.size());
     assertFalse(map.containsKey(1));
+  }
+
+  @Test
+  void extendsAFirstPollOnlyToItsTimeoutAndWhileHalfOfTheSlotsAreFree() {
+    HoldLimiter.Hold hold = limiter.tryAcquire("first", "task");
+    limiter.tryAcquire("second", "task");
+    assertTrue(hold.tryExtend(Duration.ofMinutes(1)));
+    assertEquals(5000, hold.remainingMillis());
+    limiter.tryAcquire("third", "task");
+    assertFalse(hold.tryExtend(Duration.ofMinutes(1)));
   }
 }

@@ -69,10 +69,11 @@ class OperationInterceptorTest {
   void start() throws IOException {
     bridge = new FakeBridge(dir);
     Predicate<String> isAgentAccount = Set.of("fleet", "demo")::contains;
-    HoldLimiter limiter = new HoldLimiter(new HoldSettings(false, Duration.ofSeconds(5), 4), System::nanoTime);
+    HoldLimiter limiter =
+        new HoldLimiter(new HoldSettings(false, Duration.ofSeconds(5), Duration.ofSeconds(30), 4), System::nanoTime);
     rollouts = new OperationInterceptor(new BridgeClient(bridge.settings()), isAgentAccount, "fleet"::equals,
         () -> new AgentJobExecutor(null, null, Duration.ZERO, Duration.ZERO),
-        new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL), new TaskLeases(null),
+        new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL, new FakeStages()), new TaskLeases(null),
         new OperationInputs("fleet"::equals));
     rollouts.install(controller);
   }

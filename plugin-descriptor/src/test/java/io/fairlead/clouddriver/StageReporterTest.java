@@ -134,4 +134,16 @@ class StageReporterTest {
     awaitResult(".*ConnectException.*");
     assertNull(bridge.stageReports.peek());
   }
+
+  @Test
+  void doesNotConfirmAStageWhoseTimeoutOrcaHasYetToNotice() throws Exception {
+    OrcaClient orca = new OrcaClient(address, url -> new OkHttpClient());
+    ObjectNode query = BridgeClient.JSON.createObjectNode().put("executionId", "e").put("user", "ada");
+    for (int timeout : new int[] {1000, 600_000}) {
+      responses.put("/pipelines/e", "{'id':'e','status':'RUNNING','stages':[{'id':'s','status':'RUNNING','startTime':"
+          + (System.currentTimeMillis() - 2000) + ",'context':{'stageTimeoutMs':" + timeout + "}},"
+          + "{'id':'next','status':'NOT_STARTED','startTime':null}]}");
+      assertEquals(timeout == 1000, orca.readStage(query, true).isEmpty());
+    }
+  }
 }

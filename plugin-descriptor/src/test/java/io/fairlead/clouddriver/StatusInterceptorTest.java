@@ -65,7 +65,8 @@ class StatusInterceptorTest {
   AgentJobExecutor executor;
   final PooledQueue queue = new PooledQueue();
   final Controller controller = new Controller(queue);
-  final HoldLimiter limiter = new HoldLimiter(new HoldSettings(true, Duration.ofSeconds(5), 2), () -> 0);
+  final HoldLimiter limiter =
+        new HoldLimiter(new HoldSettings(true, Duration.ofSeconds(5), Duration.ofSeconds(30), 2), () -> 0);
   final StatusInterceptor interceptor = new StatusInterceptor(limiter, "prod"::equals);
   final JobProvider<?> otherProvider = Proxies.wrap(JobProvider.class, (method, arguments) -> "ecs");
 

@@ -64,6 +64,7 @@ class TaskHoldsTest {
   final AtomicInteger reads = new AtomicInteger();
   /** Runs before each read of the storage. */
   volatile Runnable onRead = () -> {};
+  final FakeStages stages = new FakeStages();
   Controller controller;
 
   @BeforeEach
@@ -89,9 +90,10 @@ class TaskHoldsTest {
     });
     Controller replica = new Controller(new Processor(repository), repository);
     Predicate<String> isAgentAccount = "prod"::equals;
-    HoldLimiter limiter = new HoldLimiter(new HoldSettings(enabled, Duration.ofHours(1), 4), now::get);
+    HoldLimiter limiter =
+        new HoldLimiter(new HoldSettings(enabled, Duration.ofHours(1), Duration.ofSeconds(30), 4), now::get);
     new OperationInterceptor(new BridgeClient(bridge.settings()), isAgentAccount, account -> false, () -> null,
-        new TaskHolds(limiter, isAgentAccount, Duration.ofHours(1)), new TaskLeases(null),
+        new TaskHolds(limiter, isAgentAccount, Duration.ofHours(1), stages), new TaskLeases(null),
         new OperationInputs(account -> false)).install(replica);
     return replica;
   }
@@ -190,6 +192,27 @@ class TaskHoldsTest {
     assertTrue(readsAsCompleted(next));
     assertEquals(next.getId(), bridge.polls.take());
     assertTrue(bridge.polls.isEmpty());
+  }
+
+  /** Returns how many periods of MAX_ROLLOUT_HOLD a poll of a running rollout is held. */
+  int countHeldPeriods(Task task) {
+    reads.set(0);
+    onRead = () -> now.addAndGet(TaskHolds.MAX_ROLLOUT_HOLD.toNanos());
+    assertFalse(readsAsCompleted(task));
+    return reads.get() - 1;
+  }
+
+  @Test
+  void extendsTheHoldOfAFinishingRolloutWhileOrcaWaits() {
+    Task task = remoteTask(GroupOperation.PHASE, "group fleet: planning");
+    stages.status = Stages.Status.WAITING;
+    assertEquals(1, countHeldPeriods(task));
+    new RolloutLog(task, now::get).markFinishing("fleet");
+    assertEquals(10, countHeldPeriods(task));
+    for (Stages.Status status : List.of(Stages.Status.STOPPED, Stages.Status.UNKNOWN)) {
+      stages.status = status;
+      assertEquals(1, countHeldPeriods(task));
+    }
   }
 
   @Test

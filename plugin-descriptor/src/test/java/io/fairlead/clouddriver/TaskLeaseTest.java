@@ -88,9 +88,11 @@ class TaskLeaseTest {
     CommandResult list =
         new CommandResult("{\"items\":[{\"data\":1}," + version + "," + version.replace("web", "db") + "]}", "", true);
     list.shared = true;
-    List<Checkpoint.Read> stored = CheckpointReads.store(
-        Map.of(List.of("get", "secret"), list, List.of("get", "customResourceDefinition"), list),
-        List.of(Map.of("metadata", Map.of("name", "web"))));
+    List<String> secrets = List.of("get", "secret"), definitions = List.of("get", "customResourceDefinition");
+    List<Map<?, ?>> manifests = List.of(Map.of("metadata", Map.of("name", "web")));
+    assertEquals(list, CheckpointReads.reduce(definitions, list, manifests));
+    List<Checkpoint.Read> stored =
+        CheckpointReads.store(Map.of(secrets, CheckpointReads.reduce(secrets, list, manifests), definitions, list));
     assertEquals(1, stored.size());
     assertEquals("{\"items\":[" + version + "]}", stored.get(0).output);
   }
