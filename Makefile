@@ -145,7 +145,7 @@ bench-pipelines: bin/bench ## Benchmark pipelines through a real Orca against th
 	@bin/bench pipelines $(ARGS)
 
 .PHONY: bench-release
-bench-release: bin/bench bin/agent-fleet ## Benchmark a release to groups through a real Orca; takes an hour (ARGS="-members 2,20")
+bench-release: bin/bench bin/agent-fleet ## Benchmark a release to groups through a real Orca; takes two hours (ARGS="-members 2,20")
 	@bin/bench release $(ARGS)
 
 .PHONY: bench-operations

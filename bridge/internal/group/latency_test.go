@@ -73,7 +73,8 @@ func TestRollout_QueriesStageInsteadOfWaitingForPoll(t *testing.T) {
 					queries++
 					expectText(t, query.GetStageId()+" "+query.GetSubmitTaskId(), "stage 3")
 					report := &stageReport{RolloutId: query.GetRolloutId(), ExecutionStatus: "RUNNING",
-						StageStatus: "RUNNING", SubmitTaskStatus: "SUCCEEDED", Canceled: queries == test.canceledAtQuery}
+						StageStatus: "RUNNING", SubmitTaskStatus: "SUCCEEDED",
+						Canceled: queries == test.canceledAtQuery}
 					time.AfterFunc(20*time.Millisecond, func() { _ = otherBridge.ReportStage(t.Context(), report) })
 				}
 			}

@@ -94,11 +94,12 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 // runSteps sends independent steps together. It returns the results of the steps that started, which include the first.
 func (ap applier) runSteps(ctx context.Context, account string, indexes []int) []member.Result {
 	var started atomic.Int64
-	resultOf := member.RunTogether(ctx, ap.client, account, indexes, func(_ member.Client, i int) (member.Result, bool) {
-		started.Add(1)
-		result := ap.runStep(ctx, account, i, "")
-		return result, result.OK()
-	})
+	resultOf := member.RunTogether(ctx, ap.client, account, indexes,
+		func(_ member.Client, i int) (member.Result, bool) {
+			started.Add(1)
+			result := ap.runStep(ctx, account, i, "")
+			return result, result.OK()
+		})
 	results := make([]member.Result, started.Load())
 	for i := range results {
 		results[i] = resultOf(i)

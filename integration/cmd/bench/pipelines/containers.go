@@ -59,7 +59,8 @@ func (b *bench) runContainerBatch(ctx context.Context, env *testenv.Env, c *cont
 	accounts := []string{cluster.StockAccount, cluster.Account}
 	var ids []string
 	for run := range min(2*(c.runs-len(c.agent)), maxNodePods) {
-		stage := orca.DeployStage(accounts[run%2], c.manifest(cluster.Namespace, fmt.Sprint("web-", run), cluster.Image))
+		stage := orca.DeployStage(accounts[run%2],
+			c.manifest(cluster.Namespace, fmt.Sprint("web-", run), cluster.Image))
 		stage["stageTimeoutMs"] = containerStageTimeout.Milliseconds()
 		id, err := b.orca.Start(ctx, stage)
 		if err == nil && b.startInterval == 0 {

@@ -82,7 +82,8 @@ func printTimings(w io.Writer, stock, agent, noHolds *variant) {
 	}
 	variants := []*variant{stock, agent, noHolds}
 	printHeader(w, "Measurement", "Account", "Succeeded", "Median", "p90", "Throughput")
-	printSection := func(title string, executions func(*variant) []orca.Execution, duration func(*orca.Execution) time.Duration,
+	printSection := func(title string, executions func(*variant) []orca.Execution,
+		duration func(*orca.Execution) time.Duration,
 		isBurst bool) {
 		for _, v := range variants {
 			all := executions(v)
@@ -104,7 +105,8 @@ func printTimings(w io.Writer, stock, agent, noHolds *variant) {
 	printSection("Five-stage pipeline", func(v *variant) []orca.Execution {
 		return v.sequence
 	}, (*orca.Execution).Duration, false)
-	printSection(fmt.Sprintf("%d pipelines at once", len(stock.burst)), func(v *variant) []orca.Execution { return v.burst },
+	printSection(fmt.Sprintf("%d pipelines at once", len(stock.burst)),
+		func(v *variant) []orca.Execution { return v.burst },
 		(*orca.Execution).Duration, true)
 	_, _ = fmt.Fprintln(w)
 	printGoals(w, stock, agent, noHolds)

@@ -27,7 +27,8 @@ func expectLines(t *testing.T, report string, lines ...string) {
 }
 
 func TestPrintTimings_ReportsPercentilesAndGoals(t *testing.T) {
-	stock := &variant{name: "Stock", stage: finishedAfter(orca.Succeeded, 9000, 7000), burst: finishedAfter(orca.Terminal, 1, 2)}
+	stock := &variant{name: "Stock", stage: finishedAfter(orca.Succeeded, 9000, 7000),
+		burst: finishedAfter(orca.Terminal, 1, 2)}
 	agent := &variant{
 		name:  "Agent",
 		stage: finishedAfter(orca.Succeeded, 6000, 2000, 1000, 1000, 1000, 1000, 1000, 1000, 1000, 1000),
@@ -63,8 +64,10 @@ func TestPrintFailures_RequiresFailureShortlyAfterLimit(t *testing.T) {
 }
 
 func TestPrintContainers_CountsSuccessfulCrashes(t *testing.T) {
-	healthy := &containerCase{title: "Up", stock: finishedAfter(orca.Succeeded, 8000), agent: finishedAfter(orca.Succeeded, 2000)}
-	crashing := &containerCase{title: "Exits", stock: finishedAfter(orca.Terminal, 1), agent: finishedAfter(orca.Succeeded, 1000)}
+	healthy := &containerCase{title: "Up", stock: finishedAfter(orca.Succeeded, 8000),
+		agent: finishedAfter(orca.Succeeded, 2000)}
+	crashing := &containerCase{title: "Exits", stock: finishedAfter(orca.Terminal, 1),
+		agent: finishedAfter(orca.Succeeded, 1000)}
 	var report strings.Builder
 	printContainers(&report, healthy, healthy, crashing)
 	expectLines(t, report.String(),

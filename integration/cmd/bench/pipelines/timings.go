@@ -30,7 +30,8 @@ func healthyPipeline(account, namespace string, run, stageCount int) (stages []o
 		podSpec := object{"containers": []object{
 			{"name": "main", "image": fmt.Sprint("web:", i), "readinessProbe": readinessProbe()},
 		}}
-		stages = append(stages, orca.DeployStage(account, deployment(namespace, fmt.Sprint("web-", run), object{}, podSpec)))
+		stages = append(stages,
+			orca.DeployStage(account, deployment(namespace, fmt.Sprint("web-", run), object{}, podSpec)))
 	}
 	return stages
 }
