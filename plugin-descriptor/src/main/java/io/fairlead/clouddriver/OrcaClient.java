@@ -75,9 +75,13 @@ final class OrcaClient {
 
   /** Considers all running stages, because a stage inherits the timeout of its parent. */
   private static boolean mayTimeOutSoon(Execution execution) {
+    return execution.stages.stream().anyMatch(OrcaClient::isNearTimeout);
+  }
+
+  private static boolean isNearTimeout(Stage stage) {
     long soon = System.currentTimeMillis() + TIMEOUT_MARGIN.toMillis();
-    return execution.stages.stream().anyMatch(stage -> "RUNNING".equals(stage.status) && soon - stage.startTime
-        > Math.min(stage.context.stageTimeoutMs.asLong(Long.MAX_VALUE), TASK_TIMEOUT.toMillis()));
+    return "RUNNING".equals(stage.status) && soon - stage.startTime
+        > Math.min(stage.context.stageTimeoutMs.asLong(Long.MAX_VALUE), TASK_TIMEOUT.toMillis());
   }
 
   /**
@@ -98,7 +102,8 @@ final class OrcaClient {
         report.put("stageStatus", truncate(stage.status));
         report.put("timedOut", "TimeoutException".equals(stage.context.exception.path("exceptionType").asText()));
         report.put("clouddriverTask", truncate(stage.context.lastTask.path("id").asText("")));
-        stage.tasks.stream().filter(task -> query.path("submitTaskId").asText().equals(task.id))
+        // Orca checks a timeout only before a poll. Without this status, the report does not count as a poll.
+        stage.tasks.stream().filter(task -> !isNearTimeout(stage) && query.path("submitTaskId").asText().equals(task.id))
             .forEach(task -> report.put("submitTaskStatus", truncate(task.status)));
       }
     }

@@ -92,6 +92,22 @@ class StageReporterTest {
   }
 
   @Test
+  void doesNotConfirmOverdueStageNearItsTimeout() throws Exception {
+    String execution = "{'id':'e','status':'RUNNING','stages':[{'id':'other','status':'RUNNING','startTime':1},"
+        + "{'id':'s','status':'RUNNING','startTime':" + System.currentTimeMillis()
+        + ",'tasks':[{'id':'2','status':'SUCCEEDED'}],'context':{'stageTimeoutMs':LIMIT}}]}";
+    responses.put("/pipelines/e", execution.replace("LIMIT", "5000"));
+    listStageOf("ada");
+    String status = bridge.stageReports.take().path("submitTaskStatus").asText();
+    assertEquals("", status);
+    responses.put("/pipelines/e", execution.replace("LIMIT", "600000"));
+    while (status.isEmpty()) {
+      status = bridge.stageReports.take().path("submitTaskStatus").asText();
+    }
+    assertEquals("SUCCEEDED", status);
+  }
+
+  @Test
   void reportsAdHocTaskAfterBridgeRestart() throws Exception {
     bridge.stop();
     responses.put("/tasks/e", "{'id':'e','execution':" + EXECUTION + "}");
