@@ -1096,8 +1096,8 @@ type RolloutResponse struct {
 	Log string `protobuf:"bytes,1,opt,name=log,proto3" json:"log,omitempty"`
 	// The rollout is in the journal.
 	Recorded bool `protobuf:"varint,2,opt,name=recorded,proto3" json:"recorded,omitempty"`
-	// The rollout waits for proof that its stage is running. The plugin should call ReportStage, unless the stage is about
-	// to time out: Orca notices a timeout only before a poll. Without a report, the rollout waits for the next poll.
+	// The rollout waits for proof that its stage is running. The plugin should call ReportStage. Without a report,
+	// the rollout waits for the next poll.
 	StageQuery *ListOverdueStagesResponse_Stage `protobuf:"bytes,5,opt,name=stage_query,json=stageQuery,proto3" json:"stage_query,omitempty"`
 	// The rollout has no long soak left, so it is worth holding Orca's polls until it ends.
 	Finishing bool `protobuf:"varint,6,opt,name=finishing,proto3" json:"finishing,omitempty"`

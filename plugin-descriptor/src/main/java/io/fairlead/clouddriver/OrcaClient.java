@@ -69,31 +69,24 @@ final class OrcaClient {
     if (execution.canceled || !"RUNNING".equals(execution.status)) {
       return Stages.Status.STOPPED;
     }
-    boolean isRunning = execution.stages.stream().anyMatch(s -> ids[1].equals(s.id) && "RUNNING".equals(s.status));
-    return isRunning && !mayTimeOutSoon(execution) ? Stages.Status.WAITING : Stages.Status.UNKNOWN;
+    return execution.stages.stream()
+        .anyMatch(stage -> ids[1].equals(stage.id) && "RUNNING".equals(stage.status) && !mayTimeOut(execution, stage))
+        ? Stages.Status.WAITING : Stages.Status.UNKNOWN;
   }
 
-  /** Considers all running stages, because a stage inherits the timeout of its parent. */
-  private static boolean mayTimeOutSoon(Execution execution) {
-    return execution.stages.stream().anyMatch(OrcaClient::isNearTimeout);
+  /** Reports whether the timeout of a stage or of one of its parents is near. Pauses count, which errs on that side. */
+  private static boolean mayTimeOut(Execution execution, Stage stage) {
+    long elapsed = System.currentTimeMillis() + TIMEOUT_MARGIN.toMillis() - stage.startTime;
+    return "RUNNING".equals(stage.status)
+        && elapsed > Math.min(stage.context.stageTimeoutMs.asLong(Long.MAX_VALUE), TASK_TIMEOUT.toMillis())
+        || stage.parentStageId != null && execution.stages.stream()
+            .anyMatch(parent -> stage.parentStageId.equals(parent.id) && mayTimeOut(execution, parent));
   }
 
-  private static boolean isNearTimeout(Stage stage) {
-    long soon = System.currentTimeMillis() + TIMEOUT_MARGIN.toMillis();
-    return "RUNNING".equals(stage.status) && soon - stage.startTime
-        > Math.min(stage.context.stageTimeoutMs.asLong(Long.MAX_VALUE), TASK_TIMEOUT.toMillis());
-  }
-
-  /**
-   * Returns the protocol's {@code ReportStageRequest} for a stage of a {@code ListOverdueStagesResponse}. With {@code
-   * skipBeforeTimeout}, the result is empty if the stage may be running only because Orca has not checked its timeout.
-   */
-  Map<String, Object> readStage(JsonNode query, boolean skipBeforeTimeout) throws IOException {
+  /** Returns the protocol's {@code ReportStageRequest} for a stage of a {@code ListOverdueStagesResponse}. */
+  Map<String, Object> readStage(JsonNode query) throws IOException {
     long start = System.nanoTime();
     Execution execution = readExecution(http, query.path("executionId").asText(), query.path("user").asText());
-    if (skipBeforeTimeout && mayTimeOutSoon(execution)) {
-      return Map.of();
-    }
     Map<String, Object> report = new HashMap<>(Map.of("rolloutId", query.path("rolloutId").asText(),
         "executionStatus", truncate(execution.status), "canceled", execution.canceled,
         "canceledBy", truncate(execution.canceledBy)));
@@ -103,7 +96,8 @@ final class OrcaClient {
         report.put("timedOut", "TimeoutException".equals(stage.context.exception.path("exceptionType").asText()));
         report.put("clouddriverTask", truncate(stage.context.lastTask.path("id").asText("")));
         // Orca checks a timeout only before a poll. Without this status, the report does not count as a poll.
-        stage.tasks.stream().filter(task -> !isNearTimeout(stage) && query.path("submitTaskId").asText().equals(task.id))
+        stage.tasks.stream()
+            .filter(task -> query.path("submitTaskId").asText().equals(task.id) && !mayTimeOut(execution, stage))
             .forEach(task -> report.put("submitTaskStatus", truncate(task.status)));
       }
     }
@@ -168,7 +162,7 @@ final class OrcaClient {
   }
 
   static final class Stage {
-    public String id, status;
+    public String id, status, parentStageId;
     public long startTime;
     public List<StageTask> tasks = List.of();
     public StageContext context = new StageContext();

@@ -39,8 +39,8 @@ final class PlanningPool {
   }
 
   /**
-   * Starts work that handles JSON of the given length, with the caller's Spinnaker headers. Returns null if the pool has
-   * no capacity for the work.
+   * Starts work that handles JSON of the given length, with the caller's Spinnaker headers. Returns null if the pool
+   * has no capacity for the work.
    */
   <T> CompletableFuture<T> tryStart(long jsonLength, Supplier<T> work) {
     int kibibytes = toKibibytes(jsonLength * BYTES_PER_CHARACTER);

@@ -72,7 +72,7 @@ final class StageReporter implements Stages, SmartInitializingSingleton, Disposa
     }
     for (JsonNode stage : list.path("stages")) {
       String rollout = stage.path("rolloutId").asText();
-      submit(rollout, REREAD_INTERVALS, () -> report(stage, false));
+      submit(rollout, REREAD_INTERVALS, () -> report(stage));
     }
   }
 
@@ -110,7 +110,7 @@ final class StageReporter implements Stages, SmartInitializingSingleton, Disposa
   @Override
   public void reportNow(JsonNode stage) {
     try {
-      threads.execute(() -> report(stage, true));
+      threads.execute(() -> report(stage));
     } catch (RejectedExecutionException e) {
       log.debug("Fairlead: not querying Orca during the shutdown");
     }
@@ -129,13 +129,10 @@ final class StageReporter implements Stages, SmartInitializingSingleton, Disposa
     }
   }
 
-  private void report(JsonNode stage, boolean skipBeforeTimeout) {
+  private void report(JsonNode stage) {
     String rollout = stage.path("rolloutId").asText();
     try {
-      Map<String, Object> report = client().readStage(stage, skipBeforeTimeout);
-      if (!report.isEmpty()) {
-        callBridge("ReportStage", report);
-      }
+      callBridge("ReportStage", client().readStage(stage));
       recordRead(rollout, "");
     } catch (Exception | LinkageError e) {
       recordRead(rollout, describe(e));

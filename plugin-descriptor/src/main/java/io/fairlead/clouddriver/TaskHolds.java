@@ -26,8 +26,8 @@ final class TaskHolds {
   /** The interval between reads of a task that will signal its completion. */
   static final Duration RECHECK_INTERVAL = Duration.ofSeconds(2);
   /**
-   * A rollout pauses 10 s after Orca's last poll arrived, and Orca sleeps for 5 s after each hold. A hold is extended by
-   * this time only while Orca confirms the stage, because Orca acts on no cancellation or timeout during a poll.
+   * A rollout pauses 10 s after Orca's last poll arrived, and Orca sleeps for 5 s after each hold. A hold is extended
+   * by this time only while Orca confirms the stage, because Orca acts on no cancellation or timeout during a poll.
    */
   static final Duration MAX_ROLLOUT_HOLD = Duration.ofSeconds(3);
   private static final Set<String> COMPLETING_METHODS = Set.of("complete", "fail");

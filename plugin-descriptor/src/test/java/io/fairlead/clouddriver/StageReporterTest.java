@@ -152,14 +152,16 @@ class StageReporterTest {
   }
 
   @Test
-  void doesNotConfirmAStageWhoseTimeoutOrcaHasYetToNotice() throws Exception {
+  void doesNotConfirmAStageWhoseParentHasTimedOut() throws Exception {
     OrcaClient orca = new OrcaClient(address, url -> new OkHttpClient());
-    ObjectNode query = BridgeClient.JSON.createObjectNode().put("executionId", "e").put("user", "ada");
-    for (int timeout : new int[] {1000, 600_000}) {
-      responses.put("/pipelines/e", "{'id':'e','status':'RUNNING','stages':[{'id':'s','status':'RUNNING','startTime':"
-          + (System.currentTimeMillis() - 2000) + ",'context':{'stageTimeoutMs':" + timeout + "}},"
-          + "{'id':'next','status':'NOT_STARTED','startTime':null}]}");
-      assertEquals(timeout == 1000, orca.readStage(query, true).isEmpty());
+    ObjectNode query = BridgeClient.JSON.createObjectNode().put("executionId", "e").put("user", "ada")
+        .put("stageId", "s").put("submitTaskId", "2");
+    String running = "'status':'RUNNING','startTime':" + (System.currentTimeMillis() - 2000);
+    for (String expired : new String[] {"parent", "other"}) {
+      responses.put("/pipelines/e", "{'id':'e','status':'RUNNING','stages':[{'id':'next','startTime':null},"
+          + "{'id':'" + expired + "'," + running + ",'context':{'stageTimeoutMs':1000}},"
+          + "{'id':'s','parentStageId':'parent'," + running + ",'tasks':[{'id':'2','status':'SUCCEEDED'}]}]}");
+      assertEquals(expired.equals("other"), orca.readStage(query).containsKey("submitTaskStatus"));
     }
   }
 }
