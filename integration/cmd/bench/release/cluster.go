@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/testenv/controllers"
 	"github.com/fairlead/fairlead/testenv/embedded"
 )
@@ -85,10 +86,17 @@ type observation struct{ changedAt, healthyAt time.Time }
 
 // observe watches the cluster directly until all Deployments of a release are healthy.
 func (c *cluster) observe(ctx context.Context, r release) (o observation, err error) {
-	watch, err := c.client.AppsV1().Deployments(r.namespace).Watch(ctx,
-		metav1.ListOptions{TimeoutSeconds: new(int64(time.Hour.Seconds()))})
+	for { // An overloaded cluster can lose its connections.
+		if err = c.watchRelease(ctx, r, &o); err == nil || backoff.Sleep(ctx, time.Second) != nil {
+			return o, err
+		}
+	}
+}
+
+func (c *cluster) watchRelease(ctx context.Context, r release, o *observation) error {
+	watch, err := c.client.AppsV1().Deployments(r.namespace).Watch(ctx, metav1.ListOptions{})
 	if err != nil {
-		return o, err
+		return err
 	}
 	defer watch.Stop()
 	healthy := map[string]bool{}
@@ -106,8 +114,8 @@ func (c *cluster) observe(ctx context.Context, r release) (o observation, err er
 		}
 		if len(healthy) == applicationCount {
 			o.healthyAt = time.Now()
-			return o, nil
+			return nil
 		}
 	}
-	return o, fmt.Errorf("%s: only %d Deployments of release %s are healthy", c.kubeconfig, len(healthy), r.version)
+	return fmt.Errorf("%s: only %d Deployments of release %s are healthy", c.kubeconfig, len(healthy), r.version)
 }
