@@ -75,11 +75,14 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 		first, nothingChanged := rollout.Result{Code: rollout.Success}, next == 0
 		for _, result := range batch { // Record all results, because the steps after a failed one may have run.
 			r := ap.recordStep(ctx, next, result, detail, recorder, results)
-			if next, nothingChanged = next+1, nothingChanged && r.NothingChanged; first.Code == rollout.Success {
+			next++
+			nothingChanged = nothingChanged && r.NothingChanged
+			if first.Code == rollout.Success {
 				first = r
 			}
 		}
-		if first.NothingChanged = nothingChanged; first.Code != rollout.Success {
+		if first.Code != rollout.Success {
+			first.NothingChanged = nothingChanged
 			return first
 		}
 	}

@@ -14,7 +14,7 @@ import (
 type stepResponses struct {
 	// object is the live object. It is nil unless the step needs a baseline, or its diff needs the object.
 	object *member.ObjectResult
-	// dryRun is the failed read if the baseline cannot be read. expected is the object that it returned, or nil.
+	// dryRun is the failed read if the baseline cannot be read. expected is the dry run's object, or nil.
 	dryRun   member.Result
 	expected plan.Object
 }
