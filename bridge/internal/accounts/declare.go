@@ -142,7 +142,7 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, id
 	if d.GetDynamic() != 0 && dynamicAccounts != nil {
 		admission = dynamicAccounts.Admission()
 	}
-	revision, err := r.opts.Store.PutAccount(ctx, name, text, declaredBy, admission)
+	row, err := r.opts.Store.PutAccount(ctx, name, text, declaredBy, admission)
 	if notAdmitted := (store.AdmissionError{}); errors.As(err, &notAdmitted) {
 		return notAdmitted.Reason, nil
 	}
@@ -155,15 +155,25 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, id
 	if err != nil {
 		return "", err
 	}
+	// No poll reads this revision again, so the entry needs the parts of the row that others have written. Cluster
+	// information that cannot be decoded is replaced by the agent's next report.
+	if stored, err := decodeRow(row); err == nil {
+		next.Facts, next.LastSeen = stored.Facts, stored.LastSeen
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.writeSeq++
-	next.revision, next.lastWriteSeq = revision, r.writeSeq
-	if existing != nil {
-		next.Facts, next.LastSeen = existing.Facts, existing.LastSeen
-	}
-	r.putEntry(name, next)
+	next.revision, next.lastWriteSeq = row.Revision, r.writeSeq
+	r.putWrittenEntry(name, existing, next)
 	return "", nil
+}
+
+// putWrittenEntry stores the result of a write that started from the entry before, unless a later revision has arrived
+// in the meantime. The caller must hold r.mu.
+func (r *Registry) putWrittenEntry(name string, before, next *accountEntry) {
+	if current := r.accounts[name]; current == nil || current == before || current.revision <= next.revision {
+		r.putEntry(name, next)
+	}
 }
 
 // admitName returns the reason to reject a declaration because a group or a built-in account has its name, and ""
@@ -251,19 +261,19 @@ func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 	if err != nil {
 		return fmt.Errorf("cluster information of account %q: %w", name, err)
 	}
-	revision, err := r.opts.Store.PutClusterInfo(ctx, name, string(text))
-	if err != nil {
+	row, err := r.opts.Store.PutClusterInfo(ctx, name, string(text))
+	if err != nil || row.Revision == 0 {
 		return err
 	}
-	if revision == 0 {
-		return nil
+	next, err := decodeRow(row) // Another bridge may have changed the declaration.
+	if err != nil {
+		return fmt.Errorf("cannot decode account %q: %w", name, err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if current := r.accounts[name]; current != nil {
-		next := *current
-		next.Facts, next.revision = proto.CloneOf(facts), revision
-		r.putEntry(name, &next)
+		next.Facts, next.lastWriteSeq = proto.CloneOf(facts), current.lastWriteSeq
+		r.putWrittenEntry(name, existing, next)
 	}
 	return nil
 }

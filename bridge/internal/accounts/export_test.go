@@ -27,3 +27,15 @@ func (r *Registry) PutStaleFacts(name string, facts *linkv1.Facts) {
 	next.Facts, next.revision = facts, next.revision-1
 	r.putEntry(name, &next)
 }
+
+// DelayWrite returns a function that stores the account's current entry, as a write that finishes late would.
+func (r *Registry) DelayWrite(name string) (finish func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	before, next := r.accounts[name], *r.accounts[name]
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.putWrittenEntry(name, before, &next)
+	}
+}

@@ -30,6 +30,8 @@ func TestRegistry_WithDatabase(t *testing.T) {
 		"keeps an account resumed during its release":     testResumeDuringRelease,
 		"accepts known accounts without the database":     testDatabaseUnavailable,
 		"replaces a stale entry from the database":        testStaleEntryIsReplaced,
+		"write keeps another bridge's change":             testWriteKeepsOtherBridgesChange,
+		"declaration keeps concurrent facts":              testDeclarationKeepsConcurrentFacts,
 		"is connected while any session is open":          testConnected,
 		"is incomplete before the first poll":             testIncompleteBeforeLoad,
 		"rejects case variants of Clouddriver accounts":   testCaseConflictWithClouddriver,

@@ -15,13 +15,11 @@ import (
 )
 
 // Account is a row of fairlead_account. DeclarationJSON and ClusterInfoJSON are JSON, because bridges of different
-// versions
-// read the same row and each ignores the fields that it does not recognize.
+// versions read the same row and each ignores the fields that it does not recognize.
 type Account struct {
 	Name string
 	// DeclarationJSON is the agent's declaration of the account (fairlead.link.v1.Account). ClusterInfoJSON is the
-	// cluster
-	// information that the agent reported (fairlead.link.v1.Facts).
+	// cluster information that the agent reported (fairlead.link.v1.Facts).
 	DeclarationJSON string
 	ClusterInfoJSON string
 	Agent           string
@@ -30,6 +28,14 @@ type Account struct {
 	// RemovalInProgress is true while the cached rows of a removed account are being deleted.
 	RemovalInProgress bool
 	Revision          uint64
+}
+
+// selectAccounts selects the columns of accountFields. A condition must follow.
+const selectAccounts = `SELECT name, declaration, facts, agent, last_seen, removing, revision FROM fairlead_account `
+
+func accountFields(a *Account) []any {
+	return []any{&a.Name, &a.DeclarationJSON, &a.ClusterInfoJSON, &a.Agent, &a.LastSeenAt, &a.RemovalInProgress,
+		&a.Revision}
 }
 
 // FoldAccountName normalizes an account or group name, so that the names that Spinnaker cannot tell apart are equal.
@@ -82,18 +88,10 @@ func (s *Store) AccountsDigest(ctx context.Context) (digest string, err error) {
 func (s *Store) Accounts(ctx context.Context, names []string) ([]Account, error) {
 	var list []Account
 	for part := range slices.Chunk(names, 500) {
-		rows, err := s.db.QueryContext(ctx,
-			statement{text: `SELECT name, declaration, facts, agent, last_seen, removing, revision FROM {table} WHERE name IN ({list})`}.
-				render("fairlead_account", "?", len(part)), toArgs(part)...)
+		query := statement{text: selectAccounts + `WHERE name IN ({list})`}.render("fairlead_account", "?", len(part))
+		found, err := queryList(ctx, s, query, toArgs(part), accountFields)
 		if err != nil {
 			return nil, fmt.Errorf("cannot list accounts: %w", err)
-		}
-		found, err := scanList(rows, func(a *Account) []any {
-			return []any{&a.Name, &a.DeclarationJSON, &a.ClusterInfoJSON, &a.Agent, &a.LastSeenAt,
-				&a.RemovalInProgress, &a.Revision}
-		})
-		if err != nil {
-			return nil, err
 		}
 		list = append(list, found...)
 	}
@@ -143,36 +141,36 @@ func (s *Store) checkAdmission(ctx context.Context, tx *sql.Tx, name string, adm
 	return nil
 }
 
-// PutAccount stores an agent's declaration of an account and returns the account's new revision. If the account is
+// PutAccount stores an agent's declaration of an account and returns the account's whole row. If the account is
 // being removed, PutAccount cancels the removal.
 //
 // It returns ErrNameConflict if an existing name differs only in case. It returns an AdmissionError if the optional
 // admission function rejects the account.
 func (s *Store) PutAccount(ctx context.Context, name, declaration, agent string,
-	admission AdmissionFunc) (revision uint64, err error) {
+	admission AdmissionFunc) (row Account, err error) {
 	// Agent replicas that start together declare the same new account concurrently. One transaction inserts the row.
 	// The others fail with a duplicate key, and update the row when they retry.
 	const maxAttempts = 5
 	for range maxAttempts {
-		revision, err = s.putAccount(ctx, name, declaration, agent, admission)
+		row, err = s.putAccount(ctx, name, declaration, agent, admission)
 		if !isDuplicateKey(err) {
 			break
 		}
 		if other := s.conflictingName(ctx, name); other != "" {
-			return 0, fmt.Errorf("%w: %q", ErrNameConflict, other)
+			return Account{}, fmt.Errorf("%w: %q", ErrNameConflict, other)
 		}
 	}
 	if rejected := (AdmissionError{}); errors.As(err, &rejected) {
-		return 0, rejected
+		return Account{}, rejected
 	}
 	if err != nil {
-		return 0, fmt.Errorf("cannot store account %q: %w", name, err)
+		return Account{}, fmt.Errorf("cannot store account %q: %w", name, err)
 	}
-	return revision, nil
+	return row, nil
 }
 
 func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
-	admission AdmissionFunc) (revision uint64, err error) {
+	admission AdmissionFunc) (row Account, err error) {
 	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		if err := s.checkAdmission(ctx, tx, name, admission); err != nil {
 			return err
@@ -190,9 +188,9 @@ func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
 				return err
 			}
 		}
-		return tx.QueryRowContext(ctx, `SELECT revision FROM fairlead_account WHERE name = ?`, name).Scan(&revision)
+		return tx.QueryRowContext(ctx, selectAccounts+`WHERE name = ?`, name).Scan(accountFields(&row)...)
 	})
-	return revision, err
+	return row, err
 }
 
 // conflictingName returns the account whose name differs from name only in case. It returns "" if there is none or the
@@ -206,25 +204,25 @@ func (s *Store) conflictingName(ctx context.Context, name string) string {
 	return existing
 }
 
-// PutClusterInfo stores the information that an agent reports about an account's cluster. It does not recreate a
-// removed account.
-func (s *Store) PutClusterInfo(ctx context.Context, name, clusterInfo string) (revision uint64, err error) {
+// PutClusterInfo stores the information that an agent reports about an account's cluster, and returns the account's
+// whole row. For a removed account, it stores nothing and returns the zero value.
+func (s *Store) PutClusterInfo(ctx context.Context, name, clusterInfo string) (row Account, err error) {
 	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		if _, err := tx.ExecContext(ctx, `UPDATE fairlead_account SET facts = ?, revision = `+nextRevisionExpression+
 			` WHERE name = ? AND NOT removing`, clusterInfo, name); err != nil {
 			return err
 		}
 		err := tx.QueryRowContext(ctx,
-			`SELECT revision FROM fairlead_account WHERE name = ? AND NOT removing FOR UPDATE`, name).Scan(&revision)
+			selectAccounts+`WHERE name = ? AND NOT removing FOR UPDATE`, name).Scan(accountFields(&row)...)
 		if errors.Is(err, sql.ErrNoRows) {
-			revision, err = 0, nil
+			row, err = Account{}, nil
 		}
 		return err
 	})
 	if err != nil {
-		return 0, fmt.Errorf("cannot store cluster information for account %q: %w", name, err)
+		return Account{}, fmt.Errorf("cannot store cluster information for account %q: %w", name, err)
 	}
-	return revision, nil
+	return row, nil
 }
 
 // MarkAccountRemoving marks an account as being removed, which hides it from the account list. The row in

@@ -212,8 +212,8 @@ func testDeclareDuringRemoval(t *testing.T, d *storetest.DB) {
 	if revisions, err := s.AccountRevisions(ctx); err != nil || revisions["a"] != 0 {
 		t.Error(revisions, err)
 	}
-	if revision, err := s.PutClusterInfo(ctx, "a", `{"serverVersion":"v1"}`); err != nil || revision != 0 {
-		t.Errorf("facts of a removed account: revision %d, %v", revision, err)
+	if row, err := s.PutClusterInfo(ctx, "a", `{"serverVersion":"v1"}`); err != nil || row.Revision != 0 {
+		t.Errorf("facts of a removed account: revision %d, %v", row.Revision, err)
 	}
 	if _, err := s.PutAccount(ctx, "a", "{}", "agent", nil); err != nil {
 		t.Fatal(err)
