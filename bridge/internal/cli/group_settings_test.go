@@ -26,6 +26,11 @@ func TestGroupSettings_AreShownUnderTheirFileKeys(t *testing.T) {
 	if out := expectOutput(t, "group set eu --accounts shop-1 --settle 1m", 0); out != "Saved group eu.\n" {
 		t.Errorf("got %q, want no warning", out)
 	}
+	expectOutput(t, "group edit eu --auto-rollback --max-failures 1", 0)
+	out := expectOutput(t, "group set eu --accounts shop-1 --settle 1m --auto-rollback=false --max-failures 0", 0)
+	if out != "Saved group eu.\n" {
+		t.Errorf("got %q, want no warning about settings that flags turn off", out)
+	}
 	expectOutput(t, "group edit eu --max-failure 1", cmdutil.ExitUsage, "(did you mean --max-failures?)")
 }
 
@@ -62,5 +67,28 @@ func TestKubectl_ExplainsInterruptedRollout(t *testing.T) {
 	err := must.Receive(t, time.Minute, "the command", result)
 	if o.ExitCode(err) != cmdutil.ExitInterrupted || !strings.Contains(err.Error(), "fairlead group status shops") {
 		t.Errorf("got %v, want an interruption with advice", err)
+	}
+}
+
+// interruptingWriter interrupts a command when the command writes to it.
+type interruptingWriter struct{ interrupt context.CancelFunc }
+
+func (w interruptingWriter) Write(p []byte) (int, error) {
+	w.interrupt()
+	return len(p), nil
+}
+
+func TestKubectl_InterruptedReadReportsNoChanges(t *testing.T) {
+	newGroupFixture(t).connect("shop-1")
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	o := &cmdutil.Options{ProgressDelay: time.Hour, IsTerminal: func(any) bool { return true }}
+	c := newRootCommand(o)
+	c.SetOut(io.Discard)
+	c.SetErr(interruptingWriter{interrupt})
+	c.SetArgs(strings.Fields("kubectl shops -- get configmap settings -n shop"))
+	err := c.ExecuteContext(ctx)
+	if o.ExitCode(err) != cmdutil.ExitInterrupted || strings.Contains(err.Error(), "may have changed") {
+		t.Errorf("got %v, want a plain interruption", err)
 	}
 }

@@ -18,7 +18,7 @@ func main() {
 	switch {
 	case err == nil:
 	case ctx.Err() != nil && errors.Is(err, context.Canceled):
-		fmt.Fprintln(os.Stderr, "testenv: interrupted; all processes were stopped")
+		fmt.Fprintln(os.Stderr, "testenv: interrupted")
 		os.Exit(130)
 	default:
 		fmt.Fprintln(os.Stderr, "testenv:", err)

@@ -1,6 +1,7 @@
 package groupcmd
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -34,6 +35,11 @@ func warnAboutRemovedSettings(c *cobra.Command, previous *adminv1.Group, replace
 	removed := groupspec.FileSettings(previous.GetEffectiveDefinition())
 	for key := range groupspec.FileSettings(string(encoded)) {
 		delete(removed, key)
+	}
+	for key, flags := range flagsBySetting() {
+		if slices.ContainsFunc(flags, c.Flags().Changed) { // The user has turned the setting off.
+			delete(removed, cmp.Or(groupspec.FileKeys()[key], key))
+		}
 	}
 	if len(removed) > 0 {
 		cmdutil.Warnf(c, `the new definition removes the settings {%s}; to change only some settings, use `+

@@ -66,13 +66,15 @@ This command returns the exit code of the kubectl command.`,
 				return err
 			}
 			isGroup := announceGroup(o, c, args[0])
+			arguments := withJSONOutput(args[1:], stdin)
+			_, isMutation, _ := kubectl.Parse(arguments, stdin) // The bridge reports invalid commands.
 			err = Execute(c.Context(), o, client, &adminv1.ExecuteRequest{
 				Account:   args[0],
-				Arguments: withJSONOutput(args[1:], stdin),
+				Arguments: arguments,
 				Stdin:     stdin,
 				TimeoutMs: uint64(max(timeout, 0).Milliseconds()),
 			}, c.OutOrStdout(), c.ErrOrStderr())
-			if err != nil && o.ExitCode(err) == cmdutil.ExitInterrupted && isGroup {
+			if err != nil && o.ExitCode(err) == cmdutil.ExitInterrupted && isGroup && isMutation {
 				return cmdutil.NewError(cmdutil.ExitInterrupted, fmt.Sprintf(`interrupted; clusters may have changed. `+
 					`Check with "fairlead group status %s"`, shell.Quote(args[0])))
 			}
