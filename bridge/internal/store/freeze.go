@@ -38,7 +38,7 @@ func (s *Store) Freezes(ctx context.Context) ([]Freeze, error) {
 // PutFreezes stores freezes atomically, replacing any with the same pattern. It also deletes expired freezes.
 func (s *Store) PutFreezes(ctx context.Context, list []Freeze) error {
 	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_freeze WHERE until <= `+nowExpression); err != nil {
-		return fmt.Errorf("cannot delete expired freezes: %w", err)
+		return fmt.Errorf("cannot freeze accounts: %w", err)
 	}
 	list = upsertable(s, list, func(f Freeze) []string { return []string{f.Pattern} })
 	args := make([]any, 0, 4*len(list))

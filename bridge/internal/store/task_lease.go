@@ -84,7 +84,7 @@ var (
 func (s *Store) CreateTaskLease(ctx context.Context, l TaskLease) error {
 	if _, err := s.db.ExecContext(ctx, createTaskLeaseStmt.text, l.TaskID, l.RolloutID, l.Holder, l.IsFromOrca,
 		l.Age.Milliseconds(), l.EncryptedCheckpoint); err != nil {
-		return fmt.Errorf("cannot store the lease of task %s: %w", l.TaskID, err)
+		return fmt.Errorf("cannot store the lease of task %s in the database: %w", l.TaskID, err)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (s *Store) SaveTaskLease(ctx context.Context, l TaskLease) (isHeld bool, er
 	n, err := execRowsAffected(ctx, s.db, saveCheckpointStmt.text, l.RolloutID, l.EncryptedCheckpoint, l.TaskID,
 		l.Holder)
 	if err != nil {
-		return false, fmt.Errorf("cannot store the checkpoint of task %s: %w", l.TaskID, err)
+		return false, fmt.Errorf("cannot store the checkpoint of task %s in the database: %w", l.TaskID, err)
 	}
 	if n > 0 {
 		return true, nil

@@ -193,7 +193,7 @@ final class BridgeClient {
     }
     if (response.statusCode() != 200) {
       try (ResponseBody body = response.body()) {
-        String detail = new String(body.readNBytes(4096), StandardCharsets.UTF_8).trim();
+        String detail = errorMessage(new String(body.readNBytes(4096), StandardCharsets.UTF_8).trim());
         String message = "the bridge at " + settings.bridge + " rejected the request: " + detail + " (HTTP "
             + response.statusCode() + ")";
         NotStartedException e = response.statusCode() < 500
@@ -203,6 +203,15 @@ final class BridgeClient {
       }
     }
     return response.body();
+  }
+
+  /** Returns the message of a Connect error, or the whole body of any other response, such as a proxy's. */
+  private static String errorMessage(String body) {
+    try {
+      return JSON.readTree(body).path("message").asText(body);
+    } catch (IOException e) {
+      return body;
+    }
   }
 
   /** Reports whether a unary call failed because the bridge is too old to have the method. */

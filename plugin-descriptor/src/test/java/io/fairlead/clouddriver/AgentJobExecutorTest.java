@@ -384,6 +384,18 @@ class AgentJobExecutorTest {
   }
 
   @Test
+  void reportsMessageOfHttpError() {
+    bridge.status = 403;
+    for (String[] bodyAndText : new String[][] {
+        {"{\"code\":\"permission_denied\",\"message\":\"not \\\"a\\\"\"}", "not \"a\""},
+        {"{\"proxy\":1}", "{\"proxy\":1}"}, {"<p>denied</p>", "<p>denied</p>"}, {"", ""}}) {
+      bridge.errorBody = bodyAndText[0];
+      String error = executor.runJob(request("agent://a", "apply")).getError();
+      assertTrue(error.contains("rejected the request: " + bodyAndText[1] + " (HTTP 403)"), error);
+    }
+  }
+
+  @Test
   void retriesOnlyReadsAfterBrokenStream() {
     bridge.execute = (request, out) -> FakeBridge.frame(out, "stdout", "half");
     JobResult<String> read = executor.runJob(request("agent://a", "--namespace=x", "-o", "json", "get", "pod"));

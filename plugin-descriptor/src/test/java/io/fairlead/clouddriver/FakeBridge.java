@@ -53,6 +53,8 @@ final class FakeBridge implements AutoCloseable {
   volatile String heldList = list(false);
   volatile CountDownLatch holdReleased = new CountDownLatch(1);
   volatile int status = 200;
+  /** The body of a streaming call's response if the status is not 200. */
+  volatile String errorBody = "";
   /** The number of GetStatus calls. The plugin makes one for each WatchAccounts message that it has processed. */
   final AtomicInteger statusCalls = new AtomicInteger();
   /** The remote address of each streaming call. */
@@ -184,8 +186,10 @@ final class FakeBridge implements AutoCloseable {
     JsonNode request = BridgeClient.JSON.readTree(body, 5, body.length - 5);
     requests.add(request);
     callers.add(e.getRemoteAddress());
-    e.sendResponseHeaders(status, status == 200 ? 0 : -1);
-    if (status == 200) {
+    e.sendResponseHeaders(status, 0);
+    if (status != 200) {
+      e.getResponseBody().write(errorBody.getBytes(StandardCharsets.UTF_8));
+    } else {
       try {
         responder.write(request, e.getResponseBody());
       } catch (IOException disconnected) {
