@@ -66,6 +66,7 @@ func databaseChecks() []check {
 					"start Clouddriver once with sql.enabled, sql.cache.enabled, and its migration user; if "+
 						"Clouddriver has already started, make sure that database.dsn and "+
 						"sql.connectionPools.default.jdbcUrl point to the same database; "+
+						"after a restore without these tables, see docs/administer/backup.md#restore; "+
 						"if Clouddriver keeps its cache in Redis, "+selectPollingFix)
 			}},
 		{"database-packet", "max_allowed_packet is large enough", inSQLMode(configuredDatabaseSkipReason),
