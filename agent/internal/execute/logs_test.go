@@ -120,6 +120,14 @@ func TestLogs_MatchKubectl(t *testing.T) {
 	}
 }
 
+// liveHeapBytes returns the heap size without garbage, whose amount depends on when the collector last ran.
+func liveHeapBytes() uint64 {
+	runtime.GC()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m.HeapInuse
+}
+
 // slowWriter consumes output slowly and records the peak heap size.
 type slowWriter struct {
 	bytes, writes, largest int
@@ -130,9 +138,7 @@ func (s *slowWriter) Write(p []byte) (int, error) {
 	s.bytes += len(p)
 	s.largest = max(s.largest, len(p))
 	if s.writes++; s.writes%200 == 0 {
-		var m runtime.MemStats
-		runtime.ReadMemStats(&m)
-		s.peak = max(s.peak, m.HeapInuse)
+		s.peak = max(s.peak, liveHeapBytes())
 		time.Sleep(time.Millisecond)
 	}
 	return len(p), nil
@@ -141,9 +147,7 @@ func (s *slowWriter) Write(p []byte) (int, error) {
 func TestLogs_StreamWithBoundedMemory(t *testing.T) {
 	env := newTestEnv(t)
 	env.mustKubectl(env.agentNS, podOnNode(env.addNode(), "one", "", "big"), "create", "-f", "-")
-	var before runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&before)
+	before := liveHeapBytes()
 	writer := &slowWriter{}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -154,7 +158,7 @@ func TestLogs_StreamWithBoundedMemory(t *testing.T) {
 	if writer.bytes != bigLogBytes || writer.largest > logBufferSize {
 		t.Errorf("%d bytes, the largest piece %d", writer.bytes, writer.largest)
 	}
-	grown := int64(writer.peak) - int64(before.HeapInuse)
+	grown := int64(writer.peak) - int64(before)
 	t.Logf("memory grew by %d kB", grown>>10)
 	if grown > 24<<20 {
 		t.Errorf("memory grew by %d MB", grown>>20)
