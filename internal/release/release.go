@@ -8,7 +8,7 @@ import (
 )
 
 // Version is the release that this source tree builds. This is the only place that defines it.
-const Version = "0.4.0"
+const Version = "0.5.0"
 
 // The manifests in the repository use these placeholders for the registry and the version. No images are published with
 // these values.
