@@ -180,7 +180,7 @@ func TestPlan_RejectsBadInput(t *testing.T) {
 	for version, want := range map[string]string{
 		"latest": "unknown version", "1.5": "unknown version", "1.5.0@sha256:00": "unknown version",
 		"1.5.0+build": "unknown version", "other/image:1.5.0": "unknown version", "1.6.0": "upgrade the bridges",
-		"2.5.0": "upgrade the bridges", "1.3.9": "more than one release", "0.5.0": "more than one release",
+		"2.5.0": "upgrade the bridges", "1.3.9": "more than one release", "0.1.0": "more than one release",
 		"v1.4.0": "no account matches",
 	} {
 		_, err := u.Plan(t.Context(), &adminv1.PlanAgentUpgradeRequest{Accounts: []string{"typo"}, Version: version})
