@@ -55,6 +55,12 @@ func monikerOf(t Type, name string, annotations map[string]any) moniker {
 	return m
 }
 
+// Application returns the Spinnaker application of an object, on which Clouddriver checks a user's permission. It
+// returns "" if the object has none.
+func Application(name string, annotations map[string]any) string {
+	return stringAnnotation(annotations, annotationApplication, parseName(name).app).value
+}
+
 // stringAnnotation reads a string annotation. Older Clouddriver versions wrote the value as a quoted JSON string.
 func stringAnnotation(annotations map[string]any, key string, fallback optionalString) optionalString {
 	value, ok := annotations[key].(string)

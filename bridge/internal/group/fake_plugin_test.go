@@ -82,7 +82,7 @@ func recreate(kind, name, image string) []command {
 
 // stage is one Clouddriver operation, as the plugin sends it.
 type stage struct {
-	id, group, operation, execution string
+	id, group, operation, execution, application string
 	// commands is the plan for all members, unless planFor is set.
 	commands []command
 	planFor  func(member string) ([]command, error)
@@ -147,7 +147,8 @@ func (s *stage) request(plannedWave uint32) *clouddriverv1.RolloutRequest {
 
 // call runs the stage on one bridge and answers its requests for plans. After an error, it can be called again.
 func (s *stage) call(ctx context.Context, g *Groups) (*clouddriverv1.RolloutResponse_Result, error) {
-	ctx = call.WithCaller(ctx, call.Caller{User: "ada", Execution: s.execution, Access: call.CallerOf(ctx).Access})
+	ctx = call.WithCaller(ctx, call.Caller{User: "ada", Execution: s.execution, Application: s.application,
+		Access: call.CallerOf(ctx).Access})
 	for wave := uint32(0); ; {
 		var last *clouddriverv1.RolloutResponse
 		err := g.Rollout(ctx, s.request(wave), func(frame *clouddriverv1.RolloutResponse) {

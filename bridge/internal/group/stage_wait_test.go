@@ -26,7 +26,7 @@ func runAfterRollout(t *testing.T, name string, test func(t *testing.T, w *fixtu
 		go func() { _ = w.groups().Restorer.Run(ctx) }()
 		go func() { _ = w.groups().Supervisor.RunCleanup(ctx) }()
 		w.kubectl("*", applyWeb("0"))
-		s := deployStage(applyCommand(configMap("a", "1")), applyWeb("1"))
+		s := deployStage(inApplication("shop", applyCommand(configMap("a", "1"))), inApplication("shop", applyWeb("1")))
 		s.execution = "pipeline:stage:3"
 		w.mustRollOut(t, s)
 		time.Sleep(10 * time.Second)

@@ -18,7 +18,6 @@ import (
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/redact"
-	"github.com/fairlead/fairlead/internal/truncate"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -288,7 +287,7 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 		// Drop the end of a truncated reason, because it can start within a value, which redaction does not recognize.
 		status.Reason = redact.Text(step.Op, strings.SplitAfter(status.Reason, "…")[0])
 	}
-	problem := HealthProblem(status, mayQuoteSecret).WithPrefix(t.Ref.String() + ": ")
+	problem := member.HealthProblem(status, mayQuoteSecret).WithPrefix(t.Ref.String() + ": ")
 	problem.IsDegraded = status.IsDegraded
 	switch status.State {
 	case health.Healthy:
@@ -320,16 +319,4 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 // isRoutine reports whether the plan only scales or restarts an object, so that its version may change meanwhile.
 func (c *Checker) isRoutine(key string) bool {
 	return !slices.ContainsFunc(c.Plan.Steps, func(s plan.Step) bool { return s.Ref.Key() == key && !s.IsRoutine() })
-}
-
-// HealthProblem returns the problem of an object that is not healthy. If mayQuoteSecret is true, the reason appears
-// only in Problem.Detail, which is not stored.
-func HealthProblem(status readiness.Assessment, mayQuoteSecret bool) rollout.Problem {
-	reason := truncate.Message(status.Reason, member.MaxReasonLength)
-	if mayQuoteSecret {
-		return rollout.Problem{ReasonCode: status.ReasonCode(), Reason: redact.HealthMessage,
-			Summary: redact.HealthMessage, Detail: reason}
-	}
-	return rollout.Problem{ReasonCode: status.ReasonCode(), Reason: reason,
-		Summary: truncate.Message(status.Summary, member.MaxReasonLength)}
 }

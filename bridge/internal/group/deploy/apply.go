@@ -236,7 +236,7 @@ func (ap applier) recordFingerprint(ctx context.Context, step plan.Step, detail 
 	}
 	t := detail.Objects[step.Ref.Key()]
 	if t.Ref, t.FingerprintAfter = step.Ref, new(result.Decoder.Fingerprint(live)); live != nil {
-		t.Ref = live.Ref()
+		t.Ref, t.Application = live.Ref(), live.Application()
 	}
 	t.UnobservedVersion = live.UnobservedVersion()
 	detail.Objects[step.Ref.Key()] = t

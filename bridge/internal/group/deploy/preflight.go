@@ -134,7 +134,7 @@ func (pf *preflight) recordBaseline(ctx context.Context, account string, step pl
 	}
 	t := journal.TrackedObject{Ref: step.Ref, FingerprintBefore: new(a.Decoder.Fingerprint(live))}
 	if live != nil {
-		t.Ref = live.Ref()
+		t.Ref, t.Application = live.Ref(), live.Application()
 	}
 	detail.Objects[step.Ref.Key()] = t
 	if attempt, found := pf.earlierAttempts[account]; found {

@@ -35,7 +35,7 @@ func CopyPipelineFields(manifest, live plan.Object, trafficLabels []string) {
 	if live.Annotation("artifact.spinnaker.io/type") == "" {
 		return // No pipeline deployed the object.
 	}
-	application := live.Annotation("moniker.spinnaker.io/application")
+	application := live.Annotation(plan.ApplicationAnnotation)
 	copyMetadata(manifest, live, application, trafficLabels)
 	if template := manifest.NestedObject("spec", "template"); template != nil {
 		copyMetadata(template, live.NestedObject("spec", "template"), application, trafficLabels)

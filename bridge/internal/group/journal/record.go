@@ -102,6 +102,8 @@ type MemberDetail struct {
 type TrackedObject struct {
 	// Ref identifies the object. It includes the namespace that the cluster assigned if the manifest had none.
 	Ref plan.Ref `json:"ref"`
+	// Application is the object's Spinnaker application. Release 0.4.0 did not store it.
+	Application string `json:"app,omitempty"`
 	// FingerprintBefore is the fingerprint before the change. ExpectedFingerprint is the fingerprint that the dry run
 	// predicted. FingerprintAfter is the fingerprint immediately after the change.
 	FingerprintBefore   *plan.Fingerprint `json:"before,omitempty"`

@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/redact"
 	"github.com/fairlead/fairlead/internal/truncate"
@@ -187,4 +188,16 @@ func (a *Result) VisitItems(visit func(plan.Object)) Result {
 		visit(o)
 	}
 	return Success(a.Member)
+}
+
+// HealthProblem returns the problem of an object that is not healthy. If mayQuoteSecret is true, the reason appears
+// only in Problem.Detail, which is not stored.
+func HealthProblem(status readiness.Assessment, mayQuoteSecret bool) rollout.Problem {
+	reason := truncate.Message(status.Reason, MaxReasonLength)
+	if mayQuoteSecret {
+		return rollout.Problem{ReasonCode: status.ReasonCode(), Reason: redact.HealthMessage,
+			Summary: redact.HealthMessage, Detail: reason}
+	}
+	return rollout.Problem{ReasonCode: status.ReasonCode(), Reason: reason,
+		Summary: truncate.Message(status.Summary, MaxReasonLength)}
 }

@@ -12,11 +12,15 @@ import (
 
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/yaml"
+
+	"github.com/fairlead/fairlead/proto/cats"
 )
 
 const (
 	// LastAppliedAnnotation is where kubectl keeps the manifest that it applied.
 	LastAppliedAnnotation = "kubectl.kubernetes.io/last-applied-configuration"
+	// ApplicationAnnotation names the Spinnaker application of an object.
+	ApplicationAnnotation = "moniker.spinnaker.io/application"
 
 	artifactNameAnnotation    = "artifact.spinnaker.io/name"
 	artifactVersionAnnotation = "artifact.spinnaker.io/version"
@@ -137,6 +141,12 @@ func (o Object) PodSelector() string {
 // Annotation returns the value of an annotation, or "".
 func (o Object) Annotation(name string) string {
 	return o.NestedObject("metadata", "annotations").StringField(name)
+}
+
+// Application returns the Spinnaker application that a user must be allowed to read to get the object, or "".
+func (o Object) Application() string {
+	metadata := o.NestedObject("metadata")
+	return cats.Application(metadata.StringField("name"), metadata.NestedObject("annotations"))
 }
 
 // Labels returns a copy of the object's metadata.labels.

@@ -65,7 +65,8 @@ func (q *Reader) findPartialRollout(ctx context.Context, group string, ref plan.
 }
 
 // partialRolloutNotices names the members that a partial rollout of an object skipped, or in which it failed.
-func (q *Reader) partialRolloutNotices(ctx context.Context, group string, ref plan.Ref) []*clouddriverv1.Health_Notice {
+func (q *Reader) partialRolloutNotices(ctx context.Context, group string, ref plan.Ref,
+	application string) []*clouddriverv1.Health_Notice {
 	r, err := q.findPartialRollout(ctx, group, ref)
 	if err != nil {
 		return []*clouddriverv1.Health_Notice{{Reason: "RolloutUnknown",
@@ -80,6 +81,9 @@ func (q *Reader) partialRolloutNotices(ctx context.Context, group string, ref pl
 	notices := []*clouddriverv1.Health_Notice{{Reason: "PartialRollout",
 		Message: fmt.Sprintf("The latest rollout of this resource succeeded in %d of %d clusters (rollout %s).",
 			r.State.CountMembers(rollout.Healthy, rollout.Applied), len(r.State.Members), r.Row.ID)}}
+	if !r.BelongsTo(application) {
+		return notices
+	}
 	add := func(reason string, phase rollout.Phase) {
 		// A member may have left the group, in which case the caller has not been authorized for it yet.
 		members := slices.DeleteFunc(slices.Clone(r.State.Members), func(m rollout.Member) bool {
@@ -96,7 +100,7 @@ func (q *Reader) partialRolloutNotices(ctx context.Context, group string, ref pl
 
 // withNotices returns the health of a group's object with the notices for Deck, or nil if there is nothing to report.
 func (q *Reader) withNotices(ctx context.Context, group string, ref plan.Ref, s mergedStatus) *clouddriverv1.Health {
-	notices := q.partialRolloutNotices(ctx, group, ref)
+	notices := q.partialRolloutNotices(ctx, group, ref, s.application)
 	if len(s.disconnected) > 0 {
 		notices = append(notices, &clouddriverv1.Health_Notice{Reason: "AgentDisconnected",
 			Message: "The current state is unknown in " + rollout.FormatNames(s.disconnected) + "."})

@@ -53,7 +53,7 @@ func (q *Reader) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 	}
 	status := q.checkMembers(ctx, r, members, op, holdTimeout, wait)
 	if wait != nil {
-		if status.health, err = wait.Observe(ctx, status.readings, status.health); err != nil {
+		if status.health, err = wait.Observe(ctx, status.readings, status.application, status.health); err != nil {
 			return member.GroupFailure(r, err), nil, nil
 		}
 	}
@@ -72,6 +72,8 @@ type mergedStatus struct {
 	// object is the least healthy copy. health is that copy's health with the reasons of all members in the same state.
 	object []byte
 	health *clouddriverv1.Health
+	// application is the Spinnaker application of object, on which Clouddriver checks the user's permission.
+	application string
 	// disconnected lists the members that could not be read, and that the status omits.
 	disconnected []string
 }
@@ -114,7 +116,7 @@ func (q *Reader) checkMembers(ctx context.Context, r *groupspec.Spec, members []
 		health.FailsInMs = healthcheck.MillisUntilFailure(readings...)
 	}
 	return mergedStatus{outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, readings: readings, object: merged,
-		health: health, disconnected: disconnected}
+		health: health, application: worst.Application, disconnected: disconnected}
 }
 
 // mergeObjects returns the least healthy of the members' objects.
@@ -159,7 +161,8 @@ func withMemberAnnotation(r healthcheck.Reading) ([]byte, error) {
 }
 
 // summarizeReasons returns the reasons of the members that are in the same state as worst, with one line for each
-// reason. The reason of worst is first, because the log lines belong to that member.
+// reason. The reason of worst is first, because the log lines belong to that member. A copy that belongs
+// to another application is omitted, because Clouddriver authorizes the user only for the application of worst.
 func summarizeReasons(worst healthcheck.Reading, readings []healthcheck.Reading) string {
 	var members []rollout.Member
 	for _, r := range readings {
@@ -167,7 +170,7 @@ func summarizeReasons(worst healthcheck.Reading, readings []healthcheck.Reading)
 		switch {
 		case r.Account == worst.Account:
 			members = slices.Insert(members, 0, m)
-		case r.State == worst.State:
+		case r.State == worst.State && strings.EqualFold(r.Application, worst.Application):
 			members = append(members, m)
 		}
 	}

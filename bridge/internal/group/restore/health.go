@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/check"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
@@ -73,7 +72,7 @@ func (r *memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change)
 	if c.Ref.HasKind("statefulSet") {
 		r.deleteBlockingPods(ctx, c, live)
 	}
-	problem := check.HealthProblem(status, c.MayTouchSecret())
+	problem := member.HealthProblem(status, c.MayTouchSecret())
 	return c.Ref.String() + ": " + cmp.Or(problem.Summary, problem.Reason)
 }
 

@@ -9,12 +9,14 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/redact"
 	"github.com/fairlead/fairlead/internal/shell"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -87,17 +89,37 @@ func (w *StageWait) HasFailed() bool {
 	return w.Row.State != string(rollout.Running) && !w.State.Outcome.Succeeded()
 }
 
-// WriteFailure responds to a poll of a stage that has failed. It writes a placeholder, because the rollback may have
-// removed the object, and Orca waits for a missing object until its timeout.
-func (w *StageWait) WriteFailure(output io.Writer) (*linkv1.Outcome, *clouddriverv1.Health, error) {
-	placeholder, err := plan.EncodeJSON(plan.Object{"apiVersion": "meta.k8s.io/v1", "kind": "PartialObjectMetadata",
-		"metadata": map[string]any{"name": w.ref.Name, "namespace": w.ref.Namespace}})
-	_, _ = output.Write(placeholder) // A write error means that the caller has disconnected.
-	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, w.failedHealth(nil), err
+// application returns the Spinnaker application of the awaited object.
+func (w *StageWait) application() string {
+	var t journal.TrackedObject
+	for _, member := range w.ChangedMembers() {
+		if t, _ = w.findObject(member); t.Application != "" {
+			break
+		}
+	}
+	return w.ApplicationOf(t)
 }
 
-func (w *StageWait) failedHealth(cause *clouddriverv1.Health) *clouddriverv1.Health {
-	reason := strings.TrimSpace(cause.GetReason() + "\n" + w.Summary.Error)
+// WriteFailure responds to a poll of a stage that has failed. It writes a placeholder, because the rollback may have
+// removed the object, and Orca waits for a missing object until its timeout. Orca also keeps waiting if Fiat denies the
+// read, so the placeholder has the object's application.
+func (w *StageWait) WriteFailure(output io.Writer) (*linkv1.Outcome, *clouddriverv1.Health, error) {
+	application := w.application()
+	placeholder, err := plan.EncodeJSON(plan.Object{"apiVersion": "meta.k8s.io/v1", "kind": "PartialObjectMetadata",
+		"metadata": map[string]any{"name": w.ref.Name, "namespace": w.ref.Namespace,
+			"annotations": map[string]any{plan.ApplicationAnnotation: application}}})
+	_, _ = output.Write(placeholder) // A write error means that the caller has disconnected.
+	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, w.failedHealth(application, nil), err
+}
+
+// failedHealth returns the health of an object in an application after the rollout has stopped. cause may be nil.
+func (w *StageWait) failedHealth(application string, cause *clouddriverv1.Health) *clouddriverv1.Health {
+	message := w.Summary.Error
+	if !w.BelongsTo(application) {
+		message = fmt.Sprintf("group %s: rollout %s stopped; its cause is shown only in the application of its pipeline",
+			w.Row.Group, w.Row.ID)
+	}
+	reason := strings.TrimSpace(cause.GetReason() + "\n" + message)
 	if w.Detail.AutoRollback {
 		reason += fmt.Sprintf("\nautoRollback restores the changed clusters; for the result, run "+
 			`"fairlead group status %s --rollout %s"`, shell.Quote(w.Row.Group), w.Row.ID)
@@ -106,9 +128,9 @@ func (w *StageWait) failedHealth(cause *clouddriverv1.Health) *clouddriverv1.Hea
 		LogLines: cause.GetLogLines(), Rollout: &clouddriverv1.RolloutLink{Id: w.Row.ID}}
 }
 
-// Observe stores what the members' readings mean for the rollout, and returns the health to report. There are no
-// readings if the read has failed, which Orca retries.
-func (w *StageWait) Observe(ctx context.Context, readings []healthcheck.Reading,
+// Observe stores what the members' readings mean for the rollout, and returns the health to report with an object of
+// the given application. There are no readings if the read has failed, which Orca retries.
+func (w *StageWait) Observe(ctx context.Context, readings []healthcheck.Reading, application string,
 	report *clouddriverv1.Health) (*clouddriverv1.Health, error) {
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
@@ -123,13 +145,18 @@ func (w *StageWait) Observe(ctx context.Context, readings []healthcheck.Reading,
 	}
 	switch {
 	case mustStop:
+		errorHasCause := len(failures) > 0 && w.BelongsTo(application)
 		for i, m := range w.State.Members {
-			if reason, failed := failures[m.Name]; failed {
-				w.State.Members[i].Phase, w.State.Members[i].Problem = rollout.Failed, reason
+			if problem, failed := failures[m.Name]; failed {
+				w.State.Members[i].Phase, w.State.Members[i].Problem = rollout.Failed, problem
+				errorHasCause = errorHasCause && problem.Detail == ""
 			}
 		}
+		if errorHasCause {
+			report = &clouddriverv1.Health{LogLines: report.GetLogLines()}
+		}
 		err := w.supervisor.stopAwaitedRollout(ctx, w.Record, journal.StopRequest(w.Row.StopCode, w.Row.StopReason))
-		return w.failedHealth(report), err
+		return w.failedHealth(application, report), err
 	case w.IsAwaitedByStage():
 		w.State.Outcome = rollout.Running
 		w.State.SetReason(rollout.Problemf(reasoncode.StageWaiting, "the stage is waiting for %s to be healthy",
@@ -144,8 +171,7 @@ func (w *StageWait) Observe(ctx context.Context, readings []healthcheck.Reading,
 	return report, w.supervisor.Journal.SaveRecord(ctx, w.Record)
 }
 
-// assess returns the members that fail the stage, and reports whether Orca keeps waiting for the rollout's change. The
-// reasons quote no cluster, because the rollout's manifests are no longer available to redact them.
+// assess returns the members that fail the stage, and reports whether Orca keeps waiting for the rollout's change.
 func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]rollout.Problem, isPending bool) {
 	if len(readings) == 0 {
 		return nil, slices.ContainsFunc(w.ChangedMembers(), func(member string) bool {
@@ -163,10 +189,10 @@ func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]
 		switch live, err := plan.Decode(r.Output); {
 		case err != nil || !t.FingerprintAfter.Matches(live.ContentFingerprint()): // It has someone else's change.
 		case r.State == health.Failed:
-			failures[r.Account] = rollout.Problemf(r.ReasonCode(), "%s: failed after the last wave", w.ref)
+			failures[r.Account] = w.describeFailure(r.ReasonCode(), "failed after the last wave", r, live)
 		case hasRestarted:
-			restarted[r.Account] = rollout.Problemf(reasoncode.ContainerRestarted,
-				"%s: a container restarted after the last wave", w.ref)
+			restarted[r.Account] = w.describeFailure(reasoncode.ContainerRestarted,
+				"a container restarted after the last wave", r, live)
 			fallthrough
 		default:
 			isPending = isPending || r.IsPending()
@@ -176,6 +202,18 @@ func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]
 		maps.Copy(failures, restarted)
 	}
 	return failures, isPending
+}
+
+// describeFailure returns a member's problem with the cause from its reading. The rollout's manifests are no longer
+// available to redact that cause, so it is not stored if the object holds a Secret.
+func (w *StageWait) describeFailure(code reasoncode.Code, event string, r healthcheck.Reading,
+	live plan.Object) rollout.Problem {
+	if r.Reason == "" {
+		return rollout.Problemf(code, "%s: %s", w.ref, event)
+	}
+	problem := member.HealthProblem(r.Assessment, redact.HoldsSecret(live))
+	problem.ReasonCode = code
+	return problem.WithPrefix(fmt.Sprintf("%s: %s: ", w.ref, event))
 }
 
 // stopAwaitedRollout stops a rollout that had succeeded. Run then starts its automatic rollback.

@@ -18,6 +18,8 @@ type Reading struct {
 	Account string
 	Outcome *linkv1.Outcome
 	Output  []byte
+	// Application is the Spinnaker application of the object.
+	Application string
 
 	assessed bool
 	// orcaWouldPollAgain is true if Orca would poll again after this reading.
@@ -52,7 +54,7 @@ func (c *Checker) Assess(account string, outcome *linkv1.Outcome, output []byte)
 		}
 	}
 	r.resourceVersion = object.NestedObject("metadata").StringField("resourceVersion")
-	r.namespace = object.Ref().Namespace
+	r.namespace, r.Application = object.Ref().Namespace, object.Application()
 	r.orcaWouldPollAgain = r.State == health.Progressing && (r.OverridesClouddriver || !isFinalInClouddriver(object))
 	if r.TimeUntilFailure > 0 {
 		r.failsAt = time.Now().Add(r.TimeUntilFailure)
