@@ -3,6 +3,7 @@
 // A Bridge owns everything that runs in the process. Its main components, lowest layer first:
 //
 //	store       the database
+//	continuity  detects a restored database
 //	cache       writes Clouddriver's tables
 //	inventory   an index of the cached pods and workloads
 //	identity    the certificate authority and enrollment tokens
@@ -43,6 +44,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/config/reload"
+	"github.com/fairlead/fairlead/bridge/internal/continuity"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
@@ -70,6 +72,7 @@ type Bridge struct {
 
 	keyring         *identity.Keyring
 	store           *store.Store
+	restoreDetector *continuity.Detector
 	cache           *cache.Writer
 	inventoryIndex  *inventory.Index
 	accountRegistry *accounts.Registry
@@ -140,6 +143,7 @@ func New(cfg *config.Config, version string, log *slog.Logger) (*Bridge, error) 
 func (b *Bridge) build() (err error) {
 	b.agentMetrics = agentmetrics.New(b.metricsRegistry)
 	b.pluginCallTracker = plugin.NewCallTracker()
+	b.restoreDetector = continuity.New(b.store, b.keyring, b.cfg.Name, b.log)
 	b.directory = b.newDirectory()
 	b.cache = b.newCache()
 	b.inventoryIndex = b.newInventoryIndex()

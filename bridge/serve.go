@@ -50,6 +50,8 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	group, runCtx := errgroup.WithContext(runCtx)
 	componentCtx, stop := context.WithCancel(runCtx)
 	defer stop()
+	b.restoreDetector.Advance(serveCtx) // The first agent must get a mark too.
+	group.Go(func() error { return b.restoreDetector.Run(componentCtx) })
 	group.Go(func() error { return b.cache.Run(componentCtx) })
 	if !b.cfg.Cache.IsPolling() {
 		group.Go(func() error { return b.inventoryIndex.Run(componentCtx) })
@@ -168,6 +170,7 @@ func (b *Bridge) serveAgents(ctx context.Context, drainPlugin func()) error {
 	defer cancel()
 	var pluginDrained sync.WaitGroup
 	pluginDrained.Go(drainPlugin)
+	b.restoreDetector.Advance(drainCtx) // Agents keep this mark while no bridge runs.
 	b.sessionService.Drain(drainCtx, "the bridge is shutting down")
 	pluginDrained.Wait()
 	server.Stop()

@@ -55,6 +55,7 @@ func (b *Bridge) newSessions() *session.Service {
 		Peers:                   b.peerClient,
 		IsPolling:               b.cfg.Cache.IsPolling(),
 		Fences:                  b.store,
+		DatabaseMarks:           b.restoreDetector,
 		Cache:                   b.cacheForMode(),
 		Router:                  b.countingRunner.Router,
 		DynamicAccounts:         b.dynamicAccounts,

@@ -115,6 +115,8 @@ type Session struct {
 	mu           sync.Mutex
 	stateMachine *link.Agent
 	accounts     map[string]*accountSink
+	// databaseMark is the last mark that a bridge sent. The next bridge needs it to detect a restored database.
+	databaseMark []byte
 	// watchCtx is the context of all watches. It is nil before and after Run.
 	watchCtx context.Context
 	// changed is closed and replaced whenever the state machine may have changed. That wakes the goroutines that are

@@ -21,7 +21,10 @@ func (c *connection) readSession(stream agentv1.AgentService_SessionClient, acti
 			return
 		}
 		activity.recordReceived()
-		c.session.feedStateMachine(func(now time.Time) { c.session.stateMachine.ReceivedSession(now, frame) })
+		c.session.feedStateMachine(func(now time.Time) {
+			c.session.keepDatabaseMark(frame.GetDatabaseMark())
+			c.session.stateMachine.ReceivedSession(now, frame)
+		})
 		if w := frame.GetWelcome(); w != nil && c.isAccepted() {
 			c.handleWelcome(w)
 		}
@@ -52,7 +55,7 @@ func (c *connection) writeSession(stream agentv1.AgentService_SessionClient, act
 		// Call isClosing before nextFrame. Once isClosing returns true, the state machine has queued its final frames,
 		// so nextFrame cannot miss any of them.
 		closing := c.isClosing()
-		frame := nextFrame(s, s.stateMachine.NextSession)
+		frame := nextFrame(s, s.nextSessionFrame)
 		if frame == nil {
 			if closing {
 				c.closeSend(stream)
@@ -118,6 +121,7 @@ func (c *connection) openStreams(secret string) {
 	})
 	c.wg.Go(func() {
 		receiveLoop(c, operationsActivity, operations.Recv, func(now time.Time, f *linkv1.OperationDown) {
+			s.keepDatabaseMark(f.GetDatabaseMark())
 			s.stateMachine.ReceivedOperation(now, f)
 		})
 	})

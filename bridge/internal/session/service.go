@@ -52,6 +52,8 @@ type Config struct {
 	Fences    FenceStore
 	Cache     Cache
 	Router    *operations.Router
+	// DatabaseMarks detects a restored database. It may be nil.
+	DatabaseMarks DatabaseMarks
 	// DynamicAccounts assigns dynamic accounts to agents. It may be nil.
 	DynamicAccounts DynamicAccounts
 	// RejectionTracker records the accounts that agents declared and the bridge rejected. It may be nil.

@@ -94,6 +94,9 @@ type session struct {
 	metricsDropLogged bool
 	inventoryOpen     bool
 	operationsOpen    bool
+	// markReceived is set once the agent's database mark was read. sentMark is the last mark that the agent was sent.
+	markReceived bool
+	sentMark     []byte
 }
 
 func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identity.Identity) (*session, error) {

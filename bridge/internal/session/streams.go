@@ -33,6 +33,9 @@ func (sess *session) readLoop() {
 			sess.service.metrics.loopBusyTime.reader.Since(start)
 			continue
 		}
+		if hello := frame.GetHello(); hello != nil {
+			sess.receiveDatabaseMark(hello)
+		}
 		sess.updateStateMachine(func(now time.Time) {
 			if hello := frame.GetHello(); hello != nil && sess.agent == nil {
 				// Store the agent's details before the registry accepts its accounts, because the operations stream
@@ -71,7 +74,7 @@ func (sess *session) tryBatchHeartbeat(heartbeat *linkv1.SessionUp) bool {
 
 // writeLoop sends frames on the session stream until the session ends.
 func (sess *session) writeLoop() error {
-	send := withCloseTimeout(sess, sess.stream.Send)
+	send := withCloseTimeout(sess, sess.sendSessionFrame)
 	for {
 		frame := sess.nextSessionFrame()
 		if frame == nil {
@@ -150,7 +153,8 @@ func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServe
 			relay.Since(start)
 		}
 	})
-	return sendLoop(sess.ctx, stream.Context(), s.FrameReady, s.NextFrame, withCloseTimeout(sess, stream.Send))
+	send := func(frame *linkv1.OperationDown) error { return stream.Send(sess.withDatabaseMark(frame)) }
+	return sendLoop(sess.ctx, stream.Context(), s.FrameReady, s.NextFrame, withCloseTimeout(sess, send))
 }
 
 // recordIgnoredOperation counts a frame for an operation that the agent does not own. It logs a warning if the

@@ -155,7 +155,12 @@ func (s *Store) AgentsForAccounts(ctx context.Context, accounts []string) ([]Age
 // PutAgents records connected agents and the accounts that they serve. It does not remove accounts that were stored for
 // a session earlier. It always sets the column "dynamic" to true, because 0.1.0 bridges assign dynamic accounts only to
 // agents with that flag.
+//
+// Other bridges can use an agent as soon as it is recorded, so PutAgents first records any restore that it revealed.
 func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
+	if err := s.verifyReturnedMarks(ctx); err != nil {
+		return err
+	}
 	var served [][]any
 	agents = upsertable(s, agents, func(a Agent) []string { return []string{a.SessionID} })
 	for part := range slices.Chunk(agents, maxStatementRows) {

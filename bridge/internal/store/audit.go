@@ -22,7 +22,11 @@ type AuditEntry struct {
 
 // AddAuditEntry appends an entry to the audit log. The database assigns its ID and time.
 func (s *Store) AddAuditEntry(ctx context.Context, a AuditEntry) error {
-	_, err := s.db.ExecContext(ctx,
+	return addAuditEntry(ctx, s.db, a)
+}
+
+func addAuditEntry(ctx context.Context, db sqlExecutor, a AuditEntry) error {
+	_, err := db.ExecContext(ctx,
 		`INSERT INTO fairlead_audit (at, actor, role, remote, bridge, action, target, detail, outcome, outcome_code, dry_run,
  no_wait, rollout_id) VALUES (`+nowExpression+`, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
 		a.Actor, a.Role, a.Remote, a.Bridge, a.Action, a.Target, a.Detail, a.Outcome, string(a.OutcomeCode), a.DryRun,

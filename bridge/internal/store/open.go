@@ -49,6 +49,7 @@ type Store struct {
 	isMySQL        atomic.Bool
 	privilegeCache privilegeCache
 	armoryActivity tableActivity
+	marks          markState
 }
 
 // lockWaitSeconds bounds how long a statement waits for a row lock. An attach waits for the transactions that hold the
@@ -137,7 +138,8 @@ func newStore(opts Options, connector, migrationConnector driver.Connector, host
 	db.SetConnMaxIdleTime(idleConnTimeout)
 	db.SetConnMaxLifetime(30 * time.Minute)
 	return &Store{
-		db: retryingDB{db}, log: opts.Log, host: host, address: host + "/" + database, maxIdleConns: limit,
+		marks: markState{turn: make(chan struct{}, 1)},
+		db:    retryingDB{db}, log: opts.Log, host: host, address: host + "/" + database, maxIdleConns: limit,
 		migrationConnector: migrationConnector, privilegeCache: privilegeCache{lock: make(chan struct{}, 1)},
 	}
 }

@@ -101,6 +101,7 @@ func (s *Store) RolloutsByID(ctx context.Context, ids []string) (list []Rollout,
 // ReopenRollback starts a finished rollback again with the owner, user, plan and detail of r. It reports false if
 // previousOwner no longer owns the rollback, because another process has reopened it.
 func (s *Store) ReopenRollback(ctx context.Context, r Rollout, previousOwner string) (owned bool, err error) {
+	defer s.markRollout(ctx)
 	return s.updateRollout(ctx, reopenRollbackStmt.text, r.Owner, r.Owner,
 		truncate.Text(r.Bridge, 190), truncate.Text(r.User, 255), TruncateExecutionHeader(r.ExecutionHeader), r.Plan,
 		r.EncryptedDetail, r.ID, previousOwner)

@@ -70,6 +70,7 @@ func (s *Store) CreateRollout(ctx context.Context, r Rollout, objects ...string)
 	if err != nil {
 		return fmt.Errorf("cannot store a rollout of group %s: %w", r.Group, err)
 	}
+	s.markRollout(ctx)
 	return nil
 }
 

@@ -535,7 +535,10 @@ type SessionDown struct {
 	//	*SessionDown_Assign
 	//	*SessionDown_Withdraw
 	//	*SessionDown_Relist
-	Frame         isSessionDown_Frame `protobuf_oneof:"frame"`
+	Frame isSessionDown_Frame `protobuf_oneof:"frame"`
+	// An opaque value that the agent returns in its next Hello, so that a bridge can detect a restored database. If it is
+	// empty, the agent keeps the previous value.
+	DatabaseMark  []byte `protobuf:"bytes,13,opt,name=database_mark,json=databaseMark,proto3" json:"database_mark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -681,6 +684,13 @@ func (x *SessionDown) GetRelist() *Relist {
 		if x, ok := x.Frame.(*SessionDown_Relist); ok {
 			return x.Relist
 		}
+	}
+	return nil
+}
+
+func (x *SessionDown) GetDatabaseMark() []byte {
+	if x != nil {
+		return x.DatabaseMark
 	}
 	return nil
 }
@@ -908,8 +918,10 @@ type Hello struct {
 	// The accounts exceed the frame size that every bridge accepts. They follow in an Accounts frame after Welcome has
 	// announced this bridge's limit.
 	AccountsFollow bool `protobuf:"varint,8,opt,name=accounts_follow,json=accountsFollow,proto3" json:"accounts_follow,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The last database_mark that this process received from any bridge.
+	DatabaseMark  []byte `protobuf:"bytes,9,opt,name=database_mark,json=databaseMark,proto3" json:"database_mark,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -996,6 +1008,13 @@ func (x *Hello) GetAccountsFollow() bool {
 		return x.AccountsFollow
 	}
 	return false
+}
+
+func (x *Hello) GetDatabaseMark() []byte {
+	if x != nil {
+		return x.DatabaseMark
+	}
+	return nil
 }
 
 // Agent identifies one agent process.
@@ -4354,7 +4373,9 @@ type OperationDown struct {
 	//	*OperationDown_Cancel
 	//	*OperationDown_Received
 	//	*OperationDown_OutputCredit
-	Frame         isOperationDown_Frame `protobuf_oneof:"frame"`
+	Frame isOperationDown_Frame `protobuf_oneof:"frame"`
+	// See SessionDown.database_mark.
+	DatabaseMark  []byte `protobuf:"bytes,6,opt,name=database_mark,json=databaseMark,proto3" json:"database_mark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4437,6 +4458,13 @@ func (x *OperationDown) GetOutputCredit() uint64 {
 		}
 	}
 	return 0
+}
+
+func (x *OperationDown) GetDatabaseMark() []byte {
+	if x != nil {
+		return x.DatabaseMark
+	}
+	return nil
 }
 
 type isOperationDown_Frame interface {
@@ -6811,7 +6839,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\bassigned\x18\t \x01(\v2\x1a.fairlead.link.v1.AssignedH\x00R\bassigned\x128\n" +
 	"\brelisted\x18\n" +
 	" \x01(\v2\x1a.fairlead.link.v1.RelistedH\x00R\brelistedB\a\n" +
-	"\x05frame\"\xb1\x05\n" +
+	"\x05frame\"\xd6\x05\n" +
 	"\vSessionDown\x125\n" +
 	"\awelcome\x18\x01 \x01(\v2\x19.fairlead.link.v1.WelcomeH\x00R\awelcome\x12<\n" +
 	"\averdict\x18\x02 \x01(\v2 .fairlead.link.v1.AccountVerdictH\x00R\averdict\x128\n" +
@@ -6825,7 +6853,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x06assign\x18\n" +
 	" \x01(\v2\x18.fairlead.link.v1.AssignH\x00R\x06assign\x128\n" +
 	"\bwithdraw\x18\v \x01(\v2\x1a.fairlead.link.v1.WithdrawH\x00R\bwithdraw\x122\n" +
-	"\x06relist\x18\f \x01(\v2\x18.fairlead.link.v1.RelistH\x00R\x06relistB\a\n" +
+	"\x06relist\x18\f \x01(\v2\x18.fairlead.link.v1.RelistH\x00R\x06relist\x12#\n" +
+	"\rdatabase_mark\x18\r \x01(\fR\fdatabaseMarkB\a\n" +
 	"\x05frame\"}\n" +
 	"\tChallenge\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\fR\x05nonce\x12\x18\n" +
@@ -6834,7 +6863,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\tsignature\x18\x04 \x01(\fR\tsignature\"I\n" +
 	"\x05Proof\x12\"\n" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\x12\x1c\n" +
-	"\tsignature\x18\x02 \x01(\fR\tsignature\"\xe8\x02\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\"\x8d\x03\n" +
 	"\x05Hello\x12\x1e\n" +
 	"\n" +
 	"capability\x18\x01 \x01(\rR\n" +
@@ -6846,7 +6875,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\baccounts\x18\x05 \x03(\v2\x19.fairlead.link.v1.AccountR\baccounts\x122\n" +
 	"\aresumes\x18\x06 \x03(\v2\x18.fairlead.link.v1.ResumeR\aresumes\x12,\n" +
 	"\x12newest_cats_format\x18\a \x01(\rR\x10newestCatsFormat\x12'\n" +
-	"\x0faccounts_follow\x18\b \x01(\bR\x0eaccountsFollow\"\xbe\x01\n" +
+	"\x0faccounts_follow\x18\b \x01(\bR\x0eaccountsFollow\x12#\n" +
+	"\rdatabase_mark\x18\t \x01(\fR\fdatabaseMark\"\xbe\x01\n" +
 	"\x05Agent\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -7120,13 +7150,14 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12-\n" +
 	"\x05group\x18\x03 \x01(\v2\x17.fairlead.link.v1.GroupR\x05group\x12\x10\n" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xee\x01\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\x93\x02\n" +
 	"\rOperationDown\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12/\n" +
 	"\x05start\x18\x02 \x01(\v2\x17.fairlead.link.v1.StartH\x00R\x05start\x122\n" +
 	"\x06cancel\x18\x03 \x01(\v2\x18.fairlead.link.v1.CancelH\x00R\x06cancel\x128\n" +
 	"\breceived\x18\x04 \x01(\v2\x1a.fairlead.link.v1.ReceivedH\x00R\breceived\x12%\n" +
-	"\routput_credit\x18\x05 \x01(\x04H\x00R\foutputCreditB\a\n" +
+	"\routput_credit\x18\x05 \x01(\x04H\x00R\foutputCredit\x12#\n" +
+	"\rdatabase_mark\x18\x06 \x01(\fR\fdatabaseMarkB\a\n" +
 	"\x05frame\"\xe3\x01\n" +
 	"\x05Start\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1f\n" +

@@ -1,0 +1,53 @@
+package continuity_test
+
+import (
+	"encoding/json"
+	"log/slog"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/continuity"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+func newKeyring(t *testing.T) *identity.Keyring {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "key")
+	must.NoError(t, identity.CreateKeyFile(file))
+	keyring, err := identity.ReadKeyring(file)
+	must.NoError(t, err)
+	return keyring
+}
+
+func TestDetector_AcceptsOnlyMarksOfItsKeyFile(t *testing.T) {
+	server, keyring, log := storetest.Start(t), newKeyring(t), slog.New(slog.DiscardHandler)
+	s, otherDatabase := server.NewDatabase(t).Open(t), server.NewDatabase(t).Open(t)
+	detector := continuity.New(s, keyring, "b", log)
+	isRestoreAfter := func(mark []byte) bool {
+		detector.Return(mark)
+		at, err := s.LastRestore(t.Context())
+		must.NoError(t, err)
+		return at > 0
+	}
+	missingMark := func(keyring *identity.Keyring) []byte {
+		issuer := continuity.New(otherDatabase, keyring, "b", log)
+		issuer.Advance(t.Context())
+		return issuer.Current()
+	}
+	plain, err := json.Marshal(store.Mark{Counter: "unknown", Value: time.Now().UnixMilli()})
+	must.NoError(t, err)
+	authentic := missingMark(keyring)
+	for name, mark := range map[string][]byte{"no mark": nil, "an unencrypted mark": plain,
+		"a truncated mark": authentic[:len(authentic)-1], "another installation's mark": missingMark(newKeyring(t))} {
+		if isRestoreAfter(mark) {
+			t.Fatalf("%s counts as a restore", name)
+		}
+	}
+	if !isRestoreAfter(authentic) {
+		t.Error("an authentic mark that the database lacks does not count as a restore")
+	}
+}

@@ -1,0 +1,161 @@
+package store_test
+
+import (
+	"context"
+	"sync"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/backup"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+// In these tests, each Store is a bridge process, and a variable that holds a mark is an agent.
+func TestLastRestore(t *testing.T) {
+	server := storetest.Start(t)
+	for name, test := range map[string]func(*testing.T, *storetest.DB){
+		"running bridges record each restore once":             testRestoreUnderRunningBridges,
+		"an agent reveals a restore, however late it connects": testRestoreUnderStoppedBridges,
+		"a rollout right after the backup reveals the restore": testRestoreRightAfterRollout,
+		"a backup from before the migration is detected":       testRestoreOfOlderSchema,
+		"restarts and pruning are not restores":                testRestartIsNotRestore,
+		"a mark outlives a failed check":                       testFailedMarkCheck,
+	} {
+		t.Run(name, func(t *testing.T) { test(t, server.NewDatabase(t)) })
+	}
+}
+
+func advanceMark(t *testing.T, s *store.Store) store.Mark {
+	t.Helper()
+	must.NoError(t, s.AdvanceMark(t.Context(), "bridge"))
+	mark, ok := s.CurrentMark()
+	if !ok {
+		t.Fatal("the bridge has no mark")
+	}
+	return mark
+}
+
+// expectRestores checks the number of restores in the audit log, and returns the time of the last one.
+func expectRestores(t *testing.T, d *storetest.DB, s *store.Store, want int) int64 {
+	t.Helper()
+	at, err := s.LastRestore(t.Context())
+	must.NoError(t, err)
+	if got := d.CountRows(t, "fairlead_audit", "action = 'database.restored'"); got != want || (at > 0) != (want > 0) {
+		t.Fatalf("got %d audit entries and the time %d, want %d restores", got, at, want)
+	}
+	return at
+}
+
+func testRestoreUnderRunningBridges(t *testing.T, d *storetest.DB) {
+	bridges := []*store.Store{d.Open(t), d.Open(t), d.Open(t)}
+	advanceAll := func() {
+		var wg sync.WaitGroup
+		for _, s := range bridges {
+			wg.Go(func() {
+				if err := s.AdvanceMark(t.Context(), "bridge"); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		wg.Wait()
+	}
+	advanceAll()
+	restoreFirst := backup.Take(t, d.DSN)
+	var previous int64
+	detect := func(restore func(), wantEntries int) {
+		t.Helper()
+		advanceAll()
+		restore()
+		advanceAll()
+		advanceAll()
+		at := expectRestores(t, d, bridges[0], wantEntries)
+		if at <= previous {
+			t.Fatalf("the time of the last restore went from %d to %d", previous, at)
+		}
+		previous = at
+	}
+	detect(restoreFirst, 1)
+	detect(backup.Take(t, d.DSN), 2)
+	detect(restoreFirst, 1) // This backup has neither of the earlier restores.
+}
+
+func testRestoreUnderStoppedBridges(t *testing.T, d *storetest.DB) {
+	stopped := d.Open(t)
+	offlineAgent := advanceMark(t, stopped)
+	restore := backup.Take(t, d.DSN)
+	agents := []store.Mark{advanceMark(t, stopped), advanceMark(t, d.Open(t))}
+	restore()
+
+	s, other := d.Open(t), d.Open(t)
+	for range 5 {
+		advanceMark(t, s) // New writes must not hide the restore.
+	}
+	s.ReturnMark(offlineAgent)
+	expectRestores(t, d, s, 0)
+
+	s.ReturnMark(agents[0])
+	s.ReturnMark(offlineAgent)
+	must.NoError(t, s.PutAgents(t.Context(), []store.Agent{{SessionID: "1"}}))
+	at := expectRestores(t, d, other, 1)
+	for _, mark := range agents {
+		other.ReturnMark(mark)
+	}
+	if again := expectRestores(t, d, other, 1); again != at {
+		t.Errorf("replayed marks moved the restore from %d to %d", at, again)
+	}
+}
+
+func testRestoreRightAfterRollout(t *testing.T, d *storetest.DB) {
+	s := d.Open(t)
+	advanceMark(t, s)
+	restore := backup.Take(t, d.DSN)
+	must.NoError(t, s.CreateRollout(t.Context(), store.Rollout{ID: "1", Group: "g", Plan: "{}",
+		EncryptedCommand: []byte("c"), EncryptedDetail: []byte("d")}))
+	restore()
+	expectRestores(t, d, s, 1)
+}
+
+func testRestoreOfOlderSchema(t *testing.T, d *storetest.DB) {
+	agent := advanceMark(t, d.Open(t))
+	// Such a dump replaces the list of migrations, but leaves the table of marks in place.
+	d.Exec(t, "DELETE FROM fairlead_schema WHERE version_id >= 44")
+	s := d.Open(t)
+	s.ReturnMark(agent)
+	expectRestores(t, d, s, 1)
+}
+
+func testRestartIsNotRestore(t *testing.T, d *storetest.DB) {
+	first := d.Open(t)
+	agents := []store.Mark{advanceMark(t, first), advanceMark(t, first), {Counter: "old", Value: 1}}
+	d.Exec(t, "INSERT INTO fairlead_continuity VALUES ('old', 1, 0)")
+	must.NoError(t, first.UnregisterBridge(t.Context(), "bridge"))
+	s := d.Open(t)
+	advanceMark(t, s)
+	if d.CountRows(t, "fairlead_continuity", "id = 'old'") != 0 {
+		t.Error("the old counter was not pruned")
+	}
+	for _, mark := range agents {
+		s.ReturnMark(mark)
+		expectRestores(t, d, s, 0)
+	}
+}
+
+func testFailedMarkCheck(t *testing.T, d *storetest.DB) {
+	stopped := d.Open(t)
+	restore := backup.Take(t, d.DSN)
+	agent := advanceMark(t, stopped)
+	restore()
+	s := d.Open(t)
+	advanceMark(t, s)
+	s.ReturnMark(agent)
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := s.LastRestore(canceled); err == nil {
+		t.Error("LastRestore succeeded without a check")
+	}
+	if _, ok := s.CurrentMark(); ok {
+		t.Error("the agent would replace its unchecked mark")
+	}
+	expectRestores(t, d, s, 1)
+}

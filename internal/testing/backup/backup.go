@@ -1,0 +1,53 @@
+// Package backup backs up and restores Fairlead's tables in tests, while bridges may be running.
+package backup
+
+import (
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/testenv"
+)
+
+// Take backs up the fairlead_* tables, and returns a function that restores them. PostgreSQL uses pg_dump and psql.
+// MariaDB's dump program is not part of the test environment, so there each table is copied, and later replaced in the
+// same order and with the same locks as in a dump.
+func Take(t testing.TB, dsn string) (restore func()) {
+	t.Helper()
+	db, err := testenv.OpenDatabase(dsn)
+	must.NoError(t, err)
+	t.Cleanup(func() { _ = db.Close() })
+	db.SetMaxOpenConns(1) // Table locks belong to a connection.
+	isPostgres := testenv.IsPostgresDSN(dsn)
+	query := `SELECT GROUP_CONCAT(table_name ORDER BY table_name) FROM information_schema.tables
+ WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead%'`
+	if isPostgres {
+		query = `SELECT string_agg(tablename, ',') FROM pg_tables WHERE tablename LIKE 'fairlead%'`
+	}
+	var tables string
+	must.NoError(t, db.QueryRowContext(t.Context(), query).Scan(&tables))
+	if isPostgres {
+		file := filepath.Join(t.TempDir(), "dump.sql")
+		dump := "DROP TABLE " + tables + ";\n" + testenv.DumpPostgres(t, dsn, "fairlead*")
+		must.NoError(t, os.WriteFile(file, []byte(dump), 0o600))
+		return func() { testenv.RestorePostgres(t, dsn, file) }
+	}
+	copyTables := func(fromPrefix, toPrefix string) {
+		for table := range strings.SplitSeq(tables, ",") {
+			for statement := range strings.SplitSeq(fmt.Sprintf(copyStatements, fromPrefix+table, toPrefix+table), ";") {
+				_, err := db.ExecContext(t.Context(), statement)
+				must.NoError(t, err)
+			}
+		}
+	}
+	prefix := "backup_" + rand.Text()[:8] + "_"
+	copyTables("", prefix)
+	return func() { copyTables(prefix, "") }
+}
+
+const copyStatements = `DROP TABLE IF EXISTS %[2]s; CREATE TABLE %[2]s LIKE %[1]s; LOCK TABLES %[1]s READ, %[2]s WRITE;
+ REPLACE INTO %[2]s SELECT * FROM %[1]s; UNLOCK TABLES`
