@@ -14,10 +14,12 @@ export CGO_ENABLED := 0
 programs := fairlead-bridge fairlead fairlead-agent testenv
 # Only the command line selects steps, so that a stray environment variable cannot shorten a run.
 only := $(if $(filter command line,$(origin ONLY)),$(ONLY))
-release_version := $(shell sed -n 's/^const Version = "\(.*\)"$$/\1/p' internal/release/release.go)
+# This command prints the version of the working tree, with its commit. Tests do not use it, so that a commit
+# invalidates nothing that they have built.
+build_version := GOOS= GOARCH= go run ./internal/release/cmd/build-version
 # The plugin needs a JDK that supports Java 11 class files. Clouddriver runs on Java 17.
 java := $(firstword $(wildcard $(JAVA_HOME) /usr/lib/jvm/java-17-openjdk*))
-maven := MAVEN_OPTS="$${MAVEN_OPTS:-} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC" $(if $(java),JAVA_HOME=$(java) )mvn -B -q -Dstyle.color=never -Drevision=$(release_version) -f plugin-descriptor/pom.xml
+maven := MAVEN_OPTS="$${MAVEN_OPTS:-} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC" $(if $(java),JAVA_HOME=$(java) )mvn -B -q -Dstyle.color=never -f plugin-descriptor/pom.xml
 
 # The test environment needs Linux. The release targets must also work with make 3.81 and the BSD tools of macOS.
 os := $(shell uname -s)
@@ -54,12 +56,17 @@ bin/agent-fleet: package = ./agent/cmd/agent-fleet
 # Always run go build, which tracks its own dependencies.
 .PHONY: $(addprefix bin/,$(programs) prepare testrun demo bench agent-fleet)
 $(addprefix bin/,$(programs) prepare testrun demo bench agent-fleet):
-	@GOGC=off GOMEMLIMIT=1GiB go build -ldflags=-w -o $@ $(package)
+	@stamp=$(if $(filter bin/fairlead%,$@),$$($(build_version) linker)); \
+	GOGC=off GOMEMLIMIT=1GiB go build -ldflags="-w $$stamp" -o $@ $(package)
+
+.PHONY: version
+version: ## Print the version that a build from this tree reports
+	@$(build_version)
 
 .PHONY: plugin
 plugin: bin/prepare
 	@bin/prepare java maven
-	$(maven) -Dmaven.test.skip=true package
+	version=$$($(build_version) maven); $(maven) $$version -Dmaven.jar.forceCreation=true -Dmaven.test.skip=true package
 
 # testenv/internal/testrun/tiers.go defines the steps of each tier.
 .PHONY: check test test-all test-upstream soak
@@ -151,7 +158,7 @@ simulate: ## Simulate STEPS= steps of the link protocol and of group rollouts un
 
 .PHONY: demo
 demo: bin/prepare ## Deploy a sample application and roll back a bad canary (KEEP=1 leaves it running, COMPARE=1 adds a polled account, CLUSTER=full|docker|kubeconfig|embedded)
-	@bin/prepare demo && bin/demo
+	@FAIRLEAD_BUILD=$$($(build_version)); export FAIRLEAD_BUILD; bin/prepare demo && bin/demo
 
 .PHONY: bench
 bench: bin/bench ## Benchmark deploys, reads and cache lag against the built-in provider

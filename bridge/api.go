@@ -27,6 +27,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/agentupgrade"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/support"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
+	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -67,7 +68,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		ScanResults:    b.accountScanner.Results,
 		Audit:          audit,
 	}
-	b.agentUpgrader = &agentupgrade.Upgrader{BridgeName: b.cfg.Name, BridgeVersion: b.version, Release: Release,
+	b.agentUpgrader = &agentupgrade.Upgrader{BridgeName: b.cfg.Name, BridgeVersion: Version(),
 		Directory: b.directory, Accounts: b.accountDeclarations, Runner: b.countingRunner,
 		CheckFreeze: b.freezes.Check, Store: b.store, Log: b.log}
 	agentsAPI := &agentsapi.AgentsHandler{
@@ -215,7 +216,7 @@ func (b *Bridge) newStatusAPI(accountLister statusapi.AccountLister) *statusapi.
 	return &statusapi.StatusHandler{
 		Config:    b.cfg,
 		Version:   b.version,
-		Release:   Release,
+		Release:   release.Current().Tag(),
 		StartedAt: b.startedAt,
 		Monitor:   b.statusMonitor,
 		SupportCollector: &support.Collector{

@@ -9,7 +9,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/internal/versions"
 	"github.com/fairlead/fairlead/proto/logs"
 )
 
@@ -38,12 +37,6 @@ func NewLog(cfg *config.Config, out io.Writer) *slog.Logger {
 	levelVar.Set(level)
 	return logs.New(out, logs.Options{Text: cfg.Log.Format == "text", Level: levelVar, Always: []string{"audit"}})
 }
-
-// version is set by the linker: -X github.com/fairlead/fairlead/bridge.version=v1.2.3.
-var version string
-
-// Version returns the version of this build.
-func Version() string { return versions.Resolve(version) }
 
 // DiagnoseOffline diagnoses a bridge that does not start, using only its configuration. Findings that prevent startup
 // are listed first.

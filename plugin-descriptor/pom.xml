@@ -12,8 +12,9 @@
   </licenses>
 
   <properties>
-    <!-- The Makefile passes the version from internal/release. -->
+    <!-- The Makefile passes both versions from internal/release. The second one also has the commit of a release. -->
     <revision>0.0.0-dev</revision>
+    <fairlead.build>${revision}</fairlead.build>
     <!-- The oldest JVM that a supported Clouddriver runs in. -->
     <maven.compiler.release>11</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
@@ -94,7 +95,7 @@
               <!-- No Plugin-Requires: Clouddriver does not know its own version, and the jar supports all versions. -->
               <Plugin-Id>Fairlead.Bridge</Plugin-Id>
               <Plugin-Version>${project.version}</Plugin-Version>
-              <Implementation-Version>${project.version}</Implementation-Version>
+              <Implementation-Version>${fairlead.build}</Implementation-Version>
               <Plugin-Provider>https://github.com/fairlead/fairlead</Plugin-Provider>
               <Plugin-Class>io.fairlead.clouddriver.FairleadPlugin</Plugin-Class>
             </manifestEntries>

@@ -21,7 +21,9 @@ func VersionedAgent(t testing.TB, commit, version string) string {
 		cache = releaseCache(t, commit)
 	}
 	program := build.Agent()
-	program.Flags = "-X github.com/fairlead/fairlead/agent.version=v" + version
+	// Releases up to 0.4.0 read their version from the second variable.
+	program.Flags = release.Build("v"+version).LinkerFlag() +
+		" -X github.com/fairlead/fairlead/agent.version=v" + version
 	path, err := cache.Go(t.Context(), program)
 	if err != nil {
 		t.Fatal(err)

@@ -18,13 +18,6 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - name: Check that the tag matches the version
-        run: |
-          version=$(sed -n 's/^const Version = "\(.*\)"$/\1/p' internal/release/release.go)
-          if [ "v$version" != "$GITHUB_REF_NAME" ]; then
-            echo "::error::Tag $GITHUB_REF_NAME does not match version $version in internal/release/release.go"
-            exit 1
-          fi
       # A release uses no caches, so that an earlier run cannot affect its contents.
       - uses: actions/setup-go@v7
         with:
@@ -38,6 +31,13 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - name: Check that this tree builds the tagged release
+        run: |
+          version=$(make -s version)
+          if [ "${version%+*}" != "$GITHUB_REF_NAME" ]; then
+            echo "::error::Tag $GITHUB_REF_NAME would build $version; check the version in internal/release/release.go"
+            exit 1
+          fi
       - run: make govulncheck
       - run: make dist
       - uses: docker/login-action@v4

@@ -12,8 +12,9 @@ import (
 
 	"github.com/fairlead/fairlead/images/internal/command"
 	"github.com/fairlead/fairlead/images/internal/dist"
-	"github.com/fairlead/fairlead/images/internal/gittest"
-	"github.com/fairlead/fairlead/images/internal/source"
+	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/release/source"
+	"github.com/fairlead/fairlead/internal/testing/gittest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -46,6 +47,20 @@ func newCheckout(t *testing.T) *checkout {
 	must.NoError(t, tree.CopyTo(t.Context(), c.dir))
 	gittest.CommitAll(t, c.dir)
 	return c
+}
+
+// newReleaseCheckout returns a checkout whose commit has the tag of the next release.
+func newReleaseCheckout(t *testing.T) *checkout {
+	t.Helper()
+	c := newCheckout(t)
+	gittest.Run(t, c.dir, "tag", release.GitTag)
+	return c
+}
+
+// commit returns the abbreviated ID of the current commit.
+func (c *checkout) commit(t *testing.T) string {
+	t.Helper()
+	return strings.TrimSpace(c.run(t, "git", "rev-parse", "--short=12", "HEAD"))
 }
 
 func (c *checkout) path(name string) string { return filepath.Join(c.dir, name) }

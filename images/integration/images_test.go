@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/images/internal/dist"
 	"github.com/fairlead/fairlead/images/internal/image"
+	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -47,12 +49,14 @@ func TestImages_LoadsIntoDocker(t *testing.T) {
 
 	out := c.run(t, "make", "images", "PREFIX=fairlead.test", "VERSION=1.2.3")
 	loaded("fairlead-base:local")
+	version := release.Version + "-dev.20260304233000-g" + c.commit(t)
 	for _, spec := range image.Specs() {
 		reference := "fairlead.test/" + spec.Name + ":1.2.3"
 		if !regexp.MustCompile(`(?m)^` + reference + ` +[0-9.]+ MB compressed$`).MatchString(out) {
 			t.Errorf("the size of %s is missing in:\n%s", reference, out)
 		}
-		if got := loaded(reference).Config; got.Labels["org.opencontainers.image.version"] != "1.2.3" {
+		if got := loaded(reference).Config; got.Labels["org.opencontainers.image.version"] != version ||
+			!strings.HasPrefix(got.Labels[image.RevisionKey], c.commit(t)) {
 			t.Errorf("%s has the configuration %+v", reference, got)
 		}
 	}

@@ -25,12 +25,15 @@ import (
 	"github.com/fairlead/fairlead/images/internal/archive"
 	"github.com/fairlead/fairlead/images/internal/chart"
 	"github.com/fairlead/fairlead/images/internal/dist"
-	"github.com/fairlead/fairlead/images/internal/gittest"
 	"github.com/fairlead/fairlead/images/internal/image"
 	"github.com/fairlead/fairlead/images/internal/publish"
 	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/testing/gittest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
+
+// released names the artifacts of a tagged commit.
+const released release.Build = release.GitTag
 
 // serve starts a server on loopback, and returns its address.
 func serve(t *testing.T, handler http.HandlerFunc) string {
@@ -59,14 +62,14 @@ func offlineCosign(t *testing.T) string {
 
 // The subtests share one build, because linking the programs takes most of the time.
 func TestRelease_FromCloneToRegistry(t *testing.T) {
-	c, prefix, cosign := newCheckout(t), startRegistry(t), offlineCosign(t)
+	c, prefix, cosign := newReleaseCheckout(t), startRegistry(t), offlineCosign(t)
 	keys := filepath.Join(t.TempDir(), "cosign")
 	c.env = append(c.env, "COSIGN_PASSWORD=test-password", "PATH="+filepath.Dir(cosign)+":"+os.Getenv("PATH"))
 	c.run(t, cosign, "generate-key-pair", "--output-key-prefix="+keys)
 	push := []string{"push", "REGISTRY=" + prefix, "COSIGN_KEY=" + keys + ".key"}
 	c.wantMakeError(t, "set COSIGN_PASSWORD", append(push, "COSIGN_PASSWORD=wrong")...)
 	c.wantAbsent(t, "dist")
-	wantContains(t, c.run(t, "make", push...), "Built Fairlead", "Pushed "+release.ImageReference(prefix,
+	wantContains(t, c.run(t, "make", push...), "Built Fairlead", "Pushed "+released.ImageReference(prefix,
 		release.AgentImage))
 
 	t.Run("Programs", func(t *testing.T) { checkPrograms(t, c) })
@@ -85,10 +88,10 @@ func TestRelease_FromCloneToRegistry(t *testing.T) {
 	t.Run("Images", func(t *testing.T) { checkImages(t, prefix) })
 	t.Run("Chart", func(t *testing.T) {
 		helm := toolPath(t, "helm")
-		wantContains(t, c.run(t, helm, "show", "chart", "dist/"+chart.FileName), "\nversion: "+release.Version)
+		wantContains(t, c.run(t, helm, "show", "chart", "dist/"+chart.FileName(released)), "\nversion: "+release.Version)
 		wantContains(t, c.run(t, helm, "template", "agent", release.ChartReference(prefix), "--version="+
 			release.Version, "--plain-http", "--values=images/integration/testdata/values.yaml"),
-			release.ImageReference(prefix, release.AgentImage))
+			released.ImageReference(prefix, release.AgentImage))
 	})
 	t.Run("RepeatedPush", func(t *testing.T) {
 		if out := c.run(t, "make", push...); strings.Contains(out, "Built") || strings.Count(out, "Unchanged") != 4 {
@@ -96,14 +99,14 @@ func TestRelease_FromCloneToRegistry(t *testing.T) {
 		}
 		for _, repository := range publish.Repositories() {
 			out := c.run(t, cosign, "verify", "--key="+keys+".pub", "--insecure-ignore-tlog",
-				release.ImageReference(prefix, repository))
+				released.ImageReference(prefix, repository))
 			if n := strings.Count(out, `"critical"`); n != 1 {
 				t.Errorf("%s has %d signatures, want 1", repository, n)
 			}
 		}
 	})
 	t.Run("Reproducible", func(t *testing.T) {
-		other := newCheckout(t)
+		other := newReleaseCheckout(t)
 		// The empty cache makes Maven build the jar again.
 		other.env = append(other.env, "FAIRLEAD_CACHE="+t.TempDir(), "TZ=Asia/Tokyo")
 		other.run(t, "sh", "-c", "umask 077 && make dist DIST=build/out")
@@ -113,16 +116,30 @@ func TestRelease_FromCloneToRegistry(t *testing.T) {
 		}
 	})
 	t.Run("InterruptedBuild", func(t *testing.T) { checkInterrupt(t, c) })
-	t.Run("NewCommit", func(t *testing.T) {
-		must.NoError(t, os.WriteFile(c.path("new.txt"), nil, 0o644))
-		gittest.CommitAll(t, c.dir)
+	t.Run("NewCommit", func(t *testing.T) { checkDevelopmentBuild(t, c, prefix) })
+	t.Run("MovedTag", func(t *testing.T) {
+		gittest.Run(t, c.dir, "tag", "--force", release.GitTag)
 		c.wantMakeError(t, "OVERWRITE=1", push...)
 	})
 }
 
+// checkDevelopmentBuild pushes a commit without the tag. Everything must have that commit's own version.
+func checkDevelopmentBuild(t *testing.T, c *checkout, prefix string) {
+	must.NoError(t, os.WriteFile(c.path("new.txt"), nil, 0o644))
+	gittest.CommitAll(t, c.dir)
+	tag := release.Version + "-dev.20260304233000-g" + c.commit(t)
+	agentImage := prefix + "/" + release.AgentImage + ":" + tag
+	wantContains(t, c.run(t, "make", "push", "REGISTRY="+prefix), "Pushed "+agentImage+"@")
+	wantContains(t, c.run(t, "bin/fairlead", "--version"), " v"+tag+"\n")
+	wantContains(t, string(c.read(t, "dist/plugins.json")), `"version": "`+tag+`"`)
+	wantContains(t, c.run(t, toolPath(t, "helm"), "template", "agent", release.ChartReference(prefix),
+		"--version="+tag, "--plain-http", "--values=images/integration/testdata/values.yaml"), agentImage)
+}
+
 func checkPrograms(t *testing.T, c *checkout) {
+	version := " version " + release.GitTag + "+" + c.commit(t) + "\n"
 	c.run(t, "sh", "-c", "cd dist && sha256sum --check --strict --quiet checksums.txt")
-	wantContains(t, c.run(t, "bin/fairlead", "--version"), " v"+release.Version+"\n")
+	wantContains(t, c.run(t, "bin/fairlead", "--version"), version)
 	selected, err := dist.ParsePlatforms(platforms())
 	must.NoError(t, err)
 	for _, p := range selected {
@@ -149,7 +166,7 @@ func checkPrograms(t *testing.T, c *checkout) {
 				t.Errorf("%s was built with %v", base, info.Settings)
 			}
 			if p == dist.Host {
-				wantContains(t, c.run(t, path, "--version"), program+" version v"+release.Version+"\n")
+				wantContains(t, c.run(t, path, "--version"), program+version)
 			}
 		}
 	}
@@ -166,7 +183,8 @@ func checkPlugin(t *testing.T, c *checkout) {
 		must.NoError(t, err)
 		content, _ = archive.Find(files, inner)
 	}
-	wantContains(t, string(content), "Plugin-Version: "+release.Version, "Implementation-Version: "+release.Version)
+	wantContains(t, string(content), "Plugin-Version: "+release.Version+"\r\n",
+		"Implementation-Version: "+release.Version+"+"+c.commit(t))
 }
 
 func checkImages(t *testing.T, prefix string) {
@@ -174,7 +192,7 @@ func checkImages(t *testing.T, prefix string) {
 	must.NoError(t, err)
 	want = slices.DeleteFunc(want, func(p dist.Platform) bool { return !p.HasImages() })
 	for _, spec := range image.Specs() {
-		tag, err := name.NewTag(release.ImageReference(prefix, spec.Name))
+		tag, err := name.NewTag(released.ImageReference(prefix, spec.Name))
 		must.NoError(t, err)
 		index, err := remote.Index(tag)
 		must.NoError(t, err)

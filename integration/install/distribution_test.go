@@ -33,12 +33,14 @@ func TestQuickstart_FromRelease(t *testing.T) {
 	q := newQuickstart(t, snapshotRepository(t), "spinnaker", server.Listener.Addr().String()+"/platform/fairlead")
 	q.env = append(q.env, "PLATFORMS=linux/"+runtime.GOARCH, "DOCKER_CONFIG="+t.TempDir())
 	q.runStep(1)
+	commit := strings.TrimSpace(q.shell("git rev-parse --short=12 HEAD"))
 	q.shell(`(cd dist && sha256sum --quiet --check checksums.txt)
 mkdir ../unpacked && tar -xzf dist/fairlead_*_linux_*.tar.gz -C ../unpacked
 cmp ../unpacked/fairlead bin/fairlead
 git ls-files -z | xargs -0 rm`)
-	if got := q.shell("bin/fairlead version --client"); !strings.Contains(got, "v"+release.Version+"\n") {
-		t.Errorf("got %q, want version %s", got, release.Version)
+	if got := q.shell("bin/fairlead version --client"); !strings.Contains(got, string(release.UnknownBuild)) ||
+		!strings.Contains(got, commit) {
+		t.Errorf("got %q, want a development build of commit %s", got, commit)
 	}
 	q.installAndDeploy(func(pod *Pod) { pullImages(t, pod, server.Listener.Addr().String()) })
 }
@@ -57,7 +59,7 @@ func TestQuickstart_FromGoInstall(t *testing.T) {
 go install -modcacherw ` + module + `/{bridge/cmd/fairlead{,-bridge},agent/cmd/fairlead-agent}@latest`)
 	commit := strings.TrimSpace(q.shell("git -C " + origin + " rev-parse --short=12 HEAD"))
 	if got := q.shell("bin/fairlead version --client"); !strings.Contains(got, commit) {
-		t.Errorf("got %q, want a pseudo-version of commit %s", got, commit)
+		t.Errorf("got %q, want a development build of commit %s", got, commit)
 	}
 	q.installAndDeploy(func(pod *Pod) {
 		pod.Programs = maps.Clone(pod.Programs)

@@ -194,7 +194,7 @@ func (n *nodeInstall) testRulesReload() {
     audience: fairlead
     subjects: ["system:serviceaccount:projected:fairlead-agent"]
     accounts: [projected]`)
-	n.shell(`helm install fairlead-agent "oci://$REGISTRY/charts/fairlead-agent" --plain-http \
+	n.shell(`helm install fairlead-agent "oci://$REGISTRY/charts/fairlead-agent" --devel --plain-http \
   -n projected --create-namespace --set serviceAccountToken.audience=fairlead --set bridge.address="$BRIDGES" \
   --set bridge.caPin="$(fairlead status -o json | sed -n 's/.*"caPin": *"\([^"]*\)".*/\1/p')" \
   --set 'accounts[0].name=projected' --set 'accounts[0].serviceAccount=true'`)
@@ -228,7 +228,8 @@ func (n *nodeInstall) testJoinWithPreviousRelease() {
 // pushPreviousRelease pushes a program's image with the binary of joinCompatCommit, and returns the image's name.
 func (n *nodeInstall) pushPreviousRelease(program string) string {
 	t, dir, repository := n.t, n.t.TempDir(), n.cluster.Node.Registry+"/fairlead/"+program
-	image, err := crane.Pull(repository+":"+release.Version, crane.WithContext(t.Context()))
+	pushed := release.Build(strings.TrimSpace(n.shell("fairlead --version | awk '{print $NF}'")))
+	image, err := crane.Pull(repository+":"+pushed.Tag(), crane.WithContext(t.Context()))
 	must.NoError(t, err)
 	config, err := image.ConfigFile()
 	must.NoError(t, err)

@@ -257,7 +257,8 @@ func (r *repository) halyardService(t *testing.T, service, config string) (*apps
 	if len(url.FindAllString(profile, -1)) != 1 {
 		t.Fatalf("want one repository URL in the profile:\n%s", profile)
 	}
-	profile = url.ReplaceAllString(release.FillPlaceholders(profile, release.PlaceholderRegistry), "url: "+r.URL+
+	profile = release.Current().FillPlaceholders(profile, release.PlaceholderRegistry)
+	profile = url.ReplaceAllString(profile, "url: "+r.URL+
 		"/plugins.json")
 	d, err := HalyardDeployment(service, config, filepath.Join(halyardFolder, "service-settings-clouddriver.yml"))
 	must.NoError(t, err)

@@ -23,6 +23,10 @@ import (
 const (
 	oldVersion = "0.3.0"
 	oldCommit  = "e47dac0a49752c8e2e19603272091bc0c22fa678"
+	// currentVersion is the version of the test environment's bridges. The other two are builds of known commits.
+	currentVersion = release.Version + "-dev"
+	earlierBuild   = currentVersion + ".20260101000000-g0123456789ab"
+	laterBuild     = currentVersion + ".20260102000000-gba9876543210"
 	// These tags name an image that does not exist, one that exits, and one that contains the old agent.
 	missingVersion    = release.Version + "-missing"
 	crashingVersion   = release.Version + "-crash"
@@ -52,7 +56,7 @@ func newPodFleet(t *testing.T, options testenv.Options) *podFleet {
 	node.PushAgentImage(t, oldVersion, oldAgent)
 	node.PushAgentImage(t, mislabeledVersion, oldAgent)
 	node.PushAgentImage(t, crashingVersion, oldAgent, "--no-such-flag")
-	node.PushAgentImage(t, release.Version, testenv.VersionedAgent(t, "", release.Version))
+	node.PushAgentImage(t, currentVersion, testenv.VersionedAgent(t, "", currentVersion))
 	f.bridgeAddress = node.Expose(t, f.env.Bridges[len(f.env.Bridges)-1].Agents).String()
 	return f
 }
@@ -85,7 +89,7 @@ func (f *podFleet) join(t *testing.T, account, rbac, patch string) {
 	manifest, err := command.Output()
 	must.NoError(t, err)
 	// The old CLI uses the bridge's release as the tag.
-	manifest = bytes.ReplaceAll(manifest, []byte("agent:"+release.Version), []byte("agent:"+oldVersion))
+	manifest = bytes.ReplaceAll(manifest, []byte("agent:"+currentVersion), []byte("agent:"+oldVersion))
 	f.kubectl(t, account, manifest, "apply", "-f", "-")
 	if patch != "" {
 		f.kubectl(t, account, nil, "patch", "deployment", deploymentName(account), "-p", patch)

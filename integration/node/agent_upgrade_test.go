@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/integration/orca"
-	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -51,7 +50,7 @@ func TestAgentUpgrade_FailsNoStage(t *testing.T) {
 	f.expectUpgrade(t, 1, "failed/CrashLoop pending pending", "pod-*", "--version", crashingVersion)
 	expectVersion(oldVersion)
 	f.expectUpgrade(t, 0, "upgraded upgraded upgraded", "pod-*")
-	expectVersion(release.Version)
+	expectVersion(currentVersion)
 	f.expectUpgrade(t, 0, "current current current", "pod-*")
 }
 
@@ -113,7 +112,7 @@ func TestAgentUpgrade_KeepsClusterConnected(t *testing.T) {
 		f.expectUpgrade(t, 1, "failed/Mismatch", account, "--version", mislabeledVersion)
 		expectVersion(oldVersion)
 		f.expectUpgrade(t, 0, "upgraded", account)
-		expectVersion(release.Version)
+		expectVersion(currentVersion)
 	}
 	// start returns when the new pod has connected.
 	start := func(t *testing.T, account string) *exec.Cmd {
@@ -139,8 +138,16 @@ func TestAgentUpgrade_KeepsClusterConnected(t *testing.T) {
 			command := start(t, account)
 			f.expectUpgrade(t, 6, "skipped/Progressing", account)
 			must.NoError(t, command.Wait())
-			expectVersion(release.Version)
+			expectVersion(currentVersion)
 			f.expectUpgrade(t, 0, "upgraded", account, "--version", oldVersion)
+		}},
+		{name: "builds", run: func(t *testing.T, account string, expectVersion func(string)) {
+			for _, version := range []string{earlierBuild, laterBuild} {
+				f.env.Node.PushAgentImage(t, version, testenv.VersionedAgent(t, "", version))
+				f.expectUpgrade(t, 0, "upgraded", account, "--version", version)
+				expectVersion(version)
+			}
+			f.expectUpgrade(t, 0, "current", account, "--version", laterBuild)
 		}},
 		{name: "ctrl-c", run: func(t *testing.T, account string, expectVersion func(string)) {
 			command := start(t, account)
@@ -168,7 +175,7 @@ func TestAgentUpgrade_KeepsClusterConnected(t *testing.T) {
 			}))
 			expectVersion(oldVersion)
 			f.expectUpgrade(t, 0, "upgraded", account)
-			expectVersion(release.Version)
+			expectVersion(currentVersion)
 		}},
 	}, run)
 }

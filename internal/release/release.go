@@ -1,4 +1,5 @@
-// Package release holds the version of this source tree, and fills it into the manifests in the repository.
+// Package release identifies a build by its version and commit, and fills the version into the manifests in the
+// repository. A build calls itself a release only if it comes from a clean tree at the commit with that release's tag.
 package release
 
 import (
@@ -7,8 +8,11 @@ import (
 	"strings"
 )
 
-// Version is the release that this source tree builds. This is the only place that defines it.
+// Version is the next release. This is the only place that defines it. Programs and artifacts use a Build instead.
 const Version = "0.5.0"
+
+// GitTag is the tag that makes a commit the release.
+const GitTag = "v" + Version
 
 // The manifests in the repository use these placeholders for the registry and the version. No images are published with
 // these values.
@@ -24,15 +28,17 @@ const (
 	PluginImage = "clouddriver-plugin"
 )
 
-// ImageReference returns the reference of one of this release's images in a registry.
-func ImageReference(registry, name string) string { return registry + "/" + name + ":" + Version }
+// ImageReference returns the reference of one of the build's images in a registry.
+func (b Build) ImageReference(registry, name string) string {
+	return registry + "/" + name + ":" + b.Tag()
+}
 
 // ChartReference returns the OCI reference of the agent chart in a registry, without a version.
 func ChartReference(registry string) string { return "oci://" + registry + "/charts/fairlead-agent" }
 
-// FillPlaceholders replaces PlaceholderRegistry in a manifest with registry, and PlaceholderVersion with Version.
-func FillPlaceholders(manifest, registry string) string {
-	return strings.NewReplacer(PlaceholderRegistry, registry, PlaceholderVersion, Version).Replace(manifest)
+// FillPlaceholders replaces PlaceholderRegistry in a manifest with registry, and PlaceholderVersion with b.Tag.
+func (b Build) FillPlaceholders(manifest, registry string) string {
+	return strings.NewReplacer(PlaceholderRegistry, registry, PlaceholderVersion, b.Tag()).Replace(manifest)
 }
 
 // registryPattern matches HOST[:PORT][/PATH] in the grammar of OCI references. A matching value needs no quotes in YAML

@@ -8,8 +8,9 @@ import (
 )
 
 func TestStamp_ReplacesRegistryAndVersion(t *testing.T) {
-	got := release.FillPlaceholders("image: ghcr.io/fairlead/fairlead-agent:0.0.0-dev\n", "localhost:5000/a/b")
-	if want := "image: " + release.ImageReference("localhost:5000/a/b", release.AgentImage) + "\n"; got != want {
+	const build release.Build = "v1.2.3+0123456789ab"
+	got := build.FillPlaceholders("image: ghcr.io/fairlead/fairlead-agent:0.0.0-dev\n", "localhost:5000/a/b")
+	if want := "image: localhost:5000/a/b/fairlead-agent:1.2.3\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -61,6 +61,23 @@ func TestVersion_AppearsInOneFile(t *testing.T) {
 	}
 }
 
+// A development build sorts before Version, so Version must be raised as soon as it is released.
+func TestReleases_AreInTheManualAndPrecedeVersion(t *testing.T) {
+	releases, err := os.ReadFile(root + "integration/compat/releases.txt")
+	must.NoError(t, err)
+	manual, err := os.ReadFile(root + "docs/install/release.md")
+	must.NoError(t, err)
+	for line := range strings.Lines(string(releases)) {
+		version, commit, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if version == release.Version {
+			t.Errorf("%s is released; set the next version in internal/release/release.go", version)
+		}
+		if row := "| " + version + " | `" + commit + "` |"; !strings.Contains(string(manual), row) {
+			t.Errorf("docs/install/release.md lacks the row %s", row)
+		}
+	}
+}
+
 var (
 	// releaseURL matches URLs that exist only after a release or tag was published on GitHub.
 	releaseURL = regexp.MustCompile(`githubusercontent\.com/fairlead/` +

@@ -124,7 +124,7 @@ func TestAgentJoin_FlagsOverrideBridgeRegistry(t *testing.T) {
 			Permissions                      map[string][]string
 		}
 		must.NoError(t, json.Unmarshal([]byte(stdout), &got))
-		if got.Image != release.ImageReference(test.registry, release.AgentImage) ||
+		if got.Image != release.Current().ImageReference(test.registry, release.AgentImage) ||
 			got.ImagePullSecret != test.secret ||
 			!strings.Contains(got.Manifest, got.Image) || got.Labels["env"] != "prod" ||
 			!slices.Equal(got.Permissions["READ"], []string{"dev", "ops"}) {

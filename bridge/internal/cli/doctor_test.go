@@ -373,7 +373,12 @@ func TestDoctor_DiagnosesRunningBridge(t *testing.T) {
 	call("0.8.3")
 	expectDoctor("", cmdutil.ExitCheckFailed, "plugin-version", "the plugin version 0.8.3 does not match the bridge version v0.9.0",
 		"install the plugin version that matches the bridge")
-	call("0.9.1")
+	call("0.9.0-dev.20260102150405-g0123456789ab")
+	b.WaitFor("the doctor warns about the development build", func() bool {
+		out, _ := runCLI(t, "doctor")
+		return strings.Contains(out, "and the bridge (v0.9.0) are different builds")
+	})
+	call("0.9.1+0123456789ab")
 	expectDoctor("--all", 0, "the plugin and bridge versions match")
 	b.ConnectAgent(bridgetest.NewHello("agent-1", "prod"))
 	b.WaitFor("the agent is listed", func() bool {

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
+	"github.com/fairlead/fairlead/internal/versions"
 )
 
 // pluginConnectTimeout is how long the plugin may be disconnected before the check reports an error. It allows
@@ -96,15 +97,15 @@ func fleetChecks() []check {
 			if reason := pluginSkipReason(env); reason != "" {
 				return reason
 			}
-			if env.Plugin.Version == "" || !isReleaseVersion(env.BridgeVersion) {
-				return "the plugin has not reported its version, or this bridge is a development build"
+			if env.Plugin.Version == "" || !isVersion(env.BridgeVersion) {
+				return "the version of the plugin or the bridge is unknown"
 			}
 			return ""
 		}, func(_ context.Context, env *checkInput) []Finding {
 			plugin, err := version.ParseGeneric(env.Plugin.Version)
 			bridge, bridgeErr := version.ParseGeneric(env.BridgeVersion)
 			if err == nil && bridgeErr == nil && plugin.Major() == bridge.Major() && plugin.Minor() == bridge.Minor() {
-				return nil
+				return comparePluginBuild(env.Plugin.Version, env.BridgeVersion)
 			}
 			return errorFinding(reasoncode.Mismatch,
 				fmt.Sprintf("the plugin version %s does not match the bridge version %s", env.Plugin.Version, env.BridgeVersion),
@@ -211,7 +212,17 @@ func checkSuspendedAccounts(env *checkInput) (findings []Finding) {
 // summarizeNames joins the first maxListedNames names, and counts the others.
 func summarizeNames(names []string) string { return english.List(names, maxListedNames) }
 
-func isReleaseVersion(text string) bool {
+// comparePluginBuild warns about different development builds of one version, because only releases are compatible.
+func comparePluginBuild(plugin, bridge string) []Finding {
+	if versions.IsSame(plugin, bridge) || !versions.IsDevelopment(plugin) && !versions.IsDevelopment(bridge) {
+		return nil
+	}
+	return warningFinding(reasoncode.Mismatch,
+		fmt.Sprintf("the plugin (%s) and the bridge (%s) are different builds", plugin, bridge),
+		"install the plugin from the bridge's build, and restart Clouddriver")
+}
+
+func isVersion(text string) bool {
 	_, err := version.ParseGeneric(text)
 	return err == nil
 }

@@ -9,9 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/version"
-
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/versions"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -88,7 +87,7 @@ func (s *Service) UnsupportedAgents() []UnsupportedAgent {
 }
 
 // UpgradeReason returns why an agent should be upgraded, or "" if it is up to date. The agent's version is compared
-// with bridgeVersion only if both are release versions.
+// with bridgeVersion only if both are semantic versions.
 func UpgradeReason(agent *linkv1.Agent, bridgeVersion string) string {
 	switch capability := agent.GetCapability(); UpgradeCode(agent, bridgeVersion) {
 	case reasoncode.Unsupported:
@@ -110,15 +109,8 @@ func UpgradeCode(agent *linkv1.Agent, bridgeVersion string) reasoncode.Code {
 		return reasoncode.Unsupported
 	case capability < link.Current:
 		return reasoncode.MissingFeatures
-	case isOlderVersion(agent.GetVersion(), bridgeVersion):
+	case versions.IsOlder(agent.GetVersion(), bridgeVersion):
 		return reasoncode.Outdated
 	}
 	return ""
-}
-
-// isOlderVersion reports whether both arguments are release versions and candidate precedes other.
-func isOlderVersion(candidate, other string) bool {
-	a, errA := version.ParseSemantic(candidate)
-	b, errB := version.ParseSemantic(other)
-	return errA == nil && errB == nil && a.LessThan(b)
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/fairlead/fairlead/images/internal/command"
 	"github.com/fairlead/fairlead/images/internal/dist"
 	"github.com/fairlead/fairlead/images/internal/image"
-	"github.com/fairlead/fairlead/images/internal/source"
 	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/release/source"
 )
 
 const (
@@ -31,11 +31,16 @@ const (
 // runImages builds the images of the working tree for one architecture, and loads them into Docker.
 func runImages(ctx context.Context) error {
 	prefix := cmp.Or(os.Getenv("PREFIX"), release.PlaceholderRegistry)
-	origin := image.Origin{Version: cmp.Or(os.Getenv("VERSION"), release.Version), Revision: "unknown"}
+	build, err := source.FindBuild(ctx, ".")
+	if err != nil {
+		return err
+	}
+	origin := image.Origin{Version: build.Tag(), Revision: cmp.Or(build.Commit(), "unknown")}
 	platform := dist.Platform("linux/" + cmp.Or(os.Getenv("GOARCH"), dist.Host.Arch()))
 	tags := map[string]name.Tag{}
 	for _, spec := range image.Specs() {
-		tag, err := name.NewTag(prefix + "/" + spec.Name + ":" + origin.Version)
+		// VERSION changes only the tag, so that it cannot make a build call itself a release.
+		tag, err := name.NewTag(prefix + "/" + spec.Name + ":" + cmp.Or(os.Getenv("VERSION"), build.Tag()))
 		if err != nil {
 			return fmt.Errorf("invalid PREFIX or VERSION: %w", err)
 		}
@@ -56,11 +61,11 @@ func runImages(ctx context.Context) error {
 		return err
 	}
 	tools := dist.Toolchain{Progress: os.Stderr}
-	content, err := tools.Programs(ctx, platform, origin.Version, os.TempDir())
+	content, err := tools.Programs(ctx, platform, build, os.TempDir())
 	if err != nil {
 		return err
 	}
-	if content[image.PluginJar], err = tools.PluginJar(ctx, origin.Created); err != nil {
+	if content[image.PluginJar], err = tools.PluginJar(ctx, build, origin.Created); err != nil {
 		return err
 	}
 	var report strings.Builder

@@ -16,8 +16,7 @@ import (
 	"syscall"
 
 	"github.com/fairlead/fairlead/images/internal/dist"
-	"github.com/fairlead/fairlead/images/internal/source"
-	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/release/source"
 )
 
 // exitInterrupted is the exit code of a shell whose command was interrupted.
@@ -99,7 +98,7 @@ func planBuild(ctx context.Context) (*buildPlan, error) {
 func (p *buildPlan) build(ctx context.Context) (*dist.Release, error) {
 	r, err := dist.Build(ctx, p.tree, p.dir, p.platforms, os.Stderr)
 	if err == nil {
-		fmt.Printf("Built Fairlead %s from %s in %s\n", release.Version, r.Revision, r.Dir)
+		fmt.Printf("Built Fairlead %s from %s in %s\n", r.Version, r.Revision, r.Dir)
 	}
 	return r, err
 }

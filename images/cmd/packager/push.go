@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/images/internal/dist"
 	"github.com/fairlead/fairlead/images/internal/publish"
+	"github.com/fairlead/fairlead/internal/release"
 )
 
 const cliPath = "bin/fairlead"
@@ -18,11 +19,11 @@ const cliPath = "bin/fairlead"
 // runPush validates all of its input before it builds or uploads anything.
 func runPush(ctx context.Context) error {
 	prefix := os.Getenv("REGISTRY")
-	registry, err := newRegistry(prefix)
+	plan, err := planBuild(ctx)
 	if err != nil {
 		return err
 	}
-	plan, err := planBuild(ctx)
+	registry, err := newRegistry(prefix, plan.tree.Build())
 	if err != nil {
 		return err
 	}
@@ -60,7 +61,7 @@ func runPush(ctx context.Context) error {
 	return nil
 }
 
-func newRegistry(prefix string) (_ *publish.Registry, err error) {
+func newRegistry(prefix string, build release.Build) (_ *publish.Registry, err error) {
 	options := publish.Options{Keychain: authn.DefaultKeychain}
 	if options.PlainHTTP, err = boolVariable("PLAIN_HTTP"); err != nil {
 		return nil, err
@@ -68,7 +69,7 @@ func newRegistry(prefix string) (_ *publish.Registry, err error) {
 	if options.Overwrite, err = boolVariable("OVERWRITE"); err != nil {
 		return nil, err
 	}
-	return publish.New(prefix, options)
+	return publish.New(prefix, build, options)
 }
 
 // newSigner returns nil if there is no key.

@@ -22,8 +22,6 @@ import (
 const (
 	// Name is the name of the chart, and of the directory in its archive.
 	Name = "fairlead-agent"
-	// FileName is the name of the chart's archive.
-	FileName = Name + "-" + release.Version + ".tgz"
 	// SourceDir is the chart's directory in the repository.
 	SourceDir = "agent/deploy/helm/" + Name
 
@@ -31,36 +29,39 @@ const (
 	contentMediaType = "application/vnd.cncf.helm.chart.content.v1.tar+gzip"
 )
 
-// Package returns the archive of the chart in dir, with the release's version. The registry remains a placeholder.
-func Package(dir fs.FS, created time.Time) ([]byte, error) {
+// FileName returns the name of the chart's archive.
+func FileName(build release.Build) string { return Name + "-" + build.Tag() + ".tgz" }
+
+// Package returns the archive of the chart in dir, with the build's version. The registry remains a placeholder.
+func Package(dir fs.FS, build release.Build, created time.Time) ([]byte, error) {
 	files, err := archive.ReadDir(dir, Name+"/")
 	if err != nil {
 		return nil, err
 	}
-	return archive.TarGz(stampFiles(files, release.PlaceholderRegistry), created)
+	return archive.TarGz(stampFiles(files, build, release.PlaceholderRegistry), created)
 }
 
-func stampFiles(files []archive.File, registry string) []archive.File {
+func stampFiles(files []archive.File, build release.Build, registry string) []archive.File {
 	for i, f := range files {
-		files[i].Data = []byte(release.FillPlaceholders(string(f.Data), registry))
+		files[i].Data = []byte(build.FillPlaceholders(string(f.Data), registry))
 	}
 	return files
 }
 
 // Artifact returns a packaged chart in the form that "helm push" uploads, with its image in registry by default.
-func Artifact(packaged []byte, registry string, created time.Time) (v1.Image, error) {
+func Artifact(packaged []byte, build release.Build, registry string, created time.Time) (v1.Image, error) {
 	files, err := archive.ReadTarGz(packaged)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", FileName, err)
+		return nil, fmt.Errorf("read %s: %w", FileName(build), err)
 	}
-	files = stampFiles(files, registry)
+	files = stampFiles(files, build, registry)
 	content, err := archive.TarGz(files, created)
 	if err != nil {
 		return nil, err
 	}
 	metadata, found := archive.Find(files, Name+"/Chart.yaml")
 	if !found {
-		return nil, fmt.Errorf("%s has no Chart.yaml", FileName)
+		return nil, fmt.Errorf("%s has no Chart.yaml", FileName(build))
 	}
 	config, err := yaml.YAMLToJSON(metadata)
 	if err != nil {
@@ -78,9 +79,10 @@ func Artifact(packaged []byte, registry string, created time.Time) (v1.Image, er
 		SchemaVersion: 2, MediaType: types.OCIManifestSchema1,
 		Config: configDescriptor, Layers: []v1.Descriptor{contentDescriptor},
 		Annotations: map[string]string{
-			"org.opencontainers.image.title":   Name,
-			"org.opencontainers.image.version": release.Version,
-			"org.opencontainers.image.created": created.UTC().Format(time.RFC3339),
+			"org.opencontainers.image.title":    Name,
+			"org.opencontainers.image.version":  build.Tag(),
+			"org.opencontainers.image.revision": build.Commit(),
+			"org.opencontainers.image.created":  created.UTC().Format(time.RFC3339),
 		},
 	})
 	if err != nil {

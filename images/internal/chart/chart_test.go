@@ -15,17 +15,18 @@ import (
 )
 
 func TestArtifact_HasVersionAndRegistry(t *testing.T) {
+	const build release.Build = "v1.2.3+0123456789ab"
 	created := time.Unix(1_800_000_000, 0)
-	packaged, err := chart.Package(os.DirFS("../../../"+chart.SourceDir), created)
+	packaged, err := chart.Package(os.DirFS("../../../"+chart.SourceDir), build, created)
 	must.NoError(t, err)
-	artifact, err := chart.Artifact(packaged, "registry.example.com/team", created)
+	artifact, err := chart.Artifact(packaged, build, "registry.example.com/team", created)
 	must.NoError(t, err)
 
 	config, err := artifact.RawConfigFile()
 	must.NoError(t, err)
 	var metadata struct{ Name, Version, AppVersion string }
 	must.NoError(t, json.Unmarshal(config, &metadata))
-	if metadata.Name != chart.Name || metadata.Version != release.Version || metadata.AppVersion != release.Version {
+	if metadata.Name != chart.Name || metadata.Version != "1.2.3" || metadata.AppVersion != "1.2.3" {
 		t.Errorf("got metadata %+v", metadata)
 	}
 

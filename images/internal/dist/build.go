@@ -17,8 +17,8 @@ import (
 	"github.com/fairlead/fairlead/images/internal/chart"
 	"github.com/fairlead/fairlead/images/internal/image"
 	"github.com/fairlead/fairlead/images/internal/sbom"
-	"github.com/fairlead/fairlead/images/internal/source"
 	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/release/source"
 	"github.com/fairlead/fairlead/plugin-descriptor/deck/repository"
 )
 
@@ -35,8 +35,8 @@ func Build(ctx context.Context, tree *source.Tree, dir string, platforms []Platf
 	defer func() { err = errors.Join(err, stage.remove()) }()
 	b := &builder{
 		release: Release{
-			Dir: stage.output(), Module: module, Version: release.Version, Revision: tree.Revision(),
-			Created: tree.Time, Platforms: platforms,
+			Dir: stage.output(), Module: module, Version: tree.Build().Tag(), Build: tree.Build(),
+			Revision: tree.Revision(), Created: tree.Time, Platforms: platforms,
 		},
 		tools:      Toolchain{Dir: filepath.Join(stage.dir, "source"), Progress: progress},
 		scratchDir: stage.dir, images: map[string][]v1.Image{},
@@ -84,7 +84,9 @@ func (b *builder) write(name string, content []byte) error {
 }
 
 func (b *builder) writeSBOM(name string, kind cdx.ComponentType, files []archive.File) error {
-	content, err := sbom.Generate(sbom.Subject{Name: name, Type: kind, Created: b.release.Created, Files: files})
+	content, err := sbom.Generate(sbom.Subject{
+		Name: name, Version: b.release.Version, Type: kind, Created: b.release.Created, Files: files,
+	})
 	if err != nil {
 		return err
 	}
@@ -94,7 +96,7 @@ func (b *builder) writeSBOM(name string, kind cdx.ComponentType, files []archive
 // writePlugin writes the plugin bundle and plugins.json.
 func (b *builder) writePlugin(ctx context.Context) (err error) {
 	fmt.Fprintln(b.tools.Progress, "Building the Clouddriver plugin")
-	if b.jar, err = b.tools.PluginJar(ctx, b.release.Created); err != nil {
+	if b.jar, err = b.tools.PluginJar(ctx, b.release.Build, b.release.Created); err != nil {
 		return err
 	}
 	jar := filepath.Join(b.scratchDir, image.PluginJar)
@@ -126,15 +128,16 @@ func (b *builder) writeDeckPlugin(context.Context) error {
 	if err != nil {
 		return err
 	}
-	return b.write("fairlead-deck_"+release.Version+".tar.gz", content)
+	return b.write("fairlead-deck_"+b.release.Version+".tar.gz", content)
 }
 
 func (b *builder) writeChart(context.Context) error {
-	content, err := chart.Package(os.DirFS(filepath.Join(b.tools.Dir, chart.SourceDir)), b.release.Created)
+	content, err := chart.Package(os.DirFS(filepath.Join(b.tools.Dir, chart.SourceDir)), b.release.Build,
+		b.release.Created)
 	if err != nil {
 		return fmt.Errorf("package the chart: %w", err)
 	}
-	return b.write(chart.FileName, content)
+	return b.write(chart.FileName(b.release.Build), content)
 }
 
 // writeMonitoring writes the archive of Prometheus manifests and Grafana dashboards.
@@ -147,7 +150,7 @@ func (b *builder) writeMonitoring(context.Context) error {
 	for _, f := range all {
 		switch filepath.Ext(f.Name) {
 		case ".yml", ".yaml", ".json":
-			f.Data = []byte(release.FillPlaceholders(string(f.Data), release.PlaceholderRegistry))
+			f.Data = []byte(b.release.Build.FillPlaceholders(string(f.Data), release.PlaceholderRegistry))
 			files = append(files, f)
 		}
 	}
@@ -155,14 +158,14 @@ func (b *builder) writeMonitoring(context.Context) error {
 	if err != nil {
 		return err
 	}
-	return b.write("fairlead-monitoring_"+release.Version+".tar.gz", content)
+	return b.write("fairlead-monitoring_"+b.release.Version+".tar.gz", content)
 }
 
 // writePlatforms compiles the programs, writes their archives and assembles the images.
 func (b *builder) writePlatforms(ctx context.Context) error {
 	for i, p := range b.release.Platforms {
 		fmt.Fprintf(b.tools.Progress, "Compiling for %s (%d of %d)\n", p, i+1, len(b.release.Platforms))
-		programs, err := b.tools.Programs(ctx, p, release.Version, b.scratchDir)
+		programs, err := b.tools.Programs(ctx, p, b.release.Build, b.scratchDir)
 		if err != nil {
 			return err
 		}
@@ -199,10 +202,10 @@ func (b *builder) writeArchive(p Platform, name string, program []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := b.write(p.baseName(name)+extension, content); err != nil {
+	if err := b.write(p.baseName(name, b.release.Version)+extension, content); err != nil {
 		return err
 	}
-	return b.writeSBOM(p.baseName(name), cdx.ComponentTypeApplication, files)
+	return b.writeSBOM(p.baseName(name, b.release.Version), cdx.ComponentTypeApplication, files)
 }
 
 func (b *builder) assembleImages(p Platform, content map[string][]byte) error {
@@ -217,7 +220,7 @@ func (b *builder) assembleImages(p Platform, content map[string][]byte) error {
 			return err
 		}
 		b.images[spec.Name] = append(b.images[spec.Name], img)
-		name := p.baseName(spec.Name) + "_image"
+		name := p.baseName(spec.Name, b.release.Version) + "_image"
 		if err := b.writeSBOM(name, cdx.ComponentTypeContainer, spec.Files(content)); err != nil {
 			return err
 		}
@@ -234,7 +237,7 @@ func (b *builder) writeImages(context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := image.WriteLayout(b.release.ImageDir(spec.Name), index, release.Version); err != nil {
+		if err := image.WriteLayout(b.release.ImageDir(spec.Name), index, b.release.Version); err != nil {
 			return fmt.Errorf("write image %s: %w", spec.Name, err)
 		}
 	}

@@ -36,10 +36,10 @@ func (r *Release) InstallCLI(ctx context.Context, tools Toolchain, path string) 
 func (r *Release) hostCLI(ctx context.Context, tools Toolchain) ([]byte, error) {
 	if !slices.Contains(r.Platforms, Host) {
 		fmt.Fprintf(tools.Progress, "Compiling the CLI for %s\n", Host)
-		programs, err := tools.compile(ctx, Host, r.Version, os.TempDir(), "./bridge/cmd/"+cliName)
+		programs, err := tools.compile(ctx, Host, r.Build, os.TempDir(), "./bridge/cmd/"+cliName)
 		return programs[cliName], err
 	}
-	path := filepath.Join(r.Dir, Host.baseName(cliName)+".tar.gz")
+	path := filepath.Join(r.Dir, Host.baseName(cliName, r.Version)+".tar.gz")
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/images/internal/gittest"
-	"github.com/fairlead/fairlead/images/internal/source"
 	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/release/source"
+	"github.com/fairlead/fairlead/internal/testing/gittest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -25,8 +25,13 @@ func wantError(t *testing.T, err error, want string) {
 // writeRelease writes a release of a commit with one artifact.
 func writeRelease(t *testing.T, dir, commit string) {
 	t.Helper()
+	writeBuild(t, dir, commit, release.UnknownBuild)
+}
+
+func writeBuild(t *testing.T, dir, commit string, build release.Build) {
+	t.Helper()
 	metadata, err := json.Marshal(
-		Release{Module: module, Version: release.Version, Revision: commit, Platforms: Platforms()})
+		Release{Module: module, Version: build.Tag(), Build: build, Revision: commit, Platforms: Platforms()})
 	must.NoError(t, err)
 	must.NoError(t, os.MkdirAll(dir, 0o755))
 	must.NoError(t, os.WriteFile(filepath.Join(dir, metadataFile), metadata, 0o600))
@@ -70,6 +75,22 @@ func TestOpenCurrent_RejectsStaleRelease(t *testing.T) {
 	must.NoError(t, os.WriteFile(filepath.Join(dir, "artifact"), nil, 0o644))
 	_, err = OpenCurrent(dir, tree, Platforms())
 	wantError(t, err, "artifact does not match its checksum")
+}
+
+func TestOpenCurrent_RebuildsAfterTagging(t *testing.T) {
+	root, dir := t.TempDir(), filepath.Join(t.TempDir(), "dist")
+	must.NoError(t, os.WriteFile(filepath.Join(root, "go.mod"), nil, 0o644))
+	gittest.CommitAll(t, root)
+	untagged, err := source.Inspect(t.Context(), root)
+	must.NoError(t, err)
+	writeBuild(t, dir, untagged.Commit, untagged.Build())
+	_, err = OpenCurrent(dir, untagged, Platforms())
+	must.NoError(t, err)
+	gittest.Run(t, root, "tag", release.GitTag)
+	tagged, err := source.Inspect(t.Context(), root)
+	must.NoError(t, err)
+	_, err = OpenCurrent(dir, tagged, Platforms())
+	wantError(t, err, "built as version "+untagged.Build().Tag())
 }
 
 func TestBuild_KeepsForeignDirectory(t *testing.T) {

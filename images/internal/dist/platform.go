@@ -5,8 +5,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-
-	"github.com/fairlead/fairlead/internal/release"
 )
 
 // Platform is an operating system and an architecture, such as linux/amd64.
@@ -58,6 +56,6 @@ func (p Platform) executable(program string) string {
 }
 
 // baseName returns the name of a program's archive or SBOM without the extension.
-func (p Platform) baseName(program string) string {
-	return strings.Join([]string{program, release.Version, p.OS(), p.Arch()}, "_")
+func (p Platform) baseName(program, version string) string {
+	return strings.Join([]string{program, version, p.OS(), p.Arch()}, "_")
 }

@@ -1,7 +1,7 @@
 // Package dist builds the release directory and reads it back.
 //
 // The directory is either complete or unchanged: a build writes next to it and renames the result. Its bytes depend
-// only on the commit, the platforms, and the versions of Go and the JDK.
+// only on the commit and its tag, the platforms, and the versions of Go and the JDK.
 package dist
 
 import (
@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/images/internal/archive"
-	"github.com/fairlead/fairlead/images/internal/source"
 	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/release/source"
 )
 
 const (
@@ -28,13 +28,15 @@ const (
 
 // Release is a release directory. Its JSON form is release.json.
 type Release struct {
-	Dir       string     `json:"-"`
-	Module    string     `json:"module"`
-	Version   string     `json:"version"`
-	Revision  string     `json:"revision"`
-	Created   time.Time  `json:"created"`
-	GoVersion string     `json:"goVersion"`
-	Platforms []Platform `json:"platforms"`
+	Dir    string `json:"-"`
+	Module string `json:"module"`
+	// Version is the tag of the images. Build is the version that the programs report.
+	Version   string        `json:"version"`
+	Build     release.Build `json:"build"`
+	Revision  string        `json:"revision"`
+	Created   time.Time     `json:"created"`
+	GoVersion string        `json:"goVersion"`
+	Platforms []Platform    `json:"platforms"`
 }
 
 func readMetadata(dir string) (*Release, error) {
@@ -62,8 +64,10 @@ func OpenCurrent(dir string, tree *source.Tree, platforms []Platform) (*Release,
 		return nil, err
 	case tree.IsDirty():
 		return nil, errors.New("the working tree has uncommitted changes")
-	case r.Revision != tree.Revision() || r.Version != release.Version:
+	case r.Revision != tree.Revision():
 		return nil, fmt.Errorf("it was built from %s", r.Revision)
+	case r.Build != tree.Build(): // The commit has gained or lost its tag.
+		return nil, fmt.Errorf("it was built as version %s", r.Version)
 	case !slices.Equal(r.Platforms, platforms):
 		return nil, fmt.Errorf("it was built for %s", r.Platforms)
 	}

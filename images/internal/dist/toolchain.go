@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/images/internal/archive"
 	"github.com/fairlead/fairlead/images/internal/command"
+	"github.com/fairlead/fairlead/internal/release"
 )
 
 const (
@@ -25,6 +26,9 @@ type Toolchain struct {
 	Dir string
 	// Progress receives the messages of tools that are being installed.
 	Progress io.Writer
+
+	// env is added to the environment of the repository's programs.
+	env []string
 }
 
 // goEnv pins the variables that affect the output of the Go compiler, so that the user's settings have no effect.
@@ -38,24 +42,24 @@ func goEnv(p Platform) []string {
 
 // Programs compiles the CLI and, on Linux, the other programs in the images. It returns their bytes by name. scratch is
 // a directory for temporary files.
-func (t Toolchain) Programs(ctx context.Context, p Platform, version, scratch string) (map[string][]byte, error) {
+func (t Toolchain) Programs(ctx context.Context, p Platform, build release.Build,
+	scratch string) (map[string][]byte, error) {
 	packages := []string{"./bridge/cmd/" + cliName}
 	if p.HasImages() {
 		packages = append(packages,
 			"./bridge/cmd/fairlead-bridge", "./agent/cmd/fairlead-agent", "./plugin-descriptor/cmd/plugin-copy")
 	}
-	return t.compile(ctx, p, version, scratch, packages...)
+	return t.compile(ctx, p, build, scratch, packages...)
 }
 
-func (t Toolchain) compile(ctx context.Context, p Platform, version, scratch string,
+func (t Toolchain) compile(ctx context.Context, p Platform, build release.Build, scratch string,
 	packages ...string) (map[string][]byte, error) {
 	out, err := os.MkdirTemp(scratch, "programs-")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(out) }()
-	ldflags := fmt.Sprintf("-ldflags=-s -w -X %[1]s/agent.version=v%[2]s -X %[1]s/bridge.version=v%[2]s",
-		module, version)
+	ldflags := "-ldflags=-s -w " + build.LinkerFlag()
 	args := append([]string{"build", "-tags=" + buildTags, ldflags, "-o", out + "/"}, packages...)
 	if _, err := command.Run(ctx, command.Options{Dir: t.Dir, Env: goEnv(p)}, "go", args...); err != nil {
 		return nil, fmt.Errorf("compile for %s: %w", p, err)
@@ -72,7 +76,7 @@ func (t Toolchain) compile(ctx context.Context, p Platform, version, scratch str
 
 // run runs one of the repository's Go programs on this machine, and returns its output.
 func (t Toolchain) run(ctx context.Context, pkg string, args ...string) (string, error) {
-	options := command.Options{Dir: t.Dir, Env: goEnv(Host), Stderr: t.Progress}
+	options := command.Options{Dir: t.Dir, Env: append(goEnv(Host), t.env...), Stderr: t.Progress}
 	out, err := command.Run(ctx, options, "go", append([]string{"run", "-tags=" + buildTags, pkg}, args...)...)
 	return strings.TrimSpace(out), err
 }
@@ -87,7 +91,8 @@ func (t Toolchain) Path(ctx context.Context, name string) (string, error) {
 }
 
 // PluginJar returns the plugin. It repacks Maven's jar, because the modes of its files depend on the umask.
-func (t Toolchain) PluginJar(ctx context.Context, created time.Time) ([]byte, error) {
+func (t Toolchain) PluginJar(ctx context.Context, build release.Build, created time.Time) ([]byte, error) {
+	t.env = []string{release.BuildVariable + "=" + string(build)}
 	path, err := t.Path(ctx, "plugin")
 	if err != nil {
 		return nil, err

@@ -48,7 +48,7 @@ func startRegistry(t *testing.T, status func(*http.Request) int) *fakeRegistry {
 			return
 		}
 		switch {
-		case r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/manifests/"+release.Version):
+		case r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/manifests/"+build.Tag()):
 			f.record("tag")
 		case r.Method == http.MethodPut:
 			f.record("content")
@@ -75,6 +75,8 @@ func (f *fakeRegistry) takeWrites() string {
 	return writes
 }
 
+const build release.Build = "v1.2.3+0123456789ab"
+
 type signerFunc func() error
 
 func (f signerFunc) Sign(context.Context, string, bool) error { return f() }
@@ -85,7 +87,7 @@ func newClient(t *testing.T, prefix string, o Options) *Registry {
 	if o.Keychain == nil {
 		o.Keychain = authn.NewMultiKeychain()
 	}
-	r, err := New(prefix, o)
+	r, err := New(prefix, build, o)
 	must.NoError(t, err)
 	return r
 }
@@ -93,8 +95,8 @@ func newClient(t *testing.T, prefix string, o Options) *Registry {
 // buildArtifacts returns the artifacts of a release in which every program has the content program.
 func buildArtifacts(t *testing.T, prefix, revision, program string) []Artifact {
 	t.Helper()
-	r := &dist.Release{Dir: t.TempDir(), Created: time.Unix(1_800_000_000, 0)}
-	origin := image.Origin{Version: release.Version, Revision: revision, Created: r.Created}
+	r := &dist.Release{Dir: t.TempDir(), Build: build, Created: time.Unix(1_800_000_000, 0)}
+	origin := image.Origin{Version: build.Tag(), Revision: revision, Created: r.Created}
 	base, err := image.Base("amd64")
 	must.NoError(t, err)
 	for _, spec := range image.Specs() {
@@ -106,11 +108,11 @@ func buildArtifacts(t *testing.T, prefix, revision, program string) []Artifact {
 		must.NoError(t, err)
 		index, err := spec.Index([]v1.Image{img}, origin)
 		must.NoError(t, err)
-		must.NoError(t, image.WriteLayout(r.ImageDir(spec.Name), index, release.Version))
+		must.NoError(t, image.WriteLayout(r.ImageDir(spec.Name), index, build.Tag()))
 	}
-	packaged, err := chart.Package(os.DirFS("../../../"+chart.SourceDir), r.Created)
+	packaged, err := chart.Package(os.DirFS("../../../"+chart.SourceDir), build, r.Created)
 	must.NoError(t, err)
-	must.NoError(t, os.WriteFile(filepath.Join(r.Dir, chart.FileName), packaged, 0o644))
+	must.NoError(t, os.WriteFile(filepath.Join(r.Dir, chart.FileName(build)), packaged, 0o644))
 	all, err := Artifacts(r, prefix)
 	must.NoError(t, err)
 	return all
@@ -133,7 +135,7 @@ func TestNew_RejectsInvalidRegistry(t *testing.T) {
 	for value, want := range map[string]string{
 		"": "REGISTRY is not set", "https://example.com": "omit the scheme", "me:hunter2@example.com": "credentials",
 	} {
-		_, err := New(value, Options{})
+		_, err := New(value, build, Options{})
 		wantError(t, err, "REGISTRY", want)
 	}
 }

@@ -34,11 +34,11 @@ func Artifacts(r *dist.Release, registry string) ([]Artifact, error) {
 		}
 		artifacts = append(artifacts, Artifact{spec.Name, index})
 	}
-	packaged, err := os.ReadFile(filepath.Join(r.Dir, chart.FileName))
+	packaged, err := os.ReadFile(filepath.Join(r.Dir, chart.FileName(r.Build)))
 	if err != nil {
 		return nil, err
 	}
-	content, err := chart.Artifact(packaged, registry, r.Created)
+	content, err := chart.Artifact(packaged, r.Build, registry, r.Created)
 	return append(artifacts, Artifact{ChartRepository, content}), err
 }
 

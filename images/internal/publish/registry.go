@@ -60,8 +60,8 @@ func Repositories() []string {
 	return []string{release.AgentImage, release.BridgeImage, release.PluginImage, ChartRepository}
 }
 
-// New validates a value of REGISTRY. It makes no requests.
-func New(registry string, o Options) (*Registry, error) {
+// New validates a value of REGISTRY, to which a build is pushed. It makes no requests.
+func New(registry string, build release.Build, o Options) (*Registry, error) {
 	if registry == "" {
 		return nil, errors.New("REGISTRY is not set; run make push REGISTRY=registry.example.com/fairlead")
 	}
@@ -78,7 +78,7 @@ func New(registry string, o Options) (*Registry, error) {
 		r.transport, nameOptions = base, []name.Option{name.Insecure}
 	}
 	for _, repository := range Repositories() {
-		tag, err := name.NewTag(release.ImageReference(registry, repository), nameOptions...)
+		tag, err := name.NewTag(build.ImageReference(registry, repository), nameOptions...)
 		if err != nil {
 			return nil, fmt.Errorf("REGISTRY: invalid registry %q: %w", registry, err)
 		}
@@ -182,8 +182,8 @@ func (r *Registry) lookUp(ctx context.Context, tag name.Tag) (*remote.Descriptor
 }
 
 func conflictError(tag name.Tag, existing string) error {
-	return fmt.Errorf("%s already exists with different content (%s); raise the version in internal/release, "+
-		"or add OVERWRITE=1 to move the tag", tag.Name(), existing)
+	return fmt.Errorf("%s already exists with different content (%s); add OVERWRITE=1 to move the tag",
+		tag.Name(), existing)
 }
 
 // summarize returns the status and messages of a response, without the request and the registry's structured details.

@@ -15,13 +15,13 @@ import (
 	cdx "github.com/CycloneDX/cyclonedx-go"
 
 	"github.com/fairlead/fairlead/images/internal/archive"
-	"github.com/fairlead/fairlead/internal/release"
 )
 
 // Subject is the archive or image that an SBOM describes.
 type Subject struct {
 	Name    string
 	Type    cdx.ComponentType
+	Version string
 	Created time.Time
 	// Files are the subject's contents. Each executable file must be a Go program.
 	Files []archive.File
@@ -45,14 +45,14 @@ func Generate(s Subject) ([]byte, error) {
 			maps.Copy(components, modules)
 			refs := slices.Sorted(maps.Keys(modules))
 			dependencies = append(dependencies, cdx.Dependency{Ref: file.BOMRef, Dependencies: &refs})
-			file.Type, file.Version = cdx.ComponentTypeApplication, release.Version
+			file.Type, file.Version = cdx.ComponentTypeApplication, s.Version
 		}
 		components[file.BOMRef] = file
 		*subject.Dependencies = append(*subject.Dependencies, file.BOMRef)
 	}
 	bom := cdx.NewBOM()
 	bom.Metadata = &cdx.Metadata{Timestamp: s.Created.UTC().Format(time.RFC3339), Component: &cdx.Component{
-		BOMRef: s.Name, Type: s.Type, Name: s.Name, Version: release.Version,
+		BOMRef: s.Name, Type: s.Type, Name: s.Name, Version: s.Version,
 		Licenses: &cdx.Licenses{{License: &cdx.License{ID: "Apache-2.0"}}},
 	}}
 	bom.Components = new(slices.SortedFunc(maps.Values(components), func(a, b cdx.Component) int {

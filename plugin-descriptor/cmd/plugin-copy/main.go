@@ -1,7 +1,7 @@
 // Command plugin-copy is the entry point of the clouddriver-plugin image, which runs as an init container of
 // Clouddriver. It copies the plugin to Clouddriver's plugin directory.
 //
-//	plugin-copy [-from DIRECTORY] [-to DIRECTORY]
+//	plugin-copy [-from DIRECTORY] [-to DIRECTORY] [-version]
 package main
 
 import (
@@ -12,13 +12,20 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/fairlead/fairlead/internal/release"
 )
 
 func main() {
 	from := flag.String("from", "/plugin", "directory that contains the plugin jar")
 	to := flag.String("to", "/opt/plugin/target",
 		"destination directory: a volume that the Clouddriver container mounts under its plugins-root-path")
+	showVersion := flag.Bool("version", false, "print the version and exit")
 	flag.Parse()
+	if *showVersion {
+		fmt.Println("plugin-copy version", release.Current())
+		return
+	}
 	if err := copyPlugin(os.Stdout, *from, *to); err != nil {
 		fmt.Fprintln(os.Stderr, "plugin-copy:", err)
 		os.Exit(1)

@@ -36,7 +36,7 @@ func TestMakefile_RejectsUnsupportedUseBeforeCompiling(t *testing.T) {
 	must.NoError(t, err)
 	fakes := t.TempDir()
 	writeFakeProgram(t, filepath.Join(fakes, "uname"), "echo Darwin")
-	writeFakeProgram(t, filepath.Join(fakes, "go"), `echo "compiling $*"; exit 1`)
+	writeFakeProgram(t, filepath.Join(fakes, "go"), `echo "compiling $*" >&2; exit 1`)
 	t.Setenv("PATH", fakes+":"+os.Getenv("PATH"))
 	t.Setenv("MAKEFLAGS", "")
 	const needsLinux = "needs Linux, but this is Darwin"

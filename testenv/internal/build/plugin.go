@@ -4,8 +4,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-
-	"github.com/fairlead/fairlead/internal/release"
 )
 
 // PluginJar builds the plugin and returns the path of its jar. It builds a copy of the sources, so that it does not
@@ -13,8 +11,9 @@ import (
 func (c *Cache) PluginJar(ctx context.Context) (string, error) {
 	const module, jar = "plugin-descriptor", "fairlead-clouddriver-plugin.jar"
 	sources := filepath.Join(c.Root, module)
+	flags := productBuild().MavenFlags()
 	key, err := Digest([]string{filepath.Join(sources, "pom.xml"), filepath.Join(sources, "src", "main")},
-		release.Version)
+		flags...)
 	if err != nil {
 		return "", err
 	}
@@ -36,8 +35,7 @@ func (c *Cache) PluginJar(ctx context.Context) (string, error) {
 		if err := os.WriteFile(filepath.Join(directory, "pom.xml"), pom, 0o644); err != nil {
 			return err
 		}
-		if err := c.runMaven(ctx, directory, "-Dmaven.test.skip=true", "-Drevision="+release.Version,
-			"package"); err != nil {
+		if err := c.runMaven(ctx, directory, append(flags, "-Dmaven.test.skip=true", "package")...); err != nil {
 			return err
 		}
 		return os.Rename(filepath.Join(directory, "target", jar), path)

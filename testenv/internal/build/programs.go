@@ -130,7 +130,7 @@ func productProgram(name, folder, pkg string) Program {
 		// The bridge and the CLI embed files from these directories.
 		sources = append(sources, "agent/deploy", "halyard", "operator", "plugin-descriptor/deck")
 	}
-	return Program{Name: name, Package: "./" + pkg, Sources: sources}
+	return Program{Name: name, Package: "./" + pkg, Sources: sources, Flags: productLinkerFlag()}
 }
 
 // versionFlags returns linker flags that set the version that `kubectl version` prints and parses. Without them, the

@@ -94,10 +94,10 @@ func describeRequest(procedure string, request any) (action, target, detail stri
 	case *adminv1.DisconnectAgentRequest:
 		return "agent.disconnect", m.GetAgent(), ""
 	case *adminv1.PlanAgentUpgradeRequest:
-		return "agent.plan", join(m.GetAccounts()), "version=" + cmp.Or(m.GetVersion(), release.Version)
+		return "agent.plan", join(m.GetAccounts()), "version=" + cmp.Or(m.GetVersion(), release.Current().Tag())
 	case *adminv1.UpgradeAgentRequest:
 		return "agent.upgrade", m.GetAccount(), fmt.Sprintf("deployment=%s/%s version=%s", m.GetNamespace(),
-			m.GetDeployment(), cmp.Or(m.GetVersion(), release.Version))
+			m.GetDeployment(), cmp.Or(m.GetVersion(), release.Current().Tag()))
 	case *adminv1.RotateKeyRequest:
 		return "key.rotate", "", ""
 	case *adminv1.ReplaceAuthorityRequest:

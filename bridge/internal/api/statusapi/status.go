@@ -38,7 +38,7 @@ import (
 // StatusHandler serves the admin API procedures for this bridge process: status, doctor, support bundle and log level.
 type StatusHandler struct {
 	Config *config.Config
-	// Version is the version of this build. Release is the release that the build belongs to.
+	// Version is the version of this build. Release is the tag of its images.
 	Version, Release string
 	StartedAt        time.Time
 	Monitor          *status.Monitor

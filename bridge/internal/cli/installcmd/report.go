@@ -45,7 +45,7 @@ func printInstallResult(o *cmdutil.Options, out io.Writer, result *report.Report
 	}
 	fmt.Fprintln(out)
 	printParagraph(out, "", fmt.Sprintf("Wrote %d files for Fairlead %s to %s. Its optional directory has monitoring, "+
-		"network policies, and the uninstall Job.", len(result.Files), release.Version, directory))
+		"network policies, and the uninstall Job.", len(result.Files), release.Current().Tag(), directory))
 	for _, note := range result.Notes {
 		fmt.Fprintln(out)
 		printParagraph(out, "", note)

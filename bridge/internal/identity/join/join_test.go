@@ -31,7 +31,7 @@ type fakeBridge struct {
 
 func newFakeBridge() *fakeBridge {
 	return &fakeBridge{status: &adminv1.GetStatusResponse{CaPin: "sha256:1a", AgentsAddress: "bridges.example.com:9091",
-		AgentsRegistry: registry, Release: release.Version}}
+		AgentsRegistry: registry, Release: release.Current().Tag()}}
 }
 
 func (f *fakeBridge) GetStatus(context.Context,
@@ -127,11 +127,12 @@ func TestPrepare_RejectsInvalidBridgeValues(t *testing.T) {
 func TestPrepare_UsesBridgeRelease(t *testing.T) {
 	for _, test := range []struct{ release, version, want string }{
 		{"9.1.0", "devel", "9.1.0"},
+		{"9.1.0-dev.20260102150405-g0123456789ab", "", "9.1.0-dev.20260102150405-g0123456789ab"},
 		{"9.1.0-rc.1", "devel", "9.1.0-rc.1"},
 		{"", "v0.2.0", "0.2.0"},
 		{"", "0.2.0", "0.2.0"},
-		{"", "v0.0.0-20260101000000-0123456789ab", release.Version},
-		{"$(id)", "0123456789ab", release.Version},
+		{"", "v0.0.0-20260101000000-0123456789ab", release.Current().Tag()},
+		{"$(id)", "0123456789ab", release.Current().Tag()},
 	} {
 		bridge := newFakeBridge()
 		bridge.status.Release, bridge.status.Version = test.release, test.version
@@ -155,7 +156,7 @@ func TestPrepare_Warns(t *testing.T) {
 		`group "fleet" already exists`:      func(a *join.Agent, _ *fakeBridge) { a.Account = "fleet" },
 		"cannot check whether":              func(_ *join.Agent, b *fakeBridge) { b.groupsErr = errors.New("timeout") },
 		"are not published":                 func(_ *join.Agent, b *fakeBridge) { b.status.AgentsRegistry = "" },
-		"release 9.1.0 to match the bridge": func(_ *join.Agent, b *fakeBridge) { b.status.Release = "9.1.0" },
+		"version 9.1.0 to match the bridge": func(_ *join.Agent, b *fakeBridge) { b.status.Release = "9.1.0" },
 		`pull Secret "pull"`:                func(_ *join.Agent, b *fakeBridge) { b.status.AgentsImagePullSecret = "pull" },
 		"resolves only in Spinnaker's cluster": func(_ *join.Agent, b *fakeBridge) {
 			b.status.AgentsAddress = "grpc.spinnaker.svc:9091"

@@ -157,7 +157,7 @@ func TestManifest_AppliesImageAndOpenShiftOptions(t *testing.T) {
 func TestScripts_KubectlMatchesCheckedInManifest(t *testing.T) {
 	content, err := os.ReadFile("../../../../agent/deploy/manifests/fairlead-agent.yaml")
 	must.NoError(t, err)
-	want, _ := parseResources(t, release.FillPlaceholders(string(content), registry))
+	want, _ := parseResources(t, release.Current().FillPlaceholders(string(content), registry))
 	_, manifest, _ := strings.Cut(newFakeBridge().enroll(t, newAgent()).Scripts[2].Text, "<<'EOF'\n")
 	manifest, _, _ = strings.Cut(manifest, "\nEOF\n")
 	got, _ := parseResources(t, manifest)

@@ -48,8 +48,8 @@ type Installation struct {
 var (
 	pinPattern     = regexp.MustCompile(`^[a-z0-9:, ]+$`)
 	releasePattern = regexp.MustCompile(`^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)
-	// taggedVersionPattern matches only versions without a suffix. A suffix marks a development build, which has no
-	// known image tag.
+	// taggedVersionPattern matches only versions without a suffix. It is for bridges that do not report the tag
+	// of their images.
 	taggedVersionPattern = regexp.MustCompile(`^v?([0-9]+\.[0-9]+\.[0-9]+)$`)
 )
 
@@ -104,7 +104,7 @@ func bridgeRelease(status *adminv1.GetStatusResponse) string {
 	if match := taggedVersionPattern.FindStringSubmatch(status.GetVersion()); match != nil {
 		return match[1]
 	}
-	return release.Version
+	return release.Current().Tag()
 }
 
 // findConflict returns a warning if an account or group with the name already exists, or "" otherwise. Names are

@@ -35,8 +35,8 @@ func (p *Plan) checkImage() {
 			`agent will not start. Push them with "make push REGISTRY=REGISTRY", then set agents.registry `+
 			"(FAIRLEAD_AGENTS_REGISTRY) on the bridge or specify the registry (--registry)", p.Image())
 	}
-	if p.Release != release.Version {
-		p.warn("the agent will use release %s to match the bridge; this CLI is release %s", p.Release, release.Version)
+	if own := release.Current().Tag(); p.Release != own {
+		p.warn("the agent will use version %s to match the bridge; this CLI is version %s", p.Release, own)
 	}
 	if p.ImagePullSecret != "" {
 		p.warn("the agent needs the image pull Secret %q in namespace %q; create the Secret if it does not exist",

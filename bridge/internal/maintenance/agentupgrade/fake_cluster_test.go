@@ -47,13 +47,13 @@ type fakeCluster struct {
 func newFakeCluster() (*fakeCluster, *Upgrader) {
 	f := &fakeCluster{isBroken: func(string, string) bool { return false }, agents: [2]store.Agent{
 		{SessionID: oldPod, Name: oldPod, Version: "v1.4.0", Accounts: []string{"edge", "prod"}},
-		{SessionID: newPod, Name: newPod, Version: "v1.5.0", Accounts: []string{"edge", "prod"}},
+		{SessionID: newPod, Name: newPod, Version: finalBuild, Accounts: []string{"edge", "prod"}},
 	}, deployment: appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Name: "agent", Namespace: "fairlead", UID: "agent", ResourceVersion: "1"},
 		Spec:       appsv1.DeploymentSpec{Replicas: new(int32(1)), Template: podTemplate(oldImage)},
 		Status:     appsv1.DeploymentStatus{Replicas: 1, UpdatedReplicas: 1, AvailableReplicas: 1},
 	}}
-	return f, &Upgrader{BridgeName: "bridge", BridgeVersion: "devel", Release: "1.5.0", Directory: f, Runner: f,
+	return f, &Upgrader{BridgeName: "bridge", BridgeVersion: finalBuild, Directory: f, Runner: f,
 		Store: f, Log: slog.Default(),
 		Accounts: func() ([]*linkv1.Account, bool) { return []*linkv1.Account{{Name: "prod"}}, true },
 		CheckFreeze: func(account string) error {

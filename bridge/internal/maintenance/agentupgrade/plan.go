@@ -125,7 +125,7 @@ func (u *Upgrader) planAgent(ctx context.Context, agent store.Agent, to target) 
 			result.Account = slices.Min(agent.Accounts)
 		}
 	}
-	if result.Command = commandTemplate(to); to.isSatisfiedBy(agent.Version, "") {
+	if result.Command = commandTemplate(to); to.isSatisfiedBy(agent.Version) {
 		result = &adminv1.AgentUpgrade{Account: result.GetAccount(), State: StateCurrent}
 	}
 	result.Agent, result.PreviousVersion = agent.Name, agent.Version

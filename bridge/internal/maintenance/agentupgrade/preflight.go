@@ -29,9 +29,8 @@ func (c *client) preflight(ctx context.Context, to target) (*adminv1.AgentUpgrad
 	}
 	result.Agent, result.PreviousVersion = s.sessions[0].Name, s.sessions[0].Version
 	result.Image = to.imageFor(s.container.Image)
-	_, tag := splitImage(s.container.Image)
 	if s.record == nil &&
-		!slices.ContainsFunc(s.sessions, func(a store.Agent) bool { return !to.isSatisfiedBy(a.Version, tag) }) {
+		!slices.ContainsFunc(s.sessions, func(a store.Agent) bool { return !to.isSatisfiedBy(a.Version) }) {
 		result.State = StateCurrent
 		return result, s
 	}

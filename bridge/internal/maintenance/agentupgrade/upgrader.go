@@ -51,14 +51,14 @@ type Directory interface {
 
 // Upgrader plans and runs upgrades. It is safe for concurrent use.
 type Upgrader struct {
-	// BridgeVersion is the version of this build, such as "devel". Release is the tag of the matching images.
-	BridgeName, BridgeVersion, Release string
-	Directory                          Directory
-	Accounts                           func() (all []*linkv1.Account, complete bool)
-	Runner                             call.Runner
-	CheckFreeze                        func(account string) error
-	Store                              Store
-	Log                                *slog.Logger
+	// BridgeVersion is the version of this build, and the default target. It must be a semantic version.
+	BridgeName, BridgeVersion string
+	Directory                 Directory
+	Accounts                  func() (all []*linkv1.Account, complete bool)
+	Runner                    call.Runner
+	CheckFreeze               func(account string) error
+	Store                     Store
+	Log                       *slog.Logger
 
 	// running has the IDs of this process's upgrades as keys.
 	running sync.Map

@@ -32,7 +32,12 @@ func TestUpgrade_PromotesOnlyVerifiedPod(t *testing.T) {
 		name, want, image string
 		inject            func(*fakeCluster)
 	}{
-		{"development build", "upgraded", newImage, func(f *fakeCluster) { f.agents[1].Version = "devel" }},
+		{"image from another commit", "failed/Mismatch", oldImage, func(f *fakeCluster) {
+			f.agents[1].Version = "v1.5.0+dddddddddddd"
+		}},
+		{"development build under the release's tag", "failed/Mismatch", oldImage, func(f *fakeCluster) {
+			f.agents[1].Version = laterBuild
+		}},
 		{"brief reconnect", "upgraded", newImage, (*fakeCluster).reconnect},
 		{"missing account while the old pod is disconnected", "failed/VerificationFailed", oldImage,
 			func(f *fakeCluster) {

@@ -104,7 +104,7 @@ func (r *rollout) checkPod(s *snapshot, pod agentPod) (store.Agent, error) {
 			errorf(reasoncode.Disconnected, "new pod %s is not connected for account %q", pod.Name, r.client.account))
 	case !r.target.matches(session.Version):
 		return session, finalError{errorf(reasoncode.Mismatch, "image %s reports version %s instead of %s",
-			pod.image, session.Version, r.target.version)}
+			pod.image, session.Version, r.target.build)}
 	}
 	// A later reconnect is a new problem.
 	delete(r.firstSeen, problemKey(pod.Name, reasoncode.Disconnected))

@@ -2,40 +2,42 @@ package agentupgrade
 
 import (
 	"cmp"
+	"regexp"
 	"strings"
 
 	utilversion "k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/versions"
 )
 
-// target is the version that agents should run.
+// commitPattern matches the build metadata that a release reports, if any.
+var commitPattern = regexp.MustCompile(`^([0-9a-f]{12})?$`)
+
+// target is the build that agents should run.
 type target struct {
+	// version is the tag of the build's image.
 	version *utilversion.Version
+	// build is the version as the agent reports it. It can add the commit of a release.
+	build string
 	// isExplicit is true if the user chose the version, which allows a downgrade.
 	isExplicit bool
-	// build is the bridge's own version if the target is its release. An agent from the same development build reports
-	// this value instead of the release.
-	build string
 }
 
 func (u *Upgrader) resolveTarget(requested string) (target, error) {
-	own := utilversion.MustParseSemantic(u.Release)
-	v, err := utilversion.ParseSemantic(cmp.Or(requested, u.Release))
+	own := utilversion.MustParseSemantic(u.BridgeVersion).WithBuildMetadata("")
+	build := cmp.Or(requested, u.BridgeVersion)
+	v, err := utilversion.ParseSemantic(build)
 	switch {
-	case err != nil || v.BuildMetadata() != "":
-		return target{}, errorf(reasoncode.InvalidField, "unknown version %q; specify a release, such as %s", requested, own)
+	case err != nil || !commitPattern.MatchString(v.BuildMetadata()):
+		return target{}, errorf(reasoncode.InvalidField, "unknown version %q; specify a version such as %s", requested, own)
 	case v.GreaterThan(own) && (v.Major() != own.Major() || v.Minor() != own.Minor()):
 		return target{}, errorf(reasoncode.InvalidField, "version %s is newer than this bridge (%s); upgrade the bridges first", v, own)
 	case isTooOld(v, own):
 		return target{}, errorf(reasoncode.InvalidField,
 			"version %s is more than one release older than this bridge (%s); roll back one release at a time, agents first", v, own)
 	}
-	t := target{version: v, isExplicit: requested != ""}
-	if v.EqualTo(own) {
-		t.build = u.BridgeVersion
-	}
-	return t, nil
+	return target{version: v.WithBuildMetadata(""), build: build, isExplicit: requested != ""}, nil
 }
 
 // isTooOld reports whether v is more than one release older than other. Patch releases do not count.
@@ -44,17 +46,11 @@ func isTooOld(v, other *utilversion.Version) bool {
 }
 
 // matches reports whether an agent that reports this version runs the target.
-func (t target) matches(reported string) bool {
-	return strings.TrimPrefix(reported, "v") == t.version.String() || t.build != "" && reported == t.build
-}
+func (t target) matches(reported string) bool { return versions.IsSame(reported, t.build) }
 
-// isSatisfiedBy reports whether an agent needs no change. The tag of its image is "" if it is unknown.
-func (t target) isSatisfiedBy(reported, tag string) bool {
-	if v, err := utilversion.ParseSemantic(reported); err == nil &&
-		(v.EqualTo(t.version) || !t.isExplicit && v.GreaterThan(t.version)) {
-		return true
-	}
-	return t.matches(reported) && (tag == "" || t.matches(tag))
+// isSatisfiedBy reports whether an agent needs no change.
+func (t target) isSatisfiedBy(reported string) bool {
+	return t.matches(reported) || !t.isExplicit && versions.IsOlder(t.build, reported)
 }
 
 // imageFor returns an image with the target's tag and without a digest.

@@ -65,7 +65,7 @@ func (r *renderer) loadEmbeddedFile(from fs.FS, name string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	stamped := release.FillPlaceholders(string(content), r.Registry)
+	stamped := release.Current().FillPlaceholders(string(content), r.Registry)
 	if path.Ext(name) == ".json" || path.Base(name) == "rules.yml" || path.Base(name) == detect.BridgeConfigFile {
 		return &File{RawContent: []byte(stamped)}, nil
 	}

@@ -1,23 +1,30 @@
-// Package source identifies the commit that a release is built from, and copies its files. A release is built from the
+// Package source identifies the commit that a build comes from, and copies its files. A release is built from the
 // copy, so that ignored files and edits during the build cannot become part of it.
 package source
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/images/internal/command"
+	"github.com/fairlead/fairlead/internal/release"
 )
 
-// maxListedChanges limits the file names in the error about uncommitted changes.
-const maxListedChanges = 3
+const (
+	// maxListedChanges limits the file names in the error about uncommitted changes.
+	maxListedChanges = 3
+	// changeDigestBytes keeps the version of a dirty tree short enough for a Kubernetes label.
+	changeDigestBytes = 4
+)
 
 // Tree is a Git working tree.
 type Tree struct {
@@ -28,7 +35,22 @@ type Tree struct {
 	// Changes lists the modified and untracked files.
 	Changes []string
 
-	pathspec []string
+	isTagged     bool
+	changeDigest string
+	pathspec     []string
+}
+
+// FindBuild returns the version of a build from dir. Outside a Git clone, as in a source archive, it returns the
+// version of this program, which must have been built from dir.
+func FindBuild(ctx context.Context, dir string) (release.Build, error) {
+	tree, err := Inspect(ctx, dir)
+	if err == nil {
+		return tree.Build(), nil
+	}
+	if _, statErr := os.Stat(filepath.Join(dir, ".git")); errors.Is(statErr, fs.ErrNotExist) {
+		return release.Current(), nil
+	}
+	return "", err
 }
 
 // Inspect describes the working tree at dir. It disregards the output directories, which may be inside the tree.
@@ -40,6 +62,9 @@ func Inspect(ctx context.Context, dir string, outputs ...string) (*Tree, error) 
 		}
 	}
 	head, err := t.git(ctx, "log", "-1", "--no-show-signature", "--format=%H %ct")
+	if err == nil { // A source archive may have been unpacked inside another repository.
+		_, err = t.git(ctx, "rev-parse", "--verify", "HEAD:./")
+	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the current commit; build from a Git clone: %w", err)
 	}
@@ -49,11 +74,39 @@ func Inspect(ctx context.Context, dir string, outputs ...string) (*Tree, error) 
 		return nil, fmt.Errorf("read the time of commit %s: %w", commit, err)
 	}
 	t.Commit, t.Time = commit, time.Unix(seconds, 0).UTC()
+	tag, err := t.git(ctx, "tag", "--list", "--points-at", t.Commit, release.GitTag)
+	if err != nil {
+		return nil, err
+	}
+	t.isTagged = tag != ""
+	prefix, err := t.git(ctx, "rev-parse", "--show-prefix")
+	if err != nil {
+		return nil, err
+	}
 	status, err := t.list(ctx, "status", "--porcelain", "--no-renames", "--untracked-files=all")
 	for _, line := range status {
-		t.Changes = append(t.Changes, line[len("XY "):])
+		// Unlike other commands, git status prints names relative to the root of the repository.
+		t.Changes = append(t.Changes, strings.TrimPrefix(line[len("XY "):], strings.TrimSpace(prefix)))
 	}
+	t.changeDigest = t.digestChanges()
 	return t, err
+}
+
+// digestChanges returns a digest of the names and contents of the changed files.
+func (t *Tree) digestChanges() string {
+	sum := sha256.New()
+	for _, name := range t.Changes {
+		content, err := os.ReadFile(filepath.Join(t.Dir, name))
+		_, _ = fmt.Fprintf(sum, "%q %t %x\n", name, err == nil, sha256.Sum256(content)) // A deleted file is unreadable.
+	}
+	return fmt.Sprintf("%x", sum.Sum(nil)[:changeDigestBytes])
+}
+
+// Build returns the version of a build from the tree.
+func (t *Tree) Build() release.Build {
+	return release.Origin{
+		Commit: t.Commit, Time: t.Time, IsTagged: t.isTagged, IsDirty: t.IsDirty(), ChangeDigest: t.changeDigest,
+	}.Build()
 }
 
 // IsDirty reports whether the tree differs from its commit.
@@ -112,5 +165,12 @@ func (t *Tree) list(ctx context.Context, args ...string) ([]string, error) {
 }
 
 func (t *Tree) git(ctx context.Context, args ...string) (string, error) {
-	return command.Run(ctx, command.Options{Dir: t.Dir, Env: []string{"GIT_OPTIONAL_LOCKS=0"}}, "git", args...)
+	var stderr bytes.Buffer
+	command := exec.CommandContext(ctx, "git", args...)
+	command.Dir, command.Env, command.Stderr = t.Dir, append(os.Environ(), "GIT_OPTIONAL_LOCKS=0"), &stderr
+	out, err := command.Output()
+	if err != nil {
+		return "", fmt.Errorf("git: %w: %s", err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	return string(out), nil
 }

@@ -1,14 +1,15 @@
 package source_test
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/images/internal/archive"
-	"github.com/fairlead/fairlead/images/internal/gittest"
-	"github.com/fairlead/fairlead/images/internal/source"
+	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/release/source"
+	"github.com/fairlead/fairlead/internal/testing/gittest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -25,12 +26,13 @@ func copiedNames(t *testing.T, tree *source.Tree) string {
 	t.Helper()
 	dir := t.TempDir()
 	must.NoError(t, tree.CopyTo(t.Context(), dir))
-	files, err := archive.ReadDir(os.DirFS(dir), "")
-	must.NoError(t, err)
 	var names []string
-	for _, f := range files {
-		names = append(names, f.Name)
-	}
+	must.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			names = append(names, name)
+		}
+		return err
+	}))
 	return strings.Join(names, ",")
 }
 
@@ -67,6 +69,55 @@ func TestTree_ReportsUncommittedChanges(t *testing.T) {
 	}
 	if got := copiedNames(t, tree); got != "kept.go,new file.go,x,y,z" {
 		t.Errorf("copied %s", got)
+	}
+}
+
+func findBuild(t *testing.T, dir string) string {
+	t.Helper()
+	build, err := source.FindBuild(t.Context(), dir)
+	must.NoError(t, err)
+	return string(build)
+}
+
+func TestFindBuild_OnlyTheCleanTaggedCommitIsTheRelease(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir, "main.go")
+	gittest.CommitAll(t, dir)
+	gittest.Run(t, dir, "tag", "v0.0.1")
+	tree, err := source.Inspect(t.Context(), dir)
+	must.NoError(t, err)
+	development := release.GitTag + "-dev.20260304233000-g" + tree.Commit[:12]
+	if got := findBuild(t, dir); got != development {
+		t.Errorf("with another release's tag: got %s, want %s", got, development)
+	}
+	gittest.Run(t, dir, "show", development) // The version names its commit.
+	gittest.Run(t, dir, "tag", "--annotate", "--message=Release", release.GitTag)
+	if got, want := findBuild(t, dir), release.GitTag+"+"+tree.Commit[:12]; got != want {
+		t.Errorf("with the tag: got %s, want %s", got, want)
+	}
+
+	seen := map[string]bool{}
+	for _, content := range []string{"a", "b", ""} {
+		must.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(content), 0o644))
+		got := findBuild(t, dir)
+		if !strings.HasPrefix(got, development+".dirty-") || seen[got] || got != findBuild(t, dir) {
+			t.Errorf("with the edit %q: got %s after %v, want a new and stable version", content, got, seen)
+		}
+		seen[got] = true
+	}
+	gittest.CommitAll(t, dir)
+	if got := findBuild(t, dir); !strings.HasPrefix(got, release.GitTag+"-dev.") || got == development {
+		t.Errorf("after the tag: got %s", got)
+	}
+}
+
+func TestFindBuild_IgnoresSurroundingRepository(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir, "other.go")
+	gittest.CommitAll(t, dir)
+	write(t, dir, "unpacked/main.go")
+	if got := findBuild(t, filepath.Join(dir, "unpacked")); got != string(release.Current()) {
+		t.Errorf("got %s, want %s", got, release.Current())
 	}
 }
 
