@@ -16,8 +16,7 @@ import (
 func TestGroupSettings_AreShownUnderTheirFileKeys(t *testing.T) {
 	f := newGroupFixture(t)
 	f.connect("shop-1", "shop-2")
-	expectOutput(t, "group set eu --accounts shop-* --readiness-timeout 2m --max-failures 1", 0,
-		"a failed canary does not stop a rollout")
+	expectOutput(t, "group set eu --accounts shop-* --readiness-timeout 2m --max-failures 1", 0)
 	expectOutput(t, "group show eu", 0, `SETTINGS accounts: ["shop-*"], maxFailures: 1, readinessTimeout: "2m"`)
 	for _, flag := range []string{" --dry-run", ""} {
 		expectOutput(t, "group set eu --accounts shop-* --readiness-timeout 5m"+flag, 0,

@@ -45,7 +45,7 @@ func groupSections() []groupSection {
 		}},
 		{Title: "Limits and timeouts", IsCollapsible: true, Inputs: []groupInput{
 			{"maxConcurrent", "Maximum concurrency", "Clusters that are updated at the same time.", "No limit", ""},
-			{"maximumFailures", "Maximum failures", "Clusters that can fail without stopping the rollout.", "0", ""},
+			{"maximumFailures", "Maximum failures", "Clusters after the canary that can fail.", "0", ""},
 			{"settle", "Readiness timeout", "The default is 3m, and 30m for the last wave.", "", ""},
 			{"awaitAbsent", "Wait for disconnected agents", "A duration, such as 2m.", "", ""},
 			{"skipAbsent", "Skip disconnected clusters", "", "", "checkbox"},

@@ -36,28 +36,6 @@ func TestDefaultSoak_CatchesCrashInFirstMinute(t *testing.T) {
 			w.expect(t, webKey, "1 - -", imageField)
 		})
 	}
-	runWithDefaults(t, "canary fails within maximumFailures", func(t *testing.T, w *fixture) {
-		w.specs[0].MaximumFailures, w.specs[0].Waves = 1, []groupspec.Wave{{Accounts: 1}, {Accounts: 2}}
-		w.crashAfter(20*time.Second, "shop-00")
-		w.crashAfter(50*time.Second, "shop-01")
-		expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "rollout stopped in wave 2")
-		w.expect(t, webKey, "1 1 -", imageField)
-		if w.newestRollout(t).Waves[0].SoakLeft == 0 {
-			t.Error("the soak of the failed canary is reported as completed")
-		}
-	})
-	runWithDefaults(t, "canary has no replicas", func(t *testing.T, w *fixture) {
-		s := deployStage()
-		s.planFor = func(member string) ([]command, error) {
-			c := applyWeb("1")
-			if member == "shop-00" {
-				c.stdin = strings.Replace(c.stdin, `"replicas":2`, `"replicas":0`, 1)
-			}
-			return []command{c}, nil
-		}
-		w.crashAfter(30*time.Second, "shop-01")
-		expectText(t, w.rollOut(t, s), "shop-01: failed during the soak")
-	})
 	runWithDefaults(t, "rerun between two crashes", func(t *testing.T, w *fixture) {
 		w.specs[0].Accounts = []string{"shop-00"}
 		for range 2 {
@@ -99,7 +77,7 @@ func TestDefaultSoak_FollowsUnprovenTemplate(t *testing.T) {
 		}
 	})
 	runWithDefaults(t, "rerun after a tolerated failure", func(t *testing.T, w *fixture) {
-		w.specs[0].MaximumFailures = 1
+		w.specs[0].MaximumFailures, w.specs[0].Waves = 1, nil
 		for range 2 {
 			w.setBehavior("shop-00", "")
 			w.crashAfter(50*time.Second, "shop-00")

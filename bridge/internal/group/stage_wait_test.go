@@ -43,10 +43,10 @@ func (w *fixture) pollAs(t *testing.T, execution, object string) *clouddriverv1.
 	return health
 }
 
-// reportRestart makes the agent of shop-01 report a restart in a healthy workload.
-func (w *fixture) reportRestart() {
+// reportRestart makes the agent of a member report a restart in a healthy workload.
+func (w *fixture) reportRestart(restarted string) {
 	w.intercept = func(member string, op *linkv1.Operation) (outcome *linkv1.Outcome, output string, _ error) {
-		if member == "shop-01" && op.GetGet().GetDiagnose() {
+		if member == restarted && op.GetGet().GetDiagnose() {
 			w.withLock(func() { outcome, output = w.clusters[member].run(op) })
 			outcome.RestartCount = new(uint64(1))
 		}
@@ -75,7 +75,7 @@ func TestStageWait_RollsBackWhenStageFails(t *testing.T) {
 			must.NoError(t, err)
 		},
 		"shop-01: deployment web: a container restarted": func(t *testing.T, w *fixture) {
-			w.reportRestart()
+			w.reportRestart("shop-01")
 			expectText(t, w.pollAs(t, waitTask, "deployment web").GetState().String(), "FAILED")
 		},
 	} {

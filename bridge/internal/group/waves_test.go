@@ -88,11 +88,11 @@ func TestRollout_DoesNotBypassChosenCanary(t *testing.T) {
 		w.expectChanged(t, "")
 	})
 	runWithFixture(t, "failed within maximumFailures", func(t *testing.T, w *fixture) {
-		w.specs[0].Waves, w.specs[0].MaximumFailures = []groupspec.Wave{chosenWave("shop-02")}, 2
+		w.specs[0].Waves, w.specs[0].MaximumFailures = []groupspec.Wave{{Accounts: 1}, chosenWave("shop-02")}, 2
 		w.setBehavior("shop-02", crashingImage)
-		expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "all members that were chosen for wave 1 failed",
+		expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "all members that were chosen for wave 2 failed",
 			"shop-02: not healthy")
-		w.expectChanged(t, "shop-02")
+		w.expectChanged(t, "shop-00 shop-02")
 	})
 	runWithFixture(t, "excluded by an earlier stage", func(t *testing.T, w *fixture) {
 		w.specs[0].SkipAbsent = true

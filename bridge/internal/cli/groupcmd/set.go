@@ -110,7 +110,7 @@ func (f *setFlags) register(c *cobra.Command) {
 		"include only accounts with these labels, such as env=prod,region=eu-*")
 	flags.StringSliceVar(&f.waveSizes, "waves", nil, "total number or percentage of clusters updated by the end of "+
 		`each wave, separated by commas (default "1,10%", then the rest)`)
-	flags.Uint32Var(&f.maxFailures, "max-failures", 0, "number of clusters that may fail without stopping the rollout")
+	flags.Uint32Var(&f.maxFailures, "max-failures", 0, "number of clusters after the canary that may fail")
 	flags.Uint32Var(&f.maxConcurrent, "max-concurrent", 0,
 		"maximum number of clusters that are changed but not yet healthy (default no limit)")
 	flags.BoolVar(&d.SkipDisconnected, "skip-disconnected", false, "skip clusters whose agent is disconnected")

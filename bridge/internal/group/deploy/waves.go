@@ -69,12 +69,12 @@ func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePla
 			passed = append(passed, m.Name)
 		}
 	}
-	remaining, totalSoak, hasCanary := len(passed), time.Duration(0), false
+	remaining, totalSoak := len(passed), time.Duration(0)
 	for _, wave := range p.assignment.Split(passed) {
 		remaining -= len(wave.Members)
 		// A chosen wave protects the members of the waves after it.
-		isCanary := wave.Selector != nil && remaining > 0
-		if len(wave.Members) == 0 && isCanary {
+		isRequired := wave.Selector != nil && remaining > 0
+		if len(wave.Members) == 0 && isRequired {
 			warning, err := p.checkEmptyCanary(wave.Index, members)
 			if err != nil {
 				return rollout.WavePlan{}, reasoncode.NoMemberAvailable.Wrap(err)
@@ -84,17 +84,17 @@ func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePla
 		if len(wave.Members) == 0 {
 			continue
 		}
-		settings := rollout.WaveSettings{MaxConcurrent: wave.MaxConcurrent, Required: isCanary && !p.isUndo}
+		settings := rollout.WaveSettings{MaxConcurrent: wave.MaxConcurrent, Required: isRequired && !p.isUndo}
 		if p.soaks {
-			switch settings.Soak = wave.Soak; {
-			case !slices.ContainsFunc(wave.Members, p.runsNewRevision):
-			case hasCanary:
-				settings.FallbackSoak = p.spec.DefaultSoak(wave.Wave)
-			default:
-				settings.Soak, hasCanary = wave.Soak+p.spec.DefaultSoak(wave.Wave), true
-			}
-			totalSoak += settings.Soak
+			settings.Soak = wave.Soak
 		}
+		if result.LastCanaryWave == 0 && slices.ContainsFunc(wave.Members, p.runsNewRevision) {
+			result.LastCanaryWave = len(result.Waves) + 1
+			if p.soaks {
+				settings.Soak += p.spec.DefaultSoak(wave.Wave)
+			}
+		}
+		totalSoak += settings.Soak
 		result.Waves = append(result.Waves, rollout.PlannedWave{WaveSettings: settings, Members: wave.Members})
 	}
 	if totalSoak > 0 && p.timeout != 0 && totalSoak >= p.timeout-deadlineMargin {

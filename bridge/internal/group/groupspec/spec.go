@@ -41,7 +41,7 @@ type Spec struct {
 	// MaxConcurrent limits the members that are changed but not yet healthy, in the waves that set no limit. Zero means
 	// no limit.
 	MaxConcurrent int
-	// MaximumFailures is how many members may fail without stopping the rollout.
+	// MaximumFailures is how many members outside the canary may fail without stopping the rollout.
 	MaximumFailures int
 	// SkipAbsent skips members whose agent is disconnected. Otherwise, such a member blocks the whole change.
 	SkipAbsent bool

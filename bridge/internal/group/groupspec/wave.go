@@ -102,13 +102,7 @@ func (s *Spec) validateWaves() (problems []*FieldError) {
 
 // WaveWarnings returns a message for each wave that no member can be in, because an earlier wave is at least as large.
 // It does not compare a number with a percentage, because their order depends on the number of members.
-// It also warns if the whole canary can fail without stopping the rollout.
 func (s *Spec) WaveWarnings() (messages []string) {
-	if len(s.Waves) > 0 && s.Waves[0].Accounts > 0 && s.Waves[0].Accounts <= s.MaximumFailures {
-		messages = append(messages, fmt.Sprintf("a failed canary does not stop a rollout, because maxFailures is %d "+
-			"and the size of waves[0] is %d; make that wave larger, or select its accounts by name",
-			s.MaximumFailures, s.Waves[0].Accounts))
-	}
 	for i, w := range s.Waves {
 		covers := func(earlier Wave) bool {
 			return earlier.Selector == nil && earlier.Accounts >= w.Accounts && earlier.Share >= w.Share

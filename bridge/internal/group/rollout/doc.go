@@ -17,6 +17,8 @@
 //   - A wave starts only after every earlier member has either failed or passed a repeated health check, and only while
 //     the failures are within the limit. The health checks are repeated again if a member is changed long after its
 //     wave started.
+//   - No member of the canary may fail, whatever the limit is and however late it fails. The canary is the first wave,
+//     and every further wave up to the first that runs the new revision. It never includes the last wave.
 //   - A member can also be skipped just before its change. The rollout stops if that leaves it without its canary.
 //   - A wave with a soak time ends only after each of its members has failed or was seen healthy for that long. Time in
 //     which a member's health is unknown does not count, and a completed soak is not repeated.

@@ -155,7 +155,6 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 		m.finished = true
 		return []Action{Replan{Wave: m.state.nextPlanID(), Members: m.state.nextBatch(wave)}}
 	}
-	m.useFallbackSoak(wave)
 	m.startBatch(wave)
 	m.state.StartedWaveCount = wave
 	g.waveStartedAt, g.waveEndedAt, g.recheckStartedAt, g.verifiedAt = now, time.Time{}, time.Time{}, now

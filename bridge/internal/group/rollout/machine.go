@@ -10,7 +10,8 @@ import (
 type Config struct {
 	// PlanWaves divides the members that passed the dry run, which are the pending members, into waves. An error
 	// rejects the rollout. Resume does not need PlanWaves.
-	PlanWaves   func(members []Member) (WavePlan, error)
+	PlanWaves func(members []Member) (WavePlan, error)
+	// MaxFailures is how many members outside the canary may fail.
 	MaxFailures int
 	// MaxConcurrent limits the number of members in which a dry run or an apply runs at the same time.
 	MaxConcurrent int
@@ -204,18 +205,6 @@ func (m *Machine) RecordHealthResult(now time.Time, member string, r Result) {
 	}
 }
 
-func (m *Machine) failMember(i int, r Result) {
-	m.setPhase(i, Failed, r.Problem)
-	switch {
-	case r.Code == Conflict:
-		m.Stop(Problemf(reasoncode.ConcurrentChange, "a resource in the rollout was changed by someone else"))
-	case m.state.CountMembers(Failed) > m.cfg.MaxFailures:
-		m.Stop(Problem{})
-	default:
-		m.stopIfRequiredWaveFailed(m.state.Members[i].Wave)
-	}
-}
-
 func (m *Machine) setPhase(i int, phase Phase, problem Problem) {
 	if member := &m.state.Members[i]; member.Phase != phase || member.Problem != problem {
 		member.Phase, member.Problem = phase, problem
@@ -273,9 +262,7 @@ func (m *Machine) NextDryRuns() (names []string) {
 
 // advance runs the current wave, and then starts the next one or ends the rollout.
 func (m *Machine) advance(now time.Time) []Action {
-	if m.state.CountMembers(Failed) > m.cfg.MaxFailures {
-		m.Stop(Problem{})
-	}
+	m.stopIfFailed()
 	m.stopIfTimedOut(now)
 	if m.state.Stopping {
 		m.finishStopping(now)

@@ -174,21 +174,30 @@ func TestMachine_AppliesNothingAfterLeaseExpires(t *testing.T) {
 }
 
 func TestResume_FailedMemberDelaysReplanButNotNewPlans(t *testing.T) {
-	state := State{Outcome: Running, StartedWaveCount: 1, Members: []Member{
-		{Name: "a", Wave: 1, Phase: Failed, Changed: true}, {Name: "b", Wave: 2, Phase: Pending},
+	state := State{Outcome: Running, StartedWaveCount: 2, Members: []Member{
+		{Name: "canary", Wave: 1, Phase: Applied, Changed: true},
+		{Name: "a", Wave: 2, Phase: Failed, Changed: true}, {Name: "b", Wave: 3, Phase: Pending},
 	}}
 	cfg := scriptConfig()
-	cfg.MaxFailures, cfg.LastWaveHealthTimeout, cfg.ReplanEachWave, cfg.PlannedWave = 1, 0, true, 1
+	cfg.MaxFailures, cfg.LastWaveHealthTimeout, cfg.ReplanEachWave, cfg.PlannedWave = 1, 0, true, 2
 	s := &script{t: t, now: time.Unix(1000, 0)}
 	s.m = Resume(s.now, cfg, state)
 	s.expect(OwnerHeartbeatTimeout - time.Second)
-	s.expect(2*time.Second, Replan{Wave: 2, Members: []string{"b"}})
+	s.expect(2*time.Second, Replan{Wave: 3, Members: []string{"b"}})
 
-	cfg.PlannedWave = 2
+	cfg.PlannedWave = 3
 	s.m = Resume(s.now, cfg, state)
 	s.expect(time.Second, Apply{Member: "b"})
 	s.m.RecordApplyResult("b", Result{Code: Success})
 	s.expectFinish(time.Second, Partial, "")
+}
+
+// Release 0.4.0 continued after a failed canary, and stored no LastCanaryWave.
+func TestResume_StopsAfterFailedCanary(t *testing.T) {
+	s := &script{t: t, now: time.Unix(1000, 0)}
+	s.m = Resume(s.now, scriptConfig(), State{Outcome: Running, StartedWaveCount: 1, Policy: &Policy{MaxFailures: 1},
+		Members: []Member{{Name: "a", Wave: 1, Phase: Failed}, {Name: "b", Wave: 2, Phase: Pending}}})
+	s.expectFinish(time.Second, Stopped, "the canary failed")
 }
 
 func TestMachine_ReplansAfterWaitingForEarlierWave(t *testing.T) {

@@ -66,6 +66,7 @@ func TestSimulation_FindsPlantedBugs(t *testing.T) {
 				o.m.state.Waves[i].Required = false
 			}
 		}},
+		{"tolerates the failure of a canary", ruleCanary, func(o *owner) { o.m.state.LastCanaryWave = 0 }},
 		{"keeps outdated plans", rulePlans, func(o *owner) { o.m.gate.hasStalePlans = false }},
 		{"forgets that an apply is resumed", ruleAtMostOnce, func(o *owner) {
 			for i := range o.m.memberRuntimes {

@@ -33,6 +33,7 @@ const (
 	ruleSoakOnce    rule = "a completed soak is not repeated"
 	ruleConcurrency rule = "at most maxConcurrent members of a wave are changed but not healthy"
 	ruleRequired    rule = "no member changes after all members of a required wave have failed"
+	ruleCanary      rule = "no member changes and no rollout succeeds after a member of the canary has failed"
 	ruleEnds        rule = "every rollout ends"
 	ruleSurvives    rule = "a healthy rollout survives restarts and short outages"
 )
@@ -48,6 +49,7 @@ func (o *owner) checkApply(a Apply) {
 	w, r, members := o.w, o.r, o.m.state.Members
 	wave := members[o.m.indexByName[a.Member]].Wave
 	o.checkVerified(o.m.state, wave)
+	o.checkCanary(o.m.state)
 	for _, member := range members {
 		switch t := r.targets[member.Name]; {
 		case !t.passed && (!t.skipped || member.Name == a.Member):
@@ -140,6 +142,7 @@ func (o *owner) checkSuccess(s State) {
 		return
 	}
 	o.checkVerified(s, s.WaveCount()+1)
+	o.checkCanary(s)
 	w, succeeded := o.w, 0
 	for _, member := range s.Members {
 		timeout := w.cfg.HealthTimeout

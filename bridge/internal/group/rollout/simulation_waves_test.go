@@ -1,16 +1,19 @@
 package rollout
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file models soaks (soak.go of package group), and checks the invariants of the settings of waves.
 
-// chooseWaveSettings gives some episodes soak times, concurrency limits and a required canary.
+// chooseWaveSettings gives some episodes soak times, concurrency limits and a required second wave.
 func (w *world) chooseWaveSettings() {
 	if !w.chance(40) {
 		return
 	}
 	for wave := range 3 {
-		settings := WaveSettings{MaxConcurrent: oneOf(w, 0, 1, 2), Required: wave == 0 && w.chance(50)}
+		settings := WaveSettings{MaxConcurrent: oneOf(w, 0, 1, 2), Required: wave == 1 && w.chance(50)}
 		if w.cfg.HealthTimeout > 0 {
 			settings.Soak = oneOf(w, 0, 2*time.Second, 12*time.Second)
 		}
@@ -23,6 +26,19 @@ func (w *world) settings(wave int) WaveSettings {
 		return WaveSettings{}
 	}
 	return w.waveSettings[wave-1]
+}
+
+func (o *owner) hasWholeWaveFailed(wave int) bool {
+	return !slices.ContainsFunc(o.m.state.MemberNamesInWave(wave), func(name string) bool { return !o.failed[name] })
+}
+
+// checkCanary runs when a machine starts to change a member, and when its rollout has succeeded.
+func (o *owner) checkCanary(s State) {
+	for _, m := range s.Members {
+		if o.failed[m.Name] && m.Wave <= o.w.canaryWaveCount && m.Wave < s.WaveCount() {
+			o.w.violate(ruleCanary, "%s continues, although the canary %s failed", o, m.Name)
+		}
+	}
 }
 
 // soak watches a member for the duration of the check. It sometimes disconnects the agent, because the general faults
@@ -95,7 +111,7 @@ func (o *owner) checkWaveSettings(a Apply) {
 		}
 		switch {
 		case member.Wave >= wave:
-		case o.failed[member.Name] && settings.Required: // A required wave has one member in the simulation.
+		case settings.Required && o.hasWholeWaveFailed(member.Wave):
 			w.violate(ruleRequired, "%s applies to %s, although %s failed", o, a.Member, t.name)
 		case o.failed[member.Name]:
 		case t.soaked < settings.Soak:

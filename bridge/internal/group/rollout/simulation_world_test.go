@@ -31,8 +31,9 @@ type world struct {
 
 	cfg Config
 	// waveSettings has the settings of the first waves. Later waves have none.
-	waveSettings []WaveSettings
-	skipAbsent   bool
+	waveSettings    []WaveSettings
+	canaryWaveCount int
+	skipAbsent      bool
 	// idempotent reports that a change can be repeated if the live object shows that it did not happen.
 	idempotent bool
 	// benign reports that the episode has only faults that a rollout must survive.
@@ -146,7 +147,12 @@ func newWorld(seed uint64) *world {
 	}
 	w.chooseWaveSettings()
 	w.chooseVerification()
-	w.cfg.PlanWaves = canaryThen(waveSize, w.waveSettings...)
+	w.canaryWaveCount = oneOf(w, 1, 1, 1, 2)
+	w.cfg.PlanWaves = func(members []Member) (WavePlan, error) {
+		plan, err := canaryThen(waveSize, w.waveSettings...)(members)
+		plan.LastCanaryWave = w.canaryWaveCount
+		return plan, err
+	}
 	w.chooseFaults()
 	return w
 }

@@ -134,13 +134,6 @@ func (m *Machine) extendSoak(i int, problem Problem) {
 	}
 }
 
-// useFallbackSoak applies WaveSettings.FallbackSoak to a wave that is about to start.
-func (m *Machine) useFallbackSoak(number int) {
-	if soak := m.state.Wave(number).FallbackSoak; soak > 0 && m.state.CountMembers(Healthy) == 0 {
-		m.state.Waves[number-1].Soak, m.state.Waves[number-1].SoakLeft = soak, soak
-	}
-}
-
 // lastKnownPhase returns the phase of a soaking member after its rollout has stopped.
 func lastKnownPhase(m Member) Phase {
 	if m.Reason != "" {

@@ -91,6 +91,8 @@ type State struct {
 	Waves        []Wave   `json:"waves,omitempty"`
 	WaveWarnings []string `json:"waveWarnings,omitempty"`
 	Policy       *Policy  `json:"policy,omitempty"`
+	// LastCanaryWave extends the canary beyond the first wave, if that wave does not run the new revision.
+	LastCanaryWave int `json:"lastCanaryWave,omitempty"`
 	// StartedWaveCount is the number of waves that have started.
 	StartedWaveCount int     `json:"started"`
 	Outcome          Outcome `json:"outcome"`

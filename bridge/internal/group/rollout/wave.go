@@ -16,8 +16,6 @@ const batchShift = 16
 type WaveSettings struct {
 	// Soak is how long the members must stay healthy after all of them have become healthy.
 	Soak time.Duration `json:"soak,omitempty"`
-	// FallbackSoak replaces Soak if all members of the earlier waves have failed, which makes this wave the canary.
-	FallbackSoak time.Duration `json:"fallbackSoak,omitempty"`
 	// MaxConcurrent limits the members that are applying or progressing. Zero means no limit.
 	MaxConcurrent int `json:"maxConcurrent,omitempty"`
 	// Required is true if the rollout stops when all members of the wave fail, regardless of Config.MaxFailures.
@@ -36,6 +34,8 @@ type Wave struct {
 type WavePlan struct {
 	// Waves lists the waves in order. No wave is empty.
 	Waves []PlannedWave
+	// LastCanaryWave is the value for State.LastCanaryWave.
+	LastCanaryWave int
 	// Warnings describe where the rollout deviates from the waves of its group.
 	Warnings []string
 }
@@ -78,13 +78,13 @@ func (m *Machine) assignWaves() {
 		m.state.Waves = append(m.state.Waves, Wave{WaveSettings: wave.WaveSettings, SoakLeft: wave.Soak})
 	}
 	if last := m.state.Wave(len(plan.Waves)); m.cfg.LastWaveHealthTimeout == 0 &&
-		(last.Soak > 0 || last.FallbackSoak > 0 && m.cfg.MaxFailures > 0 || last.MaxConcurrent > 0) {
+		(last.Soak > 0 || last.MaxConcurrent > 0) {
 		// The caller would check the last wave itself, but these settings need the health of each member.
 		m.cfg.LastWaveHealthTimeout = m.cfg.HealthTimeout
 	}
 	m.state.Policy = &Policy{MaxFailures: m.cfg.MaxFailures, HealthTimeout: m.cfg.HealthTimeout,
 		LastWaveHealthTimeout: m.cfg.LastWaveHealthTimeout, Verifies: m.cfg.Verifies}
-	m.state.WaveWarnings, m.dryRunPassed = plan.Warnings, true
+	m.state.LastCanaryWave, m.state.WaveWarnings, m.dryRunPassed = plan.LastCanaryWave, plan.Warnings, true
 }
 
 // hasWaitingMembers reports whether members of the current wave have not started because of its concurrency limit.
@@ -156,14 +156,6 @@ func (m *Machine) startWaitingMembers(now time.Time) {
 	}
 }
 
-// stopIfRequiredWaveFailed stops the rollout if a required wave has no member left that could prove the change.
-func (m *Machine) stopIfRequiredWaveFailed(wave int) {
-	if m.state.Wave(wave).Required &&
-		m.state.countInWave(wave, Pending, Applying, Progressing, Soaking, Verifying, Healthy, Applied) == 0 {
-		m.Stop(Problemf(reasoncode.MembersFailed, "all members that were chosen for wave %d failed", wave))
-	}
-}
-
 // skipMember removes an unchanged member from its wave. A wave without members has tested nothing, so the rollout stops
 // if that wave was its canary. Otherwise, the next wave takes over the soak.
 func (m *Machine) skipMember(i int, problem Problem) {
@@ -172,7 +164,7 @@ func (m *Machine) skipMember(i int, problem Problem) {
 	m.setPhase(i, Skipped, problem)
 	switch wave := m.state.Wave(member.Wave); {
 	case m.state.countInWave(member.Wave, Pending, Applying, Progressing, Soaking, Healthy, Applied) > 0:
-	case wave.Required || m.state.CountMembers(Progressing, Healthy, Applied) == 0:
+	case wave.Required || m.state.isCanary(member.Wave) || m.state.CountMembers(Progressing, Healthy, Applied) == 0:
 		m.Stop(Problemf(reasoncode.NoMemberAvailable, "wave %d has no member left to test the change (%s: %s)",
 			member.Wave, member.Name, problem.Reason))
 	case member.Wave < len(m.state.Waves):

@@ -198,7 +198,7 @@ func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]
 			isPending = isPending || r.IsPending()
 		}
 	}
-	if p := w.State.Policy; p != nil && len(restarted)+w.State.CountMembers(rollout.Failed) > p.MaxFailures {
+	if p := w.State.Policy; p != nil && !w.State.AllowsFailures(p.MaxFailures, slices.Collect(maps.Keys(restarted))...) {
 		maps.Copy(failures, restarted)
 	}
 	return failures, isPending
