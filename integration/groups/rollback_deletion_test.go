@@ -133,7 +133,7 @@ func testRollbackKeepsAdoptedPods(f rollbackFixture) {
 	broken := strings.ReplaceAll(rollbackWorkload("Deployment", "1", `"progressDeadlineSeconds":2,`, unschedulable),
 		"web", "api")
 	f.expectSurvival("pods -l app=web", func() {
-		f.change(set+broken, "apply -f -", 1, "1 resource kept", "removed deployment api",
+		f.change(set+broken, "apply -f -", 1, "rollback incomplete", "1 resource kept", "removed deployment api",
 			"kept statefulSet web (pod web-0 depends on it and existed before the rollout)")
 		f.awaitAbsence("pods -l app=api")
 	})
@@ -145,7 +145,7 @@ func testRollbackKeepsAdoptedReplicaSet(f rollbackFixture) {
 	f.direct("", "delete deployment/web --cascade=orphan")
 	f.expectSurvival("replicasets,pods", func() {
 		f.change(deployment, "apply -f -", 0)
-		f.expect(f.t, "", "group rollback "+f.name+" --yes -o json", 0, `"kept"`, "existed before the rollout", "!removed")
+		f.expect(f.t, "", "group rollback "+f.name+" --yes -o json", 1, `"kept"`, "existed before the rollout", "!removed")
 	})
 }
 

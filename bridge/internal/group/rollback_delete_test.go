@@ -138,7 +138,8 @@ func TestRollBack_ListsEveryDeletion(t *testing.T) {
 func TestRollBack_KeepsWorkloadWithForeignDependent(t *testing.T) {
 	expectKept := func(t *testing.T, w *fixture, reason string, others ...string) {
 		t.Helper()
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "1 resource kept", "kept deployment web (", reason)
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 2 of 3", "1 resource kept",
+			"kept deployment web (", reason)
 		w.expectCanaryObjects(t, append(others, webKey, replicaSetKey, webPodKey)...)
 	}
 	runWithFixture(t, "older within the same second", func(t *testing.T, w *fixture) {
@@ -306,7 +307,8 @@ func TestRollBack_RequiresEvidenceOfCreation(t *testing.T) {
 			return nil
 		})
 		w.mustRollOut(t, deployStage(settings))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "kept configMap settings (its creation time is outside")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 2 of 3",
+			"kept configMap settings (its creation time is outside")
 		w.expect(t, settingsKey, "1 - -", dataField)
 	})
 	runWithFixture(t, "created after a lost apply", func(t *testing.T, w *fixture) {

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -27,6 +28,8 @@ type deletion struct {
 	isForbidden map[string]bool
 	// objection, if set, is why no dependent is deleted.
 	objection string
+	// survivor names a dependent that keeps running the release without the root.
+	survivor string
 	// note is the reason in the root's result. It names dependents that stay and cannot be listed.
 	note string
 }
@@ -64,7 +67,9 @@ func (d *deletion) check(ctx context.Context) (rollback.Decision, member.Result)
 		}
 		for _, o := range dependents {
 			if o.KeepsRoot {
-				return rollback.Keep(o.Ref.String() + " depends on it and " + o.Objection), result
+				kept := rollback.Keep(o.Ref.String() + " depends on it and " + o.Objection)
+				kept.KeepsRelease = d.change.IsLongRunning()
+				return kept, result
 			}
 		}
 		if q.IsImplicit {
@@ -80,30 +85,6 @@ func (d *deletion) check(ctx context.Context) (rollback.Decision, member.Result)
 		}
 	}
 	return r.checkUsers(ctx, d.change, d.cascade.Root)
-}
-
-// checkAdoption returns the given decision and result, unless they keep a workload that has both adopted and new
-// dependents. Such a workload has changed what ran before the rollout, so its member must not count as restored.
-func (d *deletion) checkAdoption(ctx context.Context, decision rollback.Decision,
-	result member.Result) (rollback.Decision, member.Result) {
-	if !result.OK() || decision.State != rollback.Kept || decision.IsUnverified || !d.change.Ref.IsController() {
-		return decision, result
-	}
-	hasAdopted, hasNew := false, false
-	for _, q := range rollback.DependentQueries(d.cascade.Root) {
-		dependents, listed := d.listDependents(ctx, q, false)
-		if !listed.OK() {
-			return d.restorer.keepAfterFailure(ctx, "cannot list its "+q.Kind+" dependents", listed)
-		}
-		for _, o := range dependents {
-			hasAdopted, hasNew = hasAdopted || o.IsAdopted, hasNew || !o.IsAdopted
-		}
-	}
-	if hasAdopted && hasNew {
-		decision.NeedsDeploy = true
-		decision.Reason += "; it may still run the rollout's version"
-	}
-	return decision, result
 }
 
 func (d *deletion) listDependents(ctx context.Context, q rollback.Query,
@@ -194,6 +175,9 @@ func (d *deletion) record(o rollback.Dependent) {
 		ReasonCode: reasoncode.Dependent, Reason: "it belongs to " + d.change.Ref.String()}
 	if o.Objection != "" {
 		result.State, result.Reason = rollback.Kept, result.Reason+" and "+o.Objection
+		if o.RunsRelease {
+			d.survivor = cmp.Or(d.survivor, o.Ref.String())
+		}
 	}
 	if r := d.restorer.result; !slices.Contains(r.Objects, result) {
 		r.Objects = append(r.Objects, result)
@@ -216,9 +200,13 @@ func (d *deletion) resume(ctx context.Context, interrupted bool) member.Result {
 	return r.writeIfAllowed(ctx, d.change, d.deleteDependents)
 }
 
-// addNote gives the note to a decision that has no reason.
-func (d *deletion) addNote(decision *rollback.Decision) {
-	if decision.Reason == "" && d.note != "" {
+// amend adds what is known about the dependents to a decision. A root with a survivor does not count as removed, so
+// that a retry looks for its dependents again.
+func (d *deletion) amend(decision *rollback.Decision) {
+	if d.survivor != "" && decision.State == rollback.Removed {
+		*decision = rollback.Keep("it is deleted, but its " + d.survivor + " keeps running")
+		decision.KeepsRelease = true
+	} else if decision.Reason == "" && d.note != "" {
 		decision.ReasonCode, decision.Reason = reasoncode.Forbidden, d.note
 	}
 }

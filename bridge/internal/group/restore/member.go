@@ -169,7 +169,7 @@ func (r *memberRestorer) recordResult(ctx context.Context, c rollback.Change, d 
 	case d.State != rollback.Unchanged:
 		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: d.State,
 			ReasonCode: d.ReasonCode, Reason: d.Reason, IsUnverified: d.IsUnverified,
-			NeedsDeploy: d.NeedsDeploy})
+			NeedsDeploy: d.NeedsDeploy, KeepsRelease: d.KeepsRelease})
 	}
 }
 
@@ -212,7 +212,7 @@ func (r *memberRestorer) decideObject(ctx context.Context, c rollback.Change, in
 	if reason == "" && d.Action != rollback.NoAction && r.mayStopServing(c) {
 		reason = r.laterStages[account]
 	}
-	if reason != "" && (d.Action != rollback.NoAction || d.State == rollback.Skipped) {
+	if reason != "" && (d.Action != rollback.NoAction || d.State == rollback.Skipped || d.KeepsRelease) {
 		d = rollback.Decision{State: rollback.Skipped, ReasonCode: reasoncode.Superseded, Reason: reason}
 	}
 	return d, live, result
@@ -244,15 +244,15 @@ func (r *memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inte
 	deletion := r.newDeletion(c, live)
 	if result.OK() && c.MayHaveOrphans(d, live, interrupted) {
 		result = deletion.resume(ctx, interrupted)
-		deletion.addNote(&d)
+		deletion.amend(&d)
 	}
 	if d.Action == rollback.NoAction || !result.OK() {
-		return deletion.checkAdoption(ctx, d, result)
+		return d, result
 	}
 	// The created objects and the labels of pods must match the objects that were not rolled back. A missing object is
 	// always created.
 	if i := slices.IndexFunc(r.result.Objects, func(o rollback.ObjectResult) bool {
-		return o.IsProblem() && !o.Ref.HasKind("pod")
+		return o.MayNeed(c)
 	}); i >= 0 && (c.IsRemovedLast() || c.Intent.IsTrafficPatch || r.keepsAllObjects && d.Action != rollback.Create) {
 		reason := " was not rolled back and may need it"
 		if r.DryRun {
@@ -272,13 +272,13 @@ func (r *memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inte
 			if d.Action == rollback.Recreate { // The previous object is still missing.
 				kept = rollback.Decision{State: rollback.Failed, ReasonCode: kept.ReasonCode, Reason: kept.Reason}
 			}
-			return deletion.checkAdoption(ctx, kept, result)
+			return kept, result
 		}
-		deletion.addNote(&d)
 	}
 	result = r.writeIfAllowed(ctx, c, func(ctx context.Context) member.Result {
 		return r.applyDecision(ctx, c, d, live, deletion)
 	})
+	deletion.amend(&d)
 	if r.DryRun && r.isInconclusive(c, result) {
 		d.ReasonCode = reasoncode.NoDryRunResult
 		d.Reason = "a dry run cannot confirm this: " + result.ToProblem(nil, c.MayTouchSecret()).Reason

@@ -265,7 +265,8 @@ func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Repo
 		r.report.Abort(r.abortReason)
 	}
 	// A sync must not spread the change in the meantime.
-	if slices.ContainsFunc(r.report.Members, rollback.MemberResult.IsUnavailable) {
+	if slices.ContainsFunc(r.report.Members, rollback.MemberResult.IsUnavailable) ||
+		slices.ContainsFunc(r.report.Members, rollback.MemberResult.KeepsRelease) {
 		if err := r.markDesiredStateOutdated(ctx); err != nil {
 			return nil, err
 		}

@@ -3,6 +3,7 @@ package rollback
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -41,17 +42,23 @@ func (r *Report) retryAdvice(command string) string {
 		retry = `a rollback never overwrites a newer change; either deploy the version that you want, ` +
 			`or undo that change and run "` + command + `"`
 	}
-	names := r.NameMembers(MemberResult.needsDeploy)
-	if names == "" {
+	var steps []string
+	if names := r.NameMembers(MemberResult.needsDeploy); names != "" {
+		steps = append(steps, "a retry cannot restore "+names+"; deploy the version that you want")
+	}
+	if names := r.NameMembers(MemberResult.KeepsRelease); names != "" {
+		steps = append(steps, "the release is still deployed in "+names+"; either deploy the version that you want, "+
+			`or delete the kept resources that you do not need and run "`+command+`"`)
+	}
+	if len(steps) == 0 {
 		return retry
 	}
-	deploy := "a retry cannot restore " + names + "; deploy the version that you want"
 	if slices.ContainsFunc(r.Members, func(m MemberResult) bool {
-		return !m.IsRestored() && !m.LacksPreviousState && !m.needsDeploy()
+		return !m.IsRestored() && !m.LacksPreviousState && !m.needsDeploy() && !m.KeepsRelease()
 	}) {
-		return deploy + "; for the other clusters: " + retry
+		steps = append(steps, "for the other clusters: "+retry)
 	}
-	return deploy
+	return strings.Join(steps, "; ")
 }
 
 func (m MemberResult) needsDeploy() bool {

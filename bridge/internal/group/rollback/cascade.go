@@ -58,8 +58,8 @@ type Dependent struct {
 	Objection string
 	// KeepsRoot is true if the objection applies to the root too, because the object needs the root.
 	KeepsRoot bool
-	// IsAdopted is true if the object existed before the rollout.
-	IsAdopted bool
+	// RunsRelease is true for a ReplicaSet or a pod that did not exist before the rollout.
+	RunsRelease bool
 }
 
 // Cascade finds the dependents of an object that the rollout created, which is its root.
@@ -101,7 +101,8 @@ func (c *Cascade) Add(o plan.Object, isRootDeleted bool) (Dependent, bool) {
 		return Dependent{}, false
 	}
 	c.owners[uidOf(o)] = true
-	d := Dependent{Identity: IdentityOf(o), Objection: c.findObjection(o), IsAdopted: c.isOlder(o)}
+	d := Dependent{Identity: IdentityOf(o), Objection: c.findObjection(o)}
+	d.RunsRelease = d.Ref.HasKind("replicaSet", "pod") && !c.isOlder(o)
 	d.KeepsRoot = d.Objection != "" && !d.Ref.HasKind("job")
 	return d, !isTerminating(o)
 }

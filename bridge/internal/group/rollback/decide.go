@@ -26,7 +26,9 @@ type Change struct {
 	outcomeKnown, isUncertain bool
 	wasCreated                *bool
 	adoptable                 *Adoptable
-	period                    Period
+	// scalesCreation is true for an autoscaler whose target the rollout created too.
+	scalesCreation bool
+	period         Period
 }
 
 // Changes returns the objects that need a rollback, in the order in which they must be restored: first the objects that
@@ -37,13 +39,19 @@ func Changes(entries []Entry, outcomes []Outcome, period Period) []Change {
 		byKey[o.Ref.Key()] = o
 	}
 	var first, existing, created []Change
-	autoscalers := findCreatedAutoscalers(entries)
+	autoscalers, scalesCreation := findCreatedAutoscalers(entries), map[plan.Ref]bool{}
+	for _, e := range entries {
+		if autoscaler, found := autoscalers[e.Ref.Key()]; found {
+			scalesCreation[autoscaler] = len(e.Before) == 0
+		}
+	}
 	for _, e := range entries {
 		o, known := byKey[e.Ref.Key()]
 		delete(byKey, e.Ref.Key())
 		c := Change{Ref: e.Ref, PlanKey: e.Ref.Key(), Intent: e.Intent, before: decode(e.Before),
 			after: decode(o.After), outcomeKnown: known, isUncertain: e.IsUncertain, wasCreated: o.WasCreated,
-			adoptable: e.Adoptable, period: period, Autoscaler: autoscalers[e.Ref.Key()]}
+			adoptable: e.Adoptable, period: period, Autoscaler: autoscalers[e.Ref.Key()],
+			scalesCreation: scalesCreation[e.Ref]}
 		if !c.isUncertain && (o.IsUnchanged || known && isSameObject(c.before, c.after)) {
 			if c.after = c.before; c.Autoscaler.Name == "" || c.before == nil {
 				continue
@@ -101,6 +109,12 @@ func (c Change) RunsPods() bool {
 	return c.Ref.IsWorkload() || c.Ref.HasKind("cronJob") || !c.Ref.IsNativeKind()
 }
 
+// IsLongRunning reports whether the rollout's version of the object runs pods until the object is deleted.
+func (c Change) IsLongRunning() bool {
+	return c.Ref.IsController() || c.Ref.HasKind("pod", "cronJob") ||
+		!c.Ref.IsNativeKind() && (plan.HasPodTemplate(c.after) || plan.HasPodTemplate(decode(c.Intent.Manifest)))
+}
+
 // MayTouchSecret reports whether any version of the object is or embeds a Secret, which the cluster's messages could
 // then quote.
 func (c Change) MayTouchSecret() bool {
@@ -150,6 +164,8 @@ type Decision struct {
 	IsUnverified bool
 	// NeedsDeploy is the value for ObjectResult.NeedsDeploy.
 	NeedsDeploy bool
+	// KeepsRelease is the value for ObjectResult.KeepsRelease.
+	KeepsRelease bool
 }
 
 // Keep returns the decision not to delete an object.
@@ -237,7 +253,10 @@ func (c Change) decideCreated(live plan.Object) Decision {
 		return Decision{State: Failed, ReasonCode: reasoncode.ConcurrentChange, Reason: reasonForeign}
 	}
 	if reason := c.reasonNotToDelete(live); reason != "" {
-		return Keep(reason)
+		// Without evidence of the creation, the rollout may have overwritten someone else's object.
+		d := Keep(reason)
+		d.KeepsRelease = c.IsLongRunning() || !c.isCreatedByRollout(live)
+		return d
 	}
 	return Decision{Action: Remove, State: Removed}
 }

@@ -11,6 +11,7 @@
 //     nothing but scale the object.
 //   - Every update and every delete has the UID and the resourceVersion of the live object as preconditions.
 //   - An object is kept unless the rollout is shown to have created it, and the effects of deleting it are known.
+//   - A kept workload makes the rollback incomplete, and keeps every created object that is not a workload.
 //   - No delete propagates. Each dependent is checked, deleted and reported on its own ([Cascade]).
 //   - A Job is never created or deleted.
 //   - A decision depends only on its inputs, so a rollback can be repeated after a failure at any point.

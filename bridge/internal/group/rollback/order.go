@@ -10,9 +10,18 @@ import (
 // This file relates the changes of one member to each other.
 
 // IsRemovedLast reports whether the object is removed only after the restored workloads are healthy. A created webhook,
-// policy or autoscaler is removed first instead, because it would reject or overwrite the other writes.
+// policy or autoscaler of an older workload is removed first instead, because it would reject or overwrite other writes.
 func (c Change) IsRemovedLast() bool {
-	return c.IsCreation() && !c.Intercepts() && !hasKind(c.Ref, "horizontalPodAutoscaler")
+	return c.IsCreation() && !c.Intercepts() && (c.scalesCreation || !hasKind(c.Ref, "horizontalPodAutoscaler"))
+}
+
+// MayNeed reports whether an object that was not rolled back may need the object of a later change. Each workload that
+// can be removed is removed beside a kept one, so that as little of the release as possible keeps running.
+func (o ObjectResult) MayNeed(c Change) bool {
+	if o.KeepsRelease {
+		return !c.IsLongRunning()
+	}
+	return o.IsProblem() && (o.State == Kept || !o.Ref.HasKind("pod"))
 }
 
 // Intercepts reports whether the object takes part in the API server's handling of other objects.

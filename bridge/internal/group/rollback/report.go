@@ -65,13 +65,15 @@ type ObjectResult struct {
 	IsUnverified bool `json:"unverified,omitempty"`
 	// NeedsDeploy is true if the object still has the rollout's change, and no retry can undo that safely.
 	NeedsDeploy bool `json:"needsDeploy,omitempty"`
+	// KeepsRelease is true if the object is kept, and may still run or replace what the rollback should undo.
+	KeepsRelease bool `json:"keepsRelease,omitempty"`
 	// IsFromEarlierRun is set by Report.MarkEarlierResults.
 	IsFromEarlierRun bool `json:"-"`
 }
 
 // IsProblem reports whether the object makes a rollback incomplete.
 func (o ObjectResult) IsProblem() bool {
-	return o.State == Skipped || o.State == Failed || o.IsUnverified || o.NeedsDeploy
+	return o.State == Skipped || o.State == Failed || o.IsUnverified || o.NeedsDeploy || o.KeepsRelease
 }
 
 // MemberResult is what a rollback did in one member.
@@ -110,6 +112,11 @@ type MemberResult struct {
 // IsRestored reports whether the member has its previous state, whether or not it is healthy.
 func (m MemberResult) IsRestored() bool {
 	return m.State == MemberRestored || m.State == MemberUnhealthy || m.NeedsOtherRollback
+}
+
+// KeepsRelease reports whether that field of any object is true.
+func (m MemberResult) KeepsRelease() bool {
+	return slices.ContainsFunc(m.Objects, func(o ObjectResult) bool { return o.KeepsRelease })
 }
 
 // Report is the progress or the result of the rollback of one rollout.

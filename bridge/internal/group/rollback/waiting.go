@@ -55,7 +55,9 @@ func (m *MemberResult) Classify(isAutomatic, isOtherRunning bool) {
 		return o.State == Skipped &&
 			(o.ReasonCode == reasoncode.ConcurrentChange || o.ReasonCode == reasoncode.Superseded)
 	}
-	keepsWorkload := func(o ObjectResult) bool { return o.Ref.IsController() && o.IsProblem() && !isNewer(o) }
+	keepsWorkload := func(o ObjectResult) bool {
+		return o.KeepsRelease || o.Ref.IsController() && o.IsProblem() && !isNewer(o)
+	}
 	m.IsObsolete = !m.IsWaiting &&
 		(hasYielded || slices.ContainsFunc(m.Objects, isNewer) && !slices.ContainsFunc(m.Objects, keepsWorkload))
 }
