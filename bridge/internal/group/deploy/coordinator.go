@@ -238,15 +238,18 @@ func (c *coordinator) resume(ctx context.Context, r *journal.Record) (executionR
 		c.Log.Warn("resuming a rollout that was interrupted", "group", c.Spec.Name, "rollout", c.id,
 			"change", r.Row.Verb+" "+r.Row.Target, "wavesStarted", r.State.StartedWaveCount)
 	}
-	return c.runToEnd(ctx, rollout.Resume(time.Now(), c.machineConfig(), r.State))
+	return c.runToEnd(ctx, rollout.Resume(time.Now(), c.machineConfig(ctx), r.State))
 }
 
-func (c *coordinator) machineConfig() rollout.Config {
+func (c *coordinator) machineConfig(ctx context.Context) rollout.Config {
 	cfg := rollout.Config{
 		MaxFailures:   max(0, c.Spec.MaximumFailures-c.earlierStages.FailedMemberCount),
 		MaxConcurrent: member.MaxConcurrent, HealthTimeout: c.Spec.Settle,
 		LastWaveHealthTimeout: max(c.Spec.Settle, c.Spec.LastWaveSettle), ReplanEachWave: c.ReplanEachWave,
 		PlannedWave: c.plannedWave, AutoRollback: c.rollsBackAutomatically(),
+	}
+	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
+		cfg.Deadline = deadline.Add(-deadlineMargin)
 	}
 	if c.skipLastWaveHealthCheck && !cfg.AutoRollback { // A failure that only Orca sees would not be rolled back.
 		cfg.LastWaveHealthTimeout = 0

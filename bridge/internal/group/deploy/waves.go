@@ -52,7 +52,7 @@ func (c *coordinator) newMachine(ctx context.Context, members []rollout.Member) 
 		c.reportProgressLine("group " + c.Spec.Name + ": no soak, because this stage does not start or update " +
 			"a long-running workload, or only undoes a rollout")
 	}
-	cfg := c.machineConfig()
+	cfg := c.machineConfig(ctx)
 	cfg.PlanWaves = planner.planWaves
 	m := rollout.New(time.Now(), cfg, members)
 	if err != nil && !planner.isUndo {
@@ -86,15 +86,14 @@ func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePla
 		}
 		settings := rollout.WaveSettings{MaxConcurrent: wave.MaxConcurrent, Required: isRequired && !p.isUndo}
 		if p.soaks {
-			settings.Soak = wave.Soak
+			settings.Soak, totalSoak = wave.Soak, totalSoak+wave.Soak
 		}
 		if result.LastCanaryWave == 0 && slices.ContainsFunc(wave.Members, p.runsNewRevision) {
 			result.LastCanaryWave = len(result.Waves) + 1
-			if p.soaks {
-				settings.Soak += p.spec.DefaultSoak(wave.Wave)
+			if soak := p.spec.DefaultSoak(wave.Wave); p.soaks && soak > 0 {
+				settings.Soak, settings.SoakIsFlexible = soak, true
 			}
 		}
-		totalSoak += settings.Soak
 		result.Waves = append(result.Waves, rollout.PlannedWave{WaveSettings: settings, Members: wave.Members})
 	}
 	if totalSoak > 0 && p.timeout != 0 && totalSoak >= p.timeout-deadlineMargin {

@@ -69,12 +69,13 @@ func (w Wave) formatSize() string {
 // SetsSoak reports whether the user has set the soak time of the wave.
 func (w Wave) SetsSoak() bool { return w.Soak > 0 || w.SkipSoak }
 
-// DefaultSoak returns the soak time that a wave gets in addition to its settings if it is the canary.
+// DefaultSoak returns the soak time that a wave gets in addition to its settings if it is the canary. It gets
+// only the time that those settings leave of maxTotalSoak.
 func (s *Spec) DefaultSoak(w Wave) time.Duration {
 	if w.SetsSoak() || s.Settle == 0 {
 		return 0
 	}
-	return s.CanarySoak
+	return max(0, min(s.CanarySoak, maxTotalSoak-s.TotalSoak()))
 }
 
 // TotalSoak returns the sum of the soak times that the waves set.

@@ -22,11 +22,12 @@
 //   - A member can also be skipped just before its change. The rollout stops if that leaves it without its canary.
 //   - A wave with a soak time ends only after each of its members has failed or was seen healthy for that long. Time in
 //     which a member's health is unknown does not count, and a completed soak is not repeated.
+//   - A default soak is shortened, with a warning, if the rest of the rollout might otherwise miss its deadline.
 //   - If the plans have verification Jobs, a wave ends only after each of its members has failed or has passed them
 //     after the soak. The journal records a member as verifying first, and a recorded Job is never created again.
 //   - In a wave with a concurrency limit, at most that many members are applying or progressing. The others stay
 //     pending, also in the journal.
-//   - The waves and the [Policy] are stored when the dry run has passed, and never change afterward.
+//   - The waves and the [Policy] are stored when the dry run has passed, and do not follow edits of the group.
 //   - The journal records a member as applying before the member is changed. A machine that resumes from the journal
 //     can therefore identify every member that may have the change, and marks its Apply actions as resumed.
 //   - No member is changed without a recent journal write that found no stop request and no older rollout of the same

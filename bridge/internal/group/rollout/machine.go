@@ -18,6 +18,8 @@ type Config struct {
 	// HealthTimeout is how long a member may take to become healthy. LastWaveHealthTimeout applies instead in the last
 	// wave. Zero disables the health check.
 	HealthTimeout, LastWaveHealthTimeout time.Duration
+	// Deadline is when the caller stops the rollout, or zero. A default soak is shortened to fit.
+	Deadline time.Time
 	// ReplanEachWave is true if each wave needs new plans, because the plans depend on the current state of the
 	// clusters. PlannedWave is the Replan.Wave for which the current plans were made.
 	ReplanEachWave bool

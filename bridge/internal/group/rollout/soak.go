@@ -1,6 +1,11 @@
 package rollout
 
-import "time"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
 
 // This file decides when the members of a wave have stayed healthy for long enough.
 
@@ -35,6 +40,9 @@ type memberSoak struct {
 // the longest of these times, so a resumed rollout may soak a member for longer, but never for less.
 func (m *Machine) soakWave(now time.Time) (actions []Action, complete bool) {
 	number := m.state.StartedWaveCount
+	if m.state.Wave(number).SoakIsFlexible {
+		m.fitSoakToDeadline(now, &m.state.Waves[number-1])
+	}
 	if m.state.Wave(number).SoakLeft == 0 {
 		return nil, true
 	}
@@ -72,6 +80,30 @@ func (m *Machine) soakWave(now time.Time) (actions []Action, complete bool) {
 			IsLast: duration == w.soak.left})
 	}
 	return actions, false
+}
+
+// fitSoakToDeadline limits a soak that is about to start to half of the time that the later waves leave. It expects each
+// of their batches to take as long as this wave. The other half is for members that are slower.
+func (m *Machine) fitSoakToDeadline(now time.Time, wave *Wave) {
+	wave.SoakIsFlexible = false
+	m.journal.version++
+	if m.cfg.Deadline.IsZero() {
+		return
+	}
+	spare := m.cfg.Deadline.Sub(now)
+	batchDuration := now.Sub(cmp.Or(m.gate.waveStartedAt, m.gate.createdAt))
+	for number := m.state.StartedWaveCount + 1; number <= len(m.state.Waves); number++ {
+		later, batches := m.state.Wave(number), 1
+		if later.MaxConcurrent > 0 {
+			batches += (m.state.countInWave(number, Pending) - 1) / later.MaxConcurrent
+		}
+		spare -= later.Soak + time.Duration(batches)*batchDuration
+	}
+	if soak := max(0, spare/2).Truncate(time.Second); soak < wave.Soak {
+		m.state.WaveWarnings = append(slices.Clip(m.state.WaveWarnings), fmt.Sprintf("the default soak was shortened "+
+			"from %s to %s to fit the command's timeout; use a longer --timeout for the full soak", wave.Soak, soak))
+		wave.Soak, wave.SoakLeft = soak, soak
+	}
 }
 
 // completeSoak ends the soak once the checks in flight have returned, and reports whether it did.

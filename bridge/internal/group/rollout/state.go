@@ -116,7 +116,7 @@ func (s State) OutcomeCode() reasoncode.Code {
 	}[s.Outcome], reasoncode.Unknown)
 }
 
-// Clone returns a copy that shares only the fields that never change.
+// Clone returns a copy that shares only the values that are never modified in place.
 func (s State) Clone() State {
 	s.Members, s.Waves = slices.Clone(s.Members), slices.Clone(s.Waves)
 	return s

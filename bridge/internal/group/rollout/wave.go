@@ -16,6 +16,8 @@ const batchShift = 16
 type WaveSettings struct {
 	// Soak is how long the members must stay healthy after all of them have become healthy.
 	Soak time.Duration `json:"soak,omitempty"`
+	// SoakIsFlexible is true for a default soak until it starts. No user has set it, so it yields to Config.Deadline.
+	SoakIsFlexible bool `json:"flexibleSoak,omitempty"`
 	// MaxConcurrent limits the members that are applying or progressing. Zero means no limit.
 	MaxConcurrent int `json:"maxConcurrent,omitempty"`
 	// Required is true if the rollout stops when all members of the wave fail, regardless of Config.MaxFailures.
