@@ -25,8 +25,9 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Short: "Check whether the installation can be upgraded to this version",
 		Args:  cmdutil.RangeArgs(0, 0),
 		Long: `Check whether the installation can be upgraded to the version of this CLI. The check reports
-pending schema migrations, agents that are too old, and settings that are no longer supported.
-It changes nothing, and exits with code 6 if you must fix something before you upgrade.
+pending schema migrations, agents that are too old, settings that are no longer supported, and
+groups that get the default soak. It changes nothing, and exits with code 6 if you must fix
+something before you upgrade.
 
 The check connects directly to the database. Pass the bridge configuration with --config, or set
 both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,

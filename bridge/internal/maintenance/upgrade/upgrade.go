@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
@@ -19,7 +20,8 @@ import (
 
 // Check inspects a bridge configuration and its database, and returns the findings. It writes nothing.
 func Check(ctx context.Context, file string) ([]doctor.Finding, error) {
-	findings := []doctor.Finding{checkConfig(file)}
+	finding, groups := checkConfig(file)
+	findings := []doctor.Finding{finding}
 	cfg, err := config.LoadDatabase(file, os.LookupEnv)
 	if err != nil {
 		return findings, nil //nolint:nilerr // it is the fault that was found
@@ -36,14 +38,15 @@ func Check(ctx context.Context, file string) ([]doctor.Finding, error) {
 	if err := s.CheckConnection(ctx); err != nil {
 		return findings, errors.Join(doctor.AddCertificateFix(err), s.Close())
 	}
-	databaseFindings, err := checkDatabase(ctx, s)
+	databaseFindings, err := checkDatabase(ctx, s, groups)
 	if err != nil {
 		err = fmt.Errorf("database %s: %w", s.Address(), err)
 	}
 	return append(findings, databaseFindings...), errors.Join(err, s.Close())
 }
 
-func checkConfig(file string) doctor.Finding {
+// checkConfig also returns the groups of a valid configuration.
+func checkConfig(file string) (doctor.Finding, []config.Group) {
 	cfg, err := config.Load(file, os.LookupEnv)
 	if err != nil {
 		return doctor.Finding{
@@ -52,7 +55,7 @@ func checkConfig(file string) doctor.Finding {
 			Code:  reasoncode.InvalidConfiguration,
 			Text:  "this version cannot start with the current configuration: " + err.Error(),
 			Fix:   "correct the configuration before you upgrade; see docs/reference/bridge-configuration.md for the supported settings",
-		}
+		}, nil
 	}
 	if len(cfg.Notes) > 0 {
 		return doctor.Finding{
@@ -60,16 +63,16 @@ func checkConfig(file string) doctor.Finding {
 			Level: doctor.Warning,
 			Code:  reasoncode.Outdated,
 			Text:  "the configuration is valid for this version, with warnings: " + strings.Join(cfg.Notes, "; "),
-		}
+		}, cfg.Accounts.Groups
 	}
 	return doctor.Finding{
 		Check: "configuration",
 		Level: doctor.OK,
 		Text:  "the configuration is valid for this version",
-	}
+	}, cfg.Accounts.Groups
 }
 
-func checkDatabase(ctx context.Context, s *store.Store) (findings []doctor.Finding, err error) {
+func checkDatabase(ctx context.Context, s *store.Store, groups []config.Group) (findings []doctor.Finding, err error) {
 	pending, newer, err := s.PendingMigrations(ctx)
 	if err != nil {
 		return nil, err
@@ -97,7 +100,11 @@ func checkDatabase(ctx context.Context, s *store.Store) (findings []doctor.Findi
 	if err != nil {
 		return nil, err
 	}
-	return append(findings, checkAgents(agents)...), nil
+	stored, err := s.Groups(ctx)
+	if err != nil && !store.IsNoTable(err) {
+		return nil, err
+	}
+	return slices.Concat(findings, checkAgents(agents), checkGroups(groups, stored, pending)), nil
 }
 
 func checkSchema(pending []string, newer int64) doctor.Finding {

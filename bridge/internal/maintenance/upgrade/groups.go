@@ -1,0 +1,56 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
+
+// defaultSoakMigration is a migration of release 0.4.0, which added the default soak. While it is pending, that soak is
+// new to the installation.
+const defaultSoakMigration = "00043_agent_upgrade.sql"
+
+// checkGroups reports the stored groups that this version cannot read, and the groups that get the default soak.
+func checkGroups(groups []config.Group, stored []store.Group, pendingMigrations []string) (findings []doctor.Finding) {
+	for _, row := range stored {
+		g, err := config.ParseGroup(row.Definition)
+		if err != nil {
+			findings = append(findings, doctor.Finding{
+				Check: "groups", Level: doctor.Warning, Code: reasoncode.InvalidConfiguration,
+				Text: fmt.Sprintf("this version cannot use the stored group %s: %s", row.Name, err),
+				Fix:  `correct the group with "fairlead group edit" before you upgrade`,
+			})
+		} else if !slices.ContainsFunc(groups, func(other config.Group) bool { return other.Name == g.Name }) {
+			groups = append(groups, g)
+		}
+	}
+	var names []string
+	for _, g := range groups {
+		var first groupspec.Wave
+		if len(g.Waves) > 0 {
+			first = g.Waves[0]
+		}
+		if g.DefaultSoak(first) > 0 {
+			names = append(names, g.Name)
+		}
+	}
+	if len(names) == 0 {
+		return findings
+	}
+	slices.Sort(names)
+	f := doctor.Finding{Check: "groups", Level: doctor.OK, Text: fmt.Sprintf(
+		"the first wave soaks for up to %s by default in these groups: %s", groupspec.Default().CanarySoak,
+		strings.Join(names, ", "))}
+	if slices.Contains(pendingMigrations, defaultSoakMigration) {
+		f.Level, f.Code, f.Text = doctor.Warning, reasoncode.Outdated, "after the upgrade, "+f.Text
+		f.Fix = `allow for that time in stage timeouts, or set "soak: 0s" on the first wave after the upgrade; ` +
+			"earlier versions did not store that value"
+	}
+	return append(findings, f)
+}
