@@ -23,6 +23,16 @@ type Artifacts struct {
 
 	Kube, Kwok, KwokStages, Kubectl string
 	MariaDB, MariaDBInstall         string
+
+	// Deprecated: Use the fields of ClouddriverArtifacts, which FindArtifacts copies to these fields.
+	Java, ClassPath, ClouddriverMain string
+	// Deprecated: Use ClouddriverArtifacts.Jakarta.
+	Jakarta bool
+}
+
+func newArtifacts(c ClouddriverArtifacts) *Artifacts {
+	return &Artifacts{ClouddriverArtifacts: c, Java: c.Java, ClassPath: c.ClassPath, ClouddriverMain: c.ClouddriverMain,
+		Jakarta: c.Jakarta}
 }
 
 // ClouddriverArtifacts are the files that run a Clouddriver.
@@ -57,10 +67,11 @@ func FindArtifacts(ctx context.Context, version string, progress io.Writer) (*Ar
 	if err != nil {
 		return nil, err
 	}
-	artifacts := &Artifacts{}
-	if artifacts.ClouddriverArtifacts, err = FindClouddriver(ctx, version, progress); err != nil {
+	clouddriver, err := FindClouddriver(ctx, version, progress)
+	if err != nil {
 		return nil, err
 	}
+	artifacts := newArtifacts(clouddriver)
 	for _, step := range []struct {
 		into *string
 		find func() (string, error)

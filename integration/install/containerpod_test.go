@@ -154,11 +154,12 @@ func (c *containerEnv) startClouddriver(pod *Pod) {
 	spec, err := pod.Container("clouddriver")
 	must.NoError(c.t, err)
 	dir := c.t.TempDir()
-	baseConfig, err := yaml.Marshal(clouddriverBaseConfig(c.password, c.parts.Jakarta))
+	artifacts := c.parts.ClouddriverArtifacts
+	baseConfig, err := yaml.Marshal(clouddriverBaseConfig(c.password, artifacts.Jakarta))
 	must.NoError(c.t, err)
 	must.NoError(c.t, os.WriteFile(filepath.Join(dir, "clouddriver.yml"), baseConfig, 0o644))
 	jars := map[string]bool{}
-	for _, jar := range filepath.SplitList(c.parts.ClassPath) {
+	for _, jar := range filepath.SplitList(artifacts.ClassPath) {
 		// Two levels are mounted, because a read-only /opt would prevent mounting the pod's /opt/spinnaker.
 		levels := strings.Split(strings.TrimPrefix(filepath.Dir(jar), "/"), "/")
 		jars["/"+filepath.Join(levels[:min(len(levels), 2)]...)] = true
@@ -178,9 +179,9 @@ func (c *containerEnv) startClouddriver(pod *Pod) {
 		h.Tmpfs = map[string]string{"/tmp": "rw"}
 	}
 	c.start("clouddriver", emptyImage, c.withHostMounts(), withHostConfig(change, "0:0"), c.withNetworkOf(c.pod),
-		testcontainers.WithCmd(c.parts.Java, "-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
+		testcontainers.WithCmd(artifacts.Java, "-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
 			"-Dspring.config.additional-location=optional:file:/surroundings/,optional:file:/opt/spinnaker/config/,optional:file:/opt/spinnaker/config/*/",
-			"-cp", c.parts.ClassPath, c.parts.ClouddriverMain))
+			"-cp", artifacts.ClassPath, artifacts.ClouddriverMain))
 }
 
 // clouddriverBaseConfig returns Clouddriver's configuration without the settings that the install path adds.
