@@ -24,7 +24,8 @@ const firstRelease = `{"apiVersion":"v1","kind":"Service","metadata":{"name":"NA
 {"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"NAME"}}
 {"apiVersion":"v1","kind":"Secret","metadata":{"name":"NAME"}}
 {"apiVersion":"v1","kind":"ServiceAccount","metadata":{"name":"NAME"}}
-{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"NAME"},"spec":{"selector":{"matchLabels":{"app":"NAME"}},
+{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"NAME"},
+"spec":{"selector":{"matchLabels":{"app":"NAME"}},
 "template":{"metadata":{"labels":{"app":"NAME"}},"spec":{"serviceAccountName":"NAME","containers":[{"name":"web",
 "image":"web:1","envFrom":[{"configMapRef":{"name":"NAME"}},{"secretRef":{"name":"NAME"}}]}]}}}}`
 
@@ -91,7 +92,8 @@ func (u groupUpgrade) deployFirstRelease(t *testing.T) string {
 		u.run(t, strings.ReplaceAll(firstRelease, "NAME", name), "kubectl first -- apply -f -", 0)
 		d, err := kube.AppsV1().Deployments("default").Get(t.Context(), name, metav1.GetOptions{})
 		must.NoError(t, err)
-		sets, err := kube.AppsV1().ReplicaSets("default").List(t.Context(), metav1.ListOptions{LabelSelector: "app=" + name})
+		sets, err := kube.AppsV1().ReplicaSets("default").List(t.Context(),
+			metav1.ListOptions{LabelSelector: "app=" + name})
 		if must.NoError(t, err); sets.Items[0].CreationTimestamp.Equal(&d.CreationTimestamp) {
 			return name
 		}

@@ -108,9 +108,9 @@ func TestRollBack_IsIncompleteIfPodsMayRunTheRelease(t *testing.T) {
 func TestRollBack_UndoesOtherWorkloadsBesideKeptOne(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.deployManifests(t, workload("Deployment", "web", "1"))
-		keys := w.deployManifests(t, workload("Deployment", "web", "2"), withFinalizer(workload("Deployment", "db", "1")),
-			workload("Deployment", "before", "1"), withFinalizer(workload("Deployment", "queue", "1")),
-			workload("Deployment", "after", "1"))
+		keys := w.deployManifests(t, workload("Deployment", "web", "2"),
+			withFinalizer(workload("Deployment", "db", "1")), workload("Deployment", "before", "1"),
+			withFinalizer(workload("Deployment", "queue", "1")), workload("Deployment", "after", "1"))
 		w.expectKeptRelease(t, "kept deployment db", keys[0], keys[1], keys[3])
 		w.expect(t, webKey, "1 - -", imageField)
 	})

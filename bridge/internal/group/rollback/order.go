@@ -10,7 +10,7 @@ import (
 // This file relates the changes of one member to each other.
 
 // IsRemovedLast reports whether the object is removed only after the restored workloads are healthy. A created webhook,
-// policy or autoscaler of an older workload is removed first instead, because it would reject or overwrite other writes.
+// policy or autoscaler of an older workload is removed first instead, because it would reject or overwrite writes.
 func (c Change) IsRemovedLast() bool {
 	return c.IsCreation() && !c.Intercepts() && (c.scalesCreation || !hasKind(c.Ref, "horizontalPodAutoscaler"))
 }

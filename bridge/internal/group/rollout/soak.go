@@ -82,8 +82,8 @@ func (m *Machine) soakWave(now time.Time) (actions []Action, complete bool) {
 	return actions, false
 }
 
-// fitSoakToDeadline limits a soak that is about to start to half of the time that the later waves leave. It expects each
-// of their batches to take as long as this wave. The other half is for members that are slower.
+// fitSoakToDeadline limits a soak that is about to start to half of the time that the later waves leave. It expects
+// each of their batches to take as long as this wave. The other half is for members that are slower.
 func (m *Machine) fitSoakToDeadline(now time.Time, wave *Wave) {
 	wave.SoakIsFlexible = false
 	m.journal.version++

@@ -21,7 +21,8 @@ func TestCheckGroups_ListsGroupsWithDefaultSoak(t *testing.T) {
 		"no-health":  `,"settle":"0s"`,
 		"configured": ``,
 	} {
-		stored = append(stored, store.Group{Name: name, Definition: `{"name":"` + name + `","accounts":["a"]` + settings + `}`})
+		stored = append(stored, store.Group{Name: name,
+			Definition: `{"name":"` + name + `","accounts":["a"]` + settings + `}`})
 	}
 	configured, err := config.ParseGroup(`{"name":"configured","accounts":["a"]}`)
 	must.NoError(t, err)
