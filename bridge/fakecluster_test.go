@@ -32,14 +32,15 @@ func (f *fakeClusters) connect(t *testing.T, b *bridgetest.Bridge, accounts ...s
 // connectFakeAgent starts an agent in zone "eu" whose accounts have the label env=prod, and waits until they are
 // connected.
 func connectFakeAgent(t *testing.T, b *bridgetest.Bridge, handle func(*linkv1.Start) (string, *linkv1.Failure),
-	accounts ...string) {
+	accounts ...string) *bridgetest.Agent {
 	t.Helper()
 	hello := bridgetest.NewHello("agent-"+accounts[0], accounts...)
 	hello.Agent.Zone = "eu"
 	for _, account := range hello.GetAccounts() {
 		account.Labels = map[string]string{"env": "prod"}
 	}
-	b.ConnectAgent(hello).HandleOperations(handle)
+	agent := b.ConnectAgent(hello)
+	agent.HandleOperations(handle)
 	b.WaitFor("the accounts are connected", func() bool {
 		var list adminv1.ListAccountsResponse
 		callAdmin(t, b, "ListAccounts", "{}", &list)
@@ -51,6 +52,7 @@ func connectFakeAgent(t *testing.T, b *bridgetest.Bridge, handle func(*linkv1.St
 		}
 		return connected == len(accounts)
 	})
+	return agent
 }
 
 func (f *fakeClusters) handle(start *linkv1.Start) (string, *linkv1.Failure) {

@@ -16,18 +16,21 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-var recordRelease = flag.String("record", "",
-	"record installs of this build in new folders of testdata/installs, named after the release")
+var (
+	recordRelease = flag.String("record", "",
+		"record installs in new folders of testdata/installs, named after this release")
+	recordCommit = flag.String("record-commit", "", "the full ID of the commit whose programs -record runs")
+)
 
-// recordInstall populates an install with this build's bridge and a fake agent. It saves the tables, the key file and
-// the bridge's API responses in folder.
+// recordInstall populates an install with the released bridge. A released agent enrolls, and fake agents run the
+// operations. It saves the tables, the key file and the bridge's API responses in folder.
 func recordInstall(t *testing.T, folder string) {
+	programs := testenv.Release(t, *recordCommit)
 	if err := os.Mkdir(folder, 0o755); err != nil {
 		t.Fatal(err) // Never overwrite the recording of a release.
 	}
 	d := newInstallDatabase(t, folder)
-	c := bridgetest.NewConfig(t, d.DSN)
-	b := bridgetest.Run(t, c)
+	b := bridgetest.RunProgram(t, programs[testenv.BridgeProgram], d.DSN)
 	b.WaitForReady()
 	call := func(method, request string) string {
 		t.Helper()
@@ -60,6 +63,8 @@ func recordInstall(t *testing.T, folder string) {
 			t.Fatalf("%s: %d %s", name, code, body)
 		}
 	}
+	recordBoundToken(t, b, programs[testenv.AgentProgram], folder)
+	recordUnfinishedWork(t, b, folder)
 	recordRollouts(t, b, folder)
 	recordChanges(t, b, folder)
 	b.WaitFor("the pause is known", func() bool { return strings.Contains(call("ListAccounts", "{}"), `"paused"`) })
@@ -69,11 +74,13 @@ func recordInstall(t *testing.T, folder string) {
 	} {
 		writeFile(t, filepath.Join(folder, file), call(method, "{}"))
 	}
-	writeFile(t, filepath.Join(folder, clockFile), d.QueryStrings(t, "SELECT FLOOR(UNIX_TIMESTAMP()) + 1")[0]+"\n")
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	key, err := os.ReadFile(c.KeyFile)
+	// The next bridge starts half a minute later, when leases have expired and a waiting rollback is due.
+	now := d.Pick("UNIX_TIMESTAMP()", "EXTRACT(EPOCH FROM now())")
+	writeFile(t, filepath.Join(folder, clockFile), d.QueryStrings(t, "SELECT FLOOR("+now+") + 30")[0]+"\n")
+	key, err := os.ReadFile(b.Config.KeyFile)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,6 +29,10 @@ func verifyChanges(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, install 
 	verifyReceipts(t, b, install)
 	verifyFreezes(t, b, install)
 	verifyDesiredState(t, b, install) // This and the following checks change the install.
+	if !isBefore040(install) {
+		verifyBoundToken(t, b, install)
+		verifyUnfinishedWork(t, b, install)
+	}
 	if filepath.Base(install) != "0.2.0" {
 		verifyRollouts(t, b, d, install) // 0.2.0 had no values or rollbacks.
 	}
@@ -44,32 +48,46 @@ func verifyGroups(t *testing.T, b *bridgetest.Bridge, install string) {
 			if got.GetName() != want.GetName() {
 				continue
 			}
-			// These releases did not record which members received a deploy.
-			behind := got.GetBehind()
-			if got.GetLast().GetState() == "complete" && len(behind) == 0 ||
-				len(behind) > 0 && !behind[0].GetUnknown() {
-				t.Errorf("group %s: got %v, want unknown members", got.GetName(), behind)
-			}
-			got.Behind = nil
+			checkBehind(t, install, want, got)
+			got.Behind, want.Behind = nil, nil
 			if filepath.Base(install) == "0.2.0" { // That release did not have these fields.
 				got.EffectiveDefinition, got.CanManage, got.Freeze = "", false, ""
 				if got.GetLast() != nil {
 					got.Last.Id, got.Last.Reason = "", ""
 				}
 			}
-			if waves := want.GetWaves(); len(waves) > 0 && waves[0].GetSoakMs() == 0 {
+			if waves := want.GetWaves(); isBefore040(install) && len(waves) > 0 && waves[0].GetSoakMs() == 0 {
 				waves[0].SoakMs = 60_000 // The default soak also applies to existing groups.
 			}
 			if got.GetLast() == nil {
 				continue
 			}
 			got.Last.Began = want.GetLast().GetBegan() // computed from the bridge's clock on each call
+			if want.GetLast().GetState() == "running" {
+				got.Last.Reason = want.GetLast().GetReason() // It has the time since the last heartbeat.
+			}
 			for account, problem := range want.GetLast().GetAccounts() {
 				want.Last.Accounts[account] = afterRedaction(install, problem)
 			}
 		}
 	}
 	checkPreserved(t, recorded.GetGroups(), current.GetGroups(), (*adminv1.Group).GetName, nil)
+}
+
+// checkBehind compares which members of a group are behind. The advice depends on which agents are connected.
+func checkBehind(t *testing.T, install string, recorded, current *adminv1.Group) {
+	t.Helper()
+	if !isBefore040(install) {
+		if got, want := membersBehind(current), membersBehind(recorded); !slices.Equal(got, want) {
+			t.Errorf("group %s: got the members %q behind, want %q", current.GetName(), got, want)
+		}
+		return
+	}
+	// These releases did not record which members received a deploy.
+	behind := current.GetBehind()
+	if current.GetLast().GetState() == "complete" && len(behind) == 0 || len(behind) > 0 && !behind[0].GetUnknown() {
+		t.Errorf("group %s: got %v, want unknown members", current.GetName(), behind)
+	}
 }
 
 // verifyJournal resumes each finished change. No agent is connected, so the response can only come from the journal's

@@ -29,6 +29,12 @@ var releasedInstalls = []string{"testdata/installs/*", "../../shared/compat/*"}
 // postgresSuffix ends the name of an install that was recorded on PostgreSQL.
 const postgresSuffix = "-postgres"
 
+// isBefore040 reports whether an install predates 0.4.0, the first release that was recorded with unfinished work.
+func isBefore040(install string) bool {
+	return slices.Contains([]string{"e9634e3", "0.2.0", "0.3.0"},
+		strings.TrimSuffix(filepath.Base(install), postgresSuffix))
+}
+
 // newInstallDatabase returns an empty database on the kind of server that an install uses.
 func newInstallDatabase(t *testing.T, install string) *storetest.DB {
 	t.Helper()

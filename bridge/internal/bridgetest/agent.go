@@ -29,6 +29,7 @@ type Agent struct {
 	stream agentv1.AgentService_SessionClient
 	frames chan *linkv1.SessionDown
 	t      testing.TB
+	cancel context.CancelFunc
 	// sendMu serializes sends on stream.
 	sendMu sync.Mutex
 }
@@ -77,6 +78,7 @@ func (b *Bridge) ConnectAgentWithToken(token string, hello *linkv1.Hello) *Agent
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(b.t.Context()))
 	a := &Agent{t: b.t, client: agentv1.NewAgentServiceClient(conn), frames: make(chan *linkv1.SessionDown, 100)}
+	a.cancel = cancel
 	done := make(chan struct{})
 	var heartbeats sync.WaitGroup
 	b.t.Cleanup(func() {
@@ -116,6 +118,9 @@ func (b *Bridge) ConnectAgentWithToken(token string, hello *linkv1.Hello) *Agent
 	})
 	return a
 }
+
+// Disconnect ends the agent's session.
+func (a *Agent) Disconnect() { a.cancel() }
 
 // Send sends a frame on the session stream.
 func (a *Agent) Send(frame *linkv1.SessionUp) {

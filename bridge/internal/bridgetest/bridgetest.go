@@ -39,15 +39,24 @@ type Bridge struct {
 // NewConfig returns a configuration with free ports and temporary files.
 func NewConfig(t testing.TB, dsn string) *config.Config {
 	t.Helper()
+	return parseConfig(t, newConfigYAML(t, dsn))
+}
+
+func newConfigYAML(t testing.TB, dsn string) []byte {
+	t.Helper()
 	dir := t.TempDir()
 	key := filepath.Join(dir, "key")
 	if err := identity.CreateKeyFile(key); err != nil {
 		t.Fatal(err)
 	}
-	c, err := config.Parse("",
-		fmt.Appendf(nil, `{name: test-bridge, keyFile: %q, database: {dsn: %q}, plugin: {secretFile: %q, address: %q}, admin: {tokenFile: %q, address: %q}, agents: {address: %q}, peers: {address: "127.0.0.1:0"}, metrics: {address: %q}}`,
-			key, dsn, filepath.Join(dir, "secret"), freeAddress(t), filepath.Join(dir, "token"), freeAddress(t),
-			freeAddress(t), freeAddress(t)), func(string) (string, bool) { return "", false })
+	return fmt.Appendf(nil, `{name: test-bridge, keyFile: %q, database: {dsn: %q}, plugin: {secretFile: %q, address: %q}, admin: {tokenFile: %q, address: %q}, agents: {address: %q}, peers: {address: "127.0.0.1:0"}, metrics: {address: %q}}`,
+		key, dsn, filepath.Join(dir, "secret"), freeAddress(t), filepath.Join(dir, "token"), freeAddress(t),
+		freeAddress(t), freeAddress(t))
+}
+
+func parseConfig(t testing.TB, content []byte) *config.Config {
+	t.Helper()
+	c, err := config.Parse("", content, func(string) (string, bool) { return "", false })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,9 +89,14 @@ func RunVersion(t testing.TB, c *config.Config, version string) *Bridge {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return start(t, c, log, instance.Run)
+}
+
+// start calls run in the background. The context of run ends when the test ends or calls Stop.
+func start(t testing.TB, c *config.Config, log *logbuffer.Buffer, run func(context.Context) error) *Bridge {
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	b := &Bridge{Config: c, URL: "http://" + c.Admin.Address, t: t, stop: stop, runErr: make(chan error, 1), log: log}
-	go func() { b.runErr <- instance.Run(ctx) }()
+	go func() { b.runErr <- run(ctx) }()
 	t.Cleanup(func() {
 		if err := b.Stop(); err != nil {
 			t.Error(err)
