@@ -42,6 +42,7 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 		IsPluginActive:    b.pluginCallTracker.IsPluginConnected,
 		FindGroup:         registry.NameIndex{Store: b.store, ConfiguredSpecs: b.policies.Groups}.FindGroupName,
 		GroupNames:        b.groupNames,
+		LoadGroups:        b.loadGroups,
 		Reconsider:        func() { b.sessionService.ReevaluateAccounts() },
 		PolicyFor:         b.policies.ForAccount,
 		Metrics:           b.metricsRegistry,

@@ -27,6 +27,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/agentupgrade"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/support"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/namespaces"
 	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -110,6 +111,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Log:                 b.log,
 	}
 	replacements := &accountsapi.ReplacementHandler{Registry: b.accountRegistry}
+	singleAccounts := namespaces.Guard{Next: b.countingRunner, Accounts: b.groups.Directory.Accounts}
 	handlers := adminHandlers{
 		ProblemsHandler: &groupapi.ProblemsHandler{Groups: b.groups, Breaker: b.circuitBreaker, History: b.store},
 		Auditor:         audit,
@@ -142,7 +144,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			Modes:       b.operationModes,
 			Accounts:    b.accountRegistry,
 			Groups:      groups,
-			Runner:      annotations.Guard{Next: b.countingRunner},
+			Runner:      annotations.Guard{Next: singleAccounts},
 			GroupRunner: b.groupRunner(),
 			Audit:       audit,
 			Log:         b.log,

@@ -1,11 +1,13 @@
 package bridge
 
 import (
+	"context"
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/catalog"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -19,6 +21,14 @@ func (b *Bridge) buildGroups() {
 		b.log)
 	b.groupRegistry.CheckBuiltInName = b.accountRegistry.BuiltIn().CheckGroup
 	b.groups = b.newGroups()
+}
+
+// loadGroups returns the definitions of all groups, including those that another bridge has just stored.
+func (b *Bridge) loadGroups(ctx context.Context) ([]groupspec.Spec, error) {
+	if err := b.groupRegistry.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	return b.groupRegistry.Specs(), nil
 }
 
 // newGroups creates the component that presents groups to Clouddriver as accounts and runs their rollouts.

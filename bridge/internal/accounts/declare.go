@@ -21,6 +21,8 @@ type Scope interface {
 	DenialReason(account string) string
 	// Subject returns a unique name for the identity.
 	Subject() string
+	// TeamPatterns returns the account patterns of the team that issued the agent's token, or nil.
+	TeamPatterns() []string
 }
 
 // Declare validates and stores an agent's account declarations. It returns one linkv1.AccountVerdict for each
@@ -61,7 +63,7 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 			seen[store.FoldAccountName(d.GetName())] = d.GetName()
 			var err error
 			merged := policy.applyTo(withAgentZone(agent, r.withClusterBinding(d)))
-			if reason, err = r.storeDeclaration(ctx, agent, scope.Subject(), dynamicAccounts, merged); err != nil {
+			if reason, err = r.storeDeclaration(ctx, agent, scope, dynamicAccounts, merged); err != nil {
 				dbErr = err
 				continue
 			}
@@ -103,24 +105,28 @@ func checkNameAndScope(name string, scope Scope) string {
 }
 
 // storeDeclaration stores a declaration. It returns the reason if the declaration is rejected, and "" otherwise.
-func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, identity string,
+func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, scope Scope,
 	dynamicAccounts DynamicAccounts, d *linkv1.Account) (reason string, err error) {
 	name, declaredBy := d.GetName(), agentName(agent)
 	r.mu.Lock()
 	existing, removing := r.accounts[name], r.removalsInProgress[name]
 	r.mu.Unlock()
-	if existing != nil && !removing && existing.DeclaringAgent == declaredBy && proto.Equal(existing.Declaration, d) {
+	if reason, err := r.checkTeamDeclaration(ctx, scope, dynamicAccounts, d); reason != "" || err != nil {
+		return reason, err
+	}
+	owner := ownerAfter(existing, scope)
+	if existing != nil && !removing && existing.DeclaringAgent == declaredBy && proto.Equal(existing.Declaration, d) &&
+		(!existing.isTeamOwned() || existing.owner == owner) {
 		return "", nil
 	}
 	next := &accountEntry{
 		Account:          Account{Declaration: proto.CloneOf(d), DeclaringAgent: declaredBy},
-		owner:            identity,
+		owner:            owner,
 		declarationBytes: proto.Size(d),
 	}
 	previousBytes := 0
 	if existing != nil {
-		// The account keeps the identity that first declared it as its owner.
-		previousBytes, next.owner = existing.declarationBytes, cmp.Or(existing.owner, identity)
+		previousBytes = existing.declarationBytes
 	}
 	if reason := r.checkLimits(next.owner, existing == nil, next.declarationBytes-previousBytes); reason != "" {
 		return reason, nil

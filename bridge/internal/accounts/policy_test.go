@@ -14,6 +14,7 @@ import (
 
 type allowAllScope struct{}
 
+func (allowAllScope) TeamPatterns() []string     { return nil }
 func (allowAllScope) DenialReason(string) string { return "" }
 
 func (allowAllScope) Subject() string { return "everyone" }

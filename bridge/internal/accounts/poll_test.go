@@ -55,6 +55,10 @@ func testWriteKeepsOtherBridgesChange(t *testing.T, d *storetest.DB) {
 // factsDuringDeclaration accepts every dynamic account, and calls setFacts just before a declaration is stored.
 type factsDuringDeclaration struct{ setFacts func() }
 
+func (factsDuringDeclaration) Describe(string) (accounts.DynamicAccountInfo, error) {
+	return accounts.DynamicAccountInfo{}, nil
+}
+
 func (factsDuringDeclaration) CheckServable(context.Context, string) (string, error) { return "", nil }
 
 func (f factsDuringDeclaration) Admission() store.AdmissionFunc {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -55,6 +56,8 @@ type DynamicAccounts interface {
 	CheckServable(ctx context.Context, account string) (reason string, err error)
 	// Admission returns the check that a dynamic account must pass to be stored in the registry.
 	Admission() store.AdmissionFunc
+	// Describe returns what the limits of teams need to know about the dynamic account of a name.
+	Describe(account string) (DynamicAccountInfo, error)
 }
 
 // Directory tracks the connected agents and the running bridges.
@@ -100,6 +103,8 @@ type Options struct {
 	FindGroup func(ctx context.Context, name string) (string, error)
 	// GroupNames returns the names of all groups.
 	GroupNames func() []string
+	// LoadGroups reads the definitions of all groups. It is called only for the changes of a team.
+	LoadGroups func(ctx context.Context) ([]groupspec.Spec, error)
 	// Reconsider is called when accounts that were rejected because of a built-in account may have become acceptable.
 	// It may be nil.
 	Reconsider func()
@@ -162,7 +167,7 @@ type Registry struct {
 // directory tracks them. Declaration and Facts are replaced, never modified.
 type accountEntry struct {
 	Account
-	owner            string // identity that first declared the account, or ""
+	owner            string // result of ownerAfter, or ""
 	declarationBytes int    // size of the declaration
 	revision         uint64 // revision of the database row
 	lastWriteSeq     uint64 // value of Registry.writeSeq when this bridge last changed the account

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/dynamicapi"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -96,6 +97,10 @@ func (a *API) copyAccount(ctx context.Context, req accountRequest) *adminv1.Dyna
 		return denied
 	}
 	result := &adminv1.DynamicResult{Name: req.Name}
+	if admin.CallerFromContext(ctx).ActsForTeam() { // A copy is a migration, with credentials that are not the team's.
+		return a.DynamicHandler.RecordFailure(ctx, "dynamic.put", result,
+			fmt.Errorf("a team cannot copy an account from Clouddriver; %w", dynamic.ErrDeniedForTeam))
+	}
 	// Read the stored version (the origin) first, so that a concurrent change to the account is detected later.
 	origin, err := a.GetAccountOrigin(ctx, req.Name)
 	if err != nil {

@@ -46,6 +46,8 @@ type session struct {
 	RoleHint    string `json:"roleHint,omitempty"`
 	// ReadAccess is set only for a team role.
 	ReadAccess identity.ReadAccess `json:"read,omitzero"`
+	// HasTeamLimits is the field of the same identity.
+	HasTeamLimits bool `json:"teamLimits,omitempty"`
 	// LoginID identifies a single sign-on login across its refreshes.
 	LoginID string `json:"login,omitempty"`
 	// Refresh is set if the identity provider can extend the session beyond ExpiresAt.
@@ -55,7 +57,7 @@ type session struct {
 // newSession returns a session that stores a user's identity. It ends at endsAt, or earlier if the user's token does.
 func newSession(user identity.Identity, endsAt time.Time) session {
 	s := session{ExpiresAt: endsAt, UserName: user.Name, Role: user.Role, DisplayName: user.DisplayName,
-		RoleHint: user.RoleHint}
+		RoleHint: user.RoleHint, HasTeamLimits: user.HasTeamLimits}
 	if user.Role.IsLimited() {
 		s.ReadAccess = user.ReadAccess
 	}
@@ -71,7 +73,7 @@ func newSession(user identity.Identity, endsAt time.Time) session {
 
 func (s session) identity() identity.Identity {
 	return identity.Identity{Name: s.UserName, DisplayName: s.DisplayName, Role: s.Role, RoleHint: s.RoleHint,
-		Patterns: s.AccountPatterns, ReadAccess: s.ReadAccess}
+		Patterns: s.AccountPatterns, ReadAccess: s.ReadAccess, HasTeamLimits: s.HasTeamLimits}
 }
 
 // cookieName returns the name of the session cookie. The name includes the port, because browsers share cookies among

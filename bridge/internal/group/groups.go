@@ -22,6 +22,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/tasklease"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
+	"github.com/fairlead/fairlead/bridge/internal/operations/namespaces"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -107,11 +108,13 @@ func New(opts Options) *Groups {
 func (g *Groups) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error) {
 	spec, members, err := g.Directory.Resolve(account)
-	switch {
+	switch rejection := namespaces.RejectCommand(ctx, g.Directory.Accounts, members, op, opts.IsMutation); {
 	case err != nil:
 		return nil, err
 	case spec == nil:
-		return g.pool.Runner.Run(ctx, account, op, opts, output)
+		return namespaces.Guard{Next: g.pool.Runner, Accounts: g.Directory.Accounts}.Run(ctx, account, op, opts, output)
+	case rejection != nil:
+		return rejection, nil
 	case opts.IsMutation:
 		return g.deployer.RunCommand(ctx, spec, members, op, opts.Resumption, output)
 	}

@@ -82,6 +82,7 @@ func (r *TokenRule) Check() error {
 // has no Spinnaker roles.
 func (r *TokenRule) grant(id *Identity, claims tokenClaims) error {
 	id.Role = combineRoles(id.Role, r.Role)
+	id.HasTeamLimits = id.Role == RoleAccountManager && managesOnlyAsTeam(id.matchedRules)
 	if r.Role == RoleTeamViewer { // Another rule can make the user a manager of all Patterns.
 		id.ReadAccess.Patterns = sortedUnion(id.ReadAccess.Patterns, r.Accounts)
 	} else {

@@ -87,6 +87,10 @@ type Identity struct {
 	RulesConfigKey string
 	// Role is the role of a user. It is empty for agents.
 	Role Role
+	// HasTeamLimits is true for an account-manager whose role only adds up from a team-manager rule and other rules.
+	HasTeamLimits bool
+	// IssuerPatterns is TokenSpec.IssuerPatterns of an agent's token.
+	IssuerPatterns []string
 	// ReadAccess is what a team role can see in addition to the accounts that match Patterns.
 	ReadAccess ReadAccess
 	// RoleHint explains why a rule that might grant more permissions could not be applied. It is usually empty.
@@ -195,6 +199,9 @@ type TokenSpec struct {
 	MaxUses int
 	// Role, if set, makes the token an admin API token for a user instead of an enrollment token.
 	Role Role
+	// IssuerPatterns are the TeamPatterns of the user who creates an enrollment token. Its agents share that user's
+	// limits.
+	IssuerPatterns []string
 }
 
 // Validate returns an error if the spec is invalid.
@@ -259,6 +266,7 @@ func (t *TokenManager) generateAndStore(ctx context.Context, spec TokenSpec) (id
 		ID:              id,
 		Hash:            sha256.Sum256([]byte(secret)),
 		AccountPatterns: spec.Patterns,
+		IssuerPatterns:  spec.IssuerPatterns,
 		Description:     spec.Description,
 		MaxUses:         spec.MaxUses,
 		Role:            string(spec.Role),
@@ -423,7 +431,7 @@ func (t *TokenManager) toIdentity(k cachedToken) (Identity, error) {
 	t.recentlyUsedIDs[k.ID] = true
 	t.mu.Unlock()
 	return Identity{Name: "token " + k.ID, TokenID: k.ID, Patterns: k.AccountPatterns, Role: Role(k.Role),
-		Invalidated: k.done}, nil
+		IssuerPatterns: k.IssuerPatterns, Invalidated: k.done}, nil
 }
 
 // updateCache caches tokens that were read from the database, and returns a copy of the last one.

@@ -1,8 +1,11 @@
 package identity
 
 import (
+	"maps"
 	"slices"
+	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/namespaces"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -25,6 +28,8 @@ type Visibility struct {
 	// groups are the visible groups. They are not in known, because a group can have the name of a built-in or removed
 	// account, whose resources and history must stay hidden.
 	groups []string
+	// limited has the declarations of the visible accounts that exclude some namespaces.
+	limited map[string]*linkv1.Account
 }
 
 // Visibility returns what the user can see now, and reports whether that is known yet. It uses fleet only for a
@@ -37,9 +42,13 @@ func (i Identity) Visibility(fleet Fleet) (_ Visibility, isKnown bool) {
 	if !complete {
 		return Visibility{}, false
 	}
-	v := Visibility{patterns: sortedUnion(i.Patterns, i.ReadAccess.Patterns), known: map[string]bool{}}
+	v := Visibility{patterns: sortedUnion(i.Patterns, i.ReadAccess.Patterns), known: map[string]bool{},
+		limited: map[string]*linkv1.Account{}}
 	for _, d := range declarations {
 		v.known[d.GetName()] = glob.MatchAny(v.patterns, d.GetName()) || i.ReadAccess.hasReadPermission(d)
+		if v.known[d.GetName()] && namespaces.IsLimited(d) {
+			v.limited[d.GetName()] = d
+		}
 	}
 	for name, isVisible := range fleet.Groups(v.Includes) {
 		if _, isAccount := v.known[name]; isVisible {
@@ -68,6 +77,19 @@ func (v Visibility) Includes(name string) bool {
 
 // Excludes is the opposite of Includes.
 func (v Visibility) Excludes(name string) bool { return !v.Includes(name) }
+
+// IncludesTarget reports whether the resource that a record names is in the namespaces of its account. target has the
+// form "[VERB ]NAMESPACE/KIND NAME", as in the operation history and the audit log.
+func (v Visibility) IncludesTarget(account, target string) bool {
+	prefix, _, hasNamespace := strings.Cut(target, "/")
+	excludesTarget := func(d *linkv1.Account) bool {
+		return d != nil && (!hasNamespace || !namespaces.Allows(d, prefix[strings.LastIndex(prefix, " ")+1:]))
+	}
+	if slices.Contains(v.groups, account) { // The record does not list the members, so any account may be one.
+		return !slices.ContainsFunc(slices.Collect(maps.Values(v.limited)), excludesTarget)
+	}
+	return !excludesTarget(v.limited[account])
+}
 
 // IncludesAll reports whether an object that concerns all the names or patterns is visible. An object without names
 // concerns the whole installation.

@@ -40,6 +40,7 @@ type fixture struct {
 
 type allowAll struct{}
 
+func (allowAll) TeamPatterns() []string     { return nil }
 func (allowAll) DenialReason(string) string { return "" }
 
 func (allowAll) Subject() string { return "everyone" }

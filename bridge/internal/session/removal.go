@@ -27,10 +27,17 @@ func (a *actionRunner) removeAccounts(ctx context.Context, names []string) ([]*l
 	var retained []string
 	var retryErr error // Set if some removals must be retried.
 	for _, name := range names {
+		if sess.identity.ActsForTeam() && !registry.IsComplete() {
+			return verdicts, errors.New("accounts are not loaded yet")
+		}
 		verdict := &linkv1.AccountVerdict{Account: name, Accepted: true, Removed: true}
 		if !sess.identity.Allows(name) {
-			verdicts = append(verdicts, verdict)
-			verdict.Accepted, verdict.Reason = false, "this agent's identity does not allow the account"
+			verdict.Reason = "this agent's identity does not allow the account"
+		} else if sess.identity.ActsForTeam() {
+			verdict.Reason = registry.CheckTeamTakeover(name)
+		}
+		if verdict.GetReason() != "" {
+			verdicts, verdict.Accepted = append(verdicts, verdict), false
 			sess.recordRejection(rejectedRemoval, name, verdict.GetReason())
 			continue
 		}

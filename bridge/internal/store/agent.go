@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,6 +21,8 @@ type Agent struct {
 	Capability                              uint32
 	AccountPatterns                         []string
 	ConnectedAt                             int64
+	// IssuerPatterns is Token.IssuerPatterns of the agent's token.
+	IssuerPatterns []string
 	// DisconnectRequested is true if a user has requested that the session be closed, so that the agent reconnects.
 	DisconnectRequested bool
 	// DescriptionJSON is the agent's self-description (fairlead.link.v1.Agent as JSON). It is empty if the agent's
@@ -76,7 +77,9 @@ func (s *Store) ConnectedAgents(ctx context.Context) ([]Agent, error) {
 			a.Accounts = existing.Accounts
 		}
 		bySession[a.SessionID] = &a
-		return json.Unmarshal([]byte(patterns), &a.AccountPatterns)
+		var err error
+		a.AccountPatterns, a.IssuerPatterns, err = decodePatterns(patterns)
+		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list agents: %w", err)
@@ -166,7 +169,7 @@ func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
 	for part := range slices.Chunk(agents, maxStatementRows) {
 		var args []any
 		for _, a := range part {
-			patterns, err := json.Marshal(a.AccountPatterns)
+			patterns, err := encodePatterns(a.AccountPatterns, a.IssuerPatterns)
 			if err != nil {
 				return err
 			}

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"errors"
 	"fmt"
 )
@@ -13,7 +12,9 @@ type Token struct {
 	ID              string
 	Hash            [32]byte
 	AccountPatterns []string
-	Description     string
+	// IssuerPatterns are the account patterns of the team that created the token, or nil if no team did.
+	IssuerPatterns []string
+	Description    string
 	// MaxUses is how many distinct agent public keys may enroll with the token; 0 means no limit. UseCount is how many
 	// keys have enrolled, and is tracked only if there is a limit.
 	MaxUses, UseCount int
@@ -35,7 +36,7 @@ const tokenColumns = "id, hash, patterns, description, uses, (SELECT COUNT(*) FR
 
 // PutToken stores a new token that expires after ttl milliseconds, or never if ttl is 0.
 func (s *Store) PutToken(ctx context.Context, t Token, ttl int64) error {
-	patterns, err := json.Marshal(t.AccountPatterns)
+	patterns, err := encodePatterns(t.AccountPatterns, t.IssuerPatterns)
 	if err != nil {
 		return err
 	}
@@ -195,7 +196,8 @@ func scanToken(row interface{ Scan(...any) error }) (Token, error) {
 	if copy(t.Hash[:], hash) != len(t.Hash) {
 		return Token{}, fmt.Errorf("token %s: invalid hash length of %d bytes", t.ID, len(hash))
 	}
-	if err := json.Unmarshal([]byte(patterns), &t.AccountPatterns); err != nil {
+	var err error
+	if t.AccountPatterns, t.IssuerPatterns, err = decodePatterns(patterns); err != nil {
 		return Token{}, fmt.Errorf("token %s: patterns: %w", t.ID, err)
 	}
 	return t, nil

@@ -76,5 +76,11 @@ func (s *Service) applyDefinition(row *store.DynamicAccount, req ChangeRequest, 
 	if d.KeepKubeconfig {
 		return nil, nil
 	}
+	if err := checkTeamCredentials(req, d); err != nil {
+		return nil, err
+	}
+	if len(req.Team) == 0 {
+		row.Source = SourceOf(*row) // The team no longer owns the account.
+	}
 	return s.opts.Keyring.Encrypt(store.KubeconfigSecretPrefix+d.Name, d.Kubeconfig)
 }

@@ -250,7 +250,8 @@ func (s *Service) isDraining(row store.DynamicAccount, now time.Time) bool {
 // isAssigned reports whether an account is assigned to the session's agent.
 func (sess *sessionState) isAssigned(row store.DynamicAccount) bool {
 	return State(row.State).isAssigned() && row.Placement == sess.placement &&
-		(row.Zone == "" || row.Zone == sess.Agent.GetZone()) && sess.Identity.Allows(row.Name)
+		(row.Zone == "" || row.Zone == sess.Agent.GetZone()) && sess.Identity.Allows(row.Name) &&
+		(isTeamOwned(row) || !sess.Identity.ActsForTeam())
 }
 
 // revisionToSend returns the revision of an account to send to the session's agent now, or 0 if there is none.

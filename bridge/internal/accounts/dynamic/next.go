@@ -211,14 +211,19 @@ func eligiblePlacements(a Account, agents []store.Agent) []string {
 
 // isEligible reports whether an agent's identity and zone allow it to serve the account.
 func isEligible(a Account, agent store.Agent) bool {
-	return (a.Zone == "" || agent.Zone == a.Zone) && glob.MatchAny(agent.AccountPatterns, a.Name)
+	return (a.Zone == "" || agent.Zone == a.Zone) && isAuthorized(a, agent)
+}
+
+// isAuthorized reports whether an agent's identity may receive the account's kubeconfig.
+func isAuthorized(a Account, agent store.Agent) bool {
+	return glob.MatchAny(agent.AccountPatterns, a.Name) && (a.IsTeamOwned || len(agent.IssuerPatterns) == 0)
 }
 
 // noAgentReason explains why no agent is eligible for the account, and how to fix that.
 func noAgentReason(a Account, agents []store.Agent) string {
 	var zones []string
 	for _, agent := range agents {
-		if glob.MatchAny(agent.AccountPatterns, a.Name) {
+		if isAuthorized(a, agent) {
 			zones = append(zones, fmt.Sprintf("%q", agent.Zone))
 		}
 	}
@@ -226,6 +231,11 @@ func noAgentReason(a Account, agents []store.Agent) string {
 	switch {
 	case len(agents) == 0:
 		return "no agent is connected"
+	case len(zones) == 0 && slices.ContainsFunc(agents, func(agent store.Agent) bool {
+		return glob.MatchAny(agent.AccountPatterns, a.Name)
+	}):
+		return fmt.Sprintf("the agents for account %q have tokens from a team, which did not supply its kubeconfig; "+
+			"an operator or account-manager must create an agent's enrollment token", a.Name)
 	case len(zones) > 0:
 		return fmt.Sprintf("no agent is connected in zone %q; the agents authorized for account %q are in zone %s",
 			a.Zone, a.Name, strings.Join(slices.Compact(zones), ", "))

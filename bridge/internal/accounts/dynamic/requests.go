@@ -43,6 +43,8 @@ type ChangeRequest struct {
 	Origin string
 	// UpdateSource makes Import also store Source for an existing, unchanged account.
 	UpdateSource bool
+	// Team has the requester's account patterns if the limits of team roles apply.
+	Team []string
 	// DryRun returns the result without applying the change.
 	DryRun bool
 }
@@ -77,6 +79,13 @@ func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, acti
 	due := noTimer
 	if activate {
 		row.State, due = string(ToMigrate), 0
+	}
+	if len(req.Team) > 0 {
+		row.Source = teamSourcePrefix + row.Source
+	}
+	if err := cmp.Or(checkTeamCredentials(req, d),
+		s.checkTeamChange(ctx, req, store.DynamicAccount{}, row)); err != nil {
+		return store.DynamicAccount{}, err
 	}
 	if req.DryRun {
 		return row, nil
@@ -176,7 +185,7 @@ func (s *Service) updateWithRetry(ctx context.Context, req ChangeRequest, name s
 		if err != nil {
 			return row, err
 		}
-		if err := s.checkZoneChange(row, next); err != nil {
+		if err := cmp.Or(s.checkTeamChange(ctx, req, row, next), s.checkZoneChange(row, next)); err != nil {
 			return row, err
 		}
 		if !r.Changed && next.Zone == row.Zone && next.ImportedFrom == row.ImportedFrom || req.DryRun {
@@ -210,7 +219,7 @@ func (s *Service) checkZoneChange(row, next store.DynamicAccount) error {
 	if next.Zone == row.Zone || State(row.State) != Active || len(agents) == 0 {
 		return nil
 	}
-	if reason := CheckPlacement(row.Name, next.Zone, agents); reason != "" {
+	if reason := checkPlacement(accountFromRow(next), agents); reason != "" {
 		return fmt.Errorf("account %q: zone %q: %s: %w", row.Name, next.Zone, reason, ErrNoEligibleAgent)
 	}
 	return nil

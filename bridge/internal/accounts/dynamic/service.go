@@ -37,6 +37,7 @@ const (
 
 // Registry is the part of accounts.Registry that a Service uses.
 type Registry interface {
+	HasForeignGroup(ctx context.Context, team []string, candidates ...accounts.Candidate) (bool, error)
 	Get(name string) (accounts.Account, bool)
 	IsComplete() bool
 	Changed() <-chan struct{}

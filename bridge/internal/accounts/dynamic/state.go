@@ -115,6 +115,8 @@ type Account struct {
 	State State
 	// Zone restricts the account to the agents in one zone. An empty zone allows any agent.
 	Zone string
+	// IsTeamOwned is true if a team supplied the kubeconfig. Only then may an agent with a team's token receive it.
+	IsTeamOwned bool
 	// Placement is the current or last placement. Agent is the agent that last declared the account.
 	Placement, Agent string
 	Revision         uint64

@@ -27,6 +27,7 @@ func accountFromRow(row store.DynamicAccount) Account {
 		Name:             row.Name,
 		State:            State(row.State),
 		Zone:             row.Zone,
+		IsTeamOwned:      isTeamOwned(row),
 		Placement:        row.Placement,
 		Agent:            row.Agent,
 		Revision:         row.Revision,

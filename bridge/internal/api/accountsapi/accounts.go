@@ -36,6 +36,8 @@ type Registry interface {
 	// WaitingForArmory returns the accounts that are paused because the Armory Scale Agent serves them.
 	WaitingForArmory() map[string]time.Time
 	ReleasedAccounts() map[string]time.Time
+	// CheckTeamTakeover returns the reason why a team role must not remove an account, or "".
+	CheckTeamTakeover(name string) string
 	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
 }
 
@@ -239,6 +241,10 @@ func (l *AccountsHandler) RemoveAccount(ctx context.Context,
 		return nil, connect.NewError(connect.CodeFailedPrecondition,
 			fmt.Errorf("account %q is a dynamic account; delete its definition with \"fairlead account remove %s --yes\"",
 				name, shell.Quote(name)))
+	}
+	caller := admin.CallerFromContext(ctx)
+	if reason := l.Registry.CheckTeamTakeover(name); reason != "" && caller.ActsForTeam() {
+		return nil, caller.PermissionError(reason)
 	}
 	deleted, found, err := l.Registry.Remove(ctx, name)
 	if err != nil {

@@ -172,14 +172,14 @@ func canRevokeToken(c Caller, _ *adminv1.RevokeTokenRequest) (bool, string) {
 }
 
 func canApplyMigration(c Caller, r *adminv1.ApplyMigrationRequest) (bool, string) {
-	return c.CanGrant(r.GetScope().GetAccounts()), migrationPermissionMessage
+	return !c.ActsForTeam() && c.CanGrant(r.GetScope().GetAccounts()), migrationPermissionMessage
 }
 
 // canRollBackMigration allows every manager to name a whole wave. A wave can contain accounts of several managers, so
 // the handler checks the permission for each account.
 func canRollBackMigration(c Caller, r *adminv1.RollbackMigrationRequest) (bool, string) {
 	isWholeWave := r.GetWave() != 0 && len(r.GetAccounts()) == 0
-	return c.IsOperator() || isWholeWave && c.isOperatorOrManager() || c.CanGrant(r.GetAccounts()),
+	return !c.ActsForTeam() && (isWholeWave && c.isOperatorOrManager() || c.CanGrant(r.GetAccounts())),
 		migrationPermissionMessage
 }
 

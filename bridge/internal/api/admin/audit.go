@@ -64,6 +64,8 @@ const (
 	auditWriteTimeout = 5 * time.Second
 	maxAuditEntries   = 1000
 	maxTargetLength   = 512
+	// executeAction is the action of a kubectl command, whose detail is its verb and target.
+	executeAction = "account.execute"
 	// auditSearchTimeout limits the search for the entries that a team role can see.
 	auditSearchTimeout = 20 * time.Second
 )
@@ -160,7 +162,8 @@ func (a *Auditor) listVisibleEntries(ctx context.Context, filter store.AuditFilt
 			return nil, err
 		}
 		for _, e := range page {
-			if filter.BeforeID = e.ID; visibility.IncludesAll(accountsOfEntry(e)) {
+			if filter.BeforeID = e.ID; visibility.IncludesAll(accountsOfEntry(e)) &&
+				(e.Action != executeAction || CanViewTarget(ctx, e.Target, e.Actor, e.Detail)) {
 				list = append(list, e)
 			}
 		}

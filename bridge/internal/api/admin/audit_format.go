@@ -45,7 +45,7 @@ func describeRequest(procedure string, request any) (action, target, detail stri
 	case *adminv1.DiffManifestsRequest:
 		return "account.diff", m.GetAccount(), ""
 	case *adminv1.ExecuteRequest:
-		return "account.execute", m.GetAccount(), ""
+		return executeAction, m.GetAccount(), ""
 	case *adminv1.FreezeAccountsRequest:
 		return "account.freeze", join(m.GetPatterns()),
 			fmt.Sprintf("until=%s reason=%s", m.GetUntil().AsTime().Format(time.RFC3339), m.GetReason())

@@ -18,6 +18,12 @@ func VisibilityFromContext(ctx context.Context) identity.Visibility {
 	return identity.FullVisibility()
 }
 
+// CanViewTarget reports whether the caller may see which resource of a visible account a record concerns. A team role
+// sees the resources in the account's namespaces, and those that it has named itself.
+func CanViewTarget(ctx context.Context, account, actor, target string) bool {
+	return actor == CallerFromContext(ctx).Actor() || VisibilityFromContext(ctx).IncludesTarget(account, target)
+}
+
 // authorizeScope returns an error if the caller has a team role and the handler of action cannot limit its response.
 func (a *Auditor) authorizeScope(ctx context.Context, action string, isScopeAware bool) error {
 	caller := CallerFromContext(ctx)

@@ -133,7 +133,8 @@ func (d *DynamicAccountsHandler) PutAccount(ctx context.Context, content []byte,
 		result.Code, result.Reason = CodeInvalid, err.Error()
 		return result
 	}
-	req := dynamic.ChangeRequest{Actor: admin.CallerFromContext(ctx).Actor(), Source: opts.Source,
+	caller := admin.CallerFromContext(ctx)
+	req := dynamic.ChangeRequest{Actor: caller.Actor(), Team: caller.TeamPatterns(), Source: opts.Source,
 		Origin: opts.Origins[definition.Name], DryRun: opts.DryRun}
 	var row store.DynamicAccount
 	created := true
@@ -143,7 +144,7 @@ func (d *DynamicAccountsHandler) PutAccount(ctx context.Context, content []byte,
 		row, created, err = d.Accounts.CreateOrUpdate(ctx, req, definition, opts.Activate)
 	}
 	if err != nil {
-		return SetResultError(result, err)
+		return d.RecordFailure(ctx, "dynamic.put", result, err)
 	}
 	result.Code, result.Account = CodeUpdated, toProto(row)
 	if created {
@@ -164,12 +165,24 @@ func (d *DynamicAccountsHandler) CheckPermission(ctx context.Context, action, na
 	return &adminv1.DynamicResult{Name: name, Code: CodeDenied, Reason: err.Error()}
 }
 
+// RecordFailure is like SetResultError, but also records a denial in the audit log.
+func (d *DynamicAccountsHandler) RecordFailure(ctx context.Context, action string, r *adminv1.DynamicResult,
+	err error) *adminv1.DynamicResult {
+	if errors.Is(err, dynamic.ErrDeniedForTeam) {
+		d.Audit.Record(ctx, &admin.AccessDecision{Action: action, Target: r.GetName()},
+			connect.NewError(connect.CodePermissionDenied, err))
+	}
+	return SetResultError(r, err)
+}
+
 // SetResultError sets the code and reason of r from a service error, and returns r.
 func SetResultError(r *adminv1.DynamicResult, err error) *adminv1.DynamicResult {
 	r.Reason = err.Error()
 	switch {
 	case errors.Is(err, dynamic.ErrExists), errors.Is(err, dynamic.ErrNameInUse):
 		r.Code = CodeExists
+	case errors.Is(err, dynamic.ErrDeniedForTeam):
+		r.Code = CodeDenied
 	case errors.Is(err, dynamic.ErrNotFound):
 		r.Code = CodeNotFound
 	case errors.Is(err, dynamic.ErrDanglingReference):
@@ -205,12 +218,12 @@ func (d *DynamicAccountsHandler) TransitionAccounts(ctx context.Context, names [
 				continue
 			}
 		}
-		row, err := d.Accounts.Transition(ctx, dynamic.ChangeRequest{Actor: admin.CallerFromContext(ctx).Actor(),
-			DryRun: dryRun},
-			name, kind, zone)
+		caller := admin.CallerFromContext(ctx)
+		req := dynamic.ChangeRequest{Actor: caller.Actor(), Team: caller.TeamPatterns(), DryRun: dryRun}
+		row, err := d.Accounts.Transition(ctx, req, name, kind, zone)
 		result := &adminv1.DynamicResult{Name: name}
 		if err != nil {
-			results = append(results, SetResultError(result, err))
+			results = append(results, d.RecordFailure(ctx, "dynamic."+string(kind), result, err))
 			continue
 		}
 		result.Code, result.Account = CodeStateChanged, toProto(row)
@@ -303,7 +316,7 @@ func toProto(row store.DynamicAccount) *adminv1.DynamicAccount {
 		Definition: row.Definition,
 		Revision:   row.Revision,
 		Failures:   uint32(row.FailureCount),
-		Source:     publicSource(row.Source),
+		Source:     publicSource(dynamic.SourceOf(row)),
 		Created:    respond.TimestampFromMillis(row.CreatedAt),
 		Since:      respond.TimestampFromMillis(row.StateChangedAt),
 	}

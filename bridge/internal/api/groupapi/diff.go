@@ -62,7 +62,8 @@ func (g *GroupsHandler) GetGroupDrift(ctx context.Context,
 // withCaller returns a context whose operations are recorded for, and impersonate, the caller of the admin API.
 func withCaller(ctx context.Context) context.Context {
 	caller := admin.CallerFromContext(ctx)
-	return call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
+	return call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName,
+		IsTeam: caller.ActsForTeam()})
 }
 
 func comparisonError(err error) error {

@@ -55,7 +55,8 @@ func (o *OperationsHandler) Execute(ctx context.Context, r *connect.Request[admi
 	// operation history reads the context.
 	caller := admin.CallerFromContext(ctx)
 	op.Caller = &linkv1.Caller{User: caller.Name}
-	ctx = call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
+	ctx = call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName,
+		IsTeam: caller.ActsForTeam()})
 	ctx, verb, target := operations.VerbAndTarget(ctx, op)
 	c.Detail = strings.TrimSpace(verb + " " + target)
 	timeout := time.Duration(min(m.GetTimeoutMs(), uint64(maxExecuteTimeout.Milliseconds()))) * time.Millisecond

@@ -105,6 +105,10 @@ func (o *OperationsHandler) ListOperations(ctx context.Context,
 	}
 	response := &adminv1.ListOperationsResponse{}
 	for i := range list {
+		// Keep the entry, because clients count entries to find the next page.
+		if op := &list[i]; !admin.CanViewTarget(ctx, op.Account, op.User, op.Target) {
+			op.Target, op.Reason, op.Digest = "(hidden)", "", nil
+		}
 		response.Operations = append(response.Operations, operationToProto(&list[i]))
 	}
 	return connect.NewResponse(response), nil

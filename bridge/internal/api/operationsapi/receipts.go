@@ -61,6 +61,9 @@ func (s *ReceiptsHandler) ListReceipts(ctx context.Context,
 	}
 	response := &adminv1.ListReceiptsResponse{Filtered: filter.Execution+filter.Application+filter.Group != ""}
 	for i := range list {
+		if !admin.CanViewTarget(ctx, list[i].Account, list[i].User, list[i].Target) {
+			continue
+		}
 		line, err := receipt.Sign(&list[i], key)
 		if err != nil {
 			return nil, connect.NewError(connect.CodeInternal, err)

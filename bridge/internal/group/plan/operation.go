@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"encoding/json"
 
 	"google.golang.org/protobuf/proto"
@@ -30,6 +31,26 @@ func manifestsOf(op *linkv1.Operation) (manifestInput, bool) {
 func Manifests(op *linkv1.Operation) []byte {
 	s, _ := manifestsOf(op)
 	return s.manifests
+}
+
+// ChangedObjects returns the objects that an operation may change, regardless of its label selector. It returns an
+// error for a read.
+func ChangedObjects(op *linkv1.Operation) (refs []Ref, err error) {
+	source, hasManifests := manifestsOf(op)
+	if !hasManifests {
+		ref, err := targetRef(op)
+		if err != nil {
+			return nil, err
+		}
+		return []Ref{ref}, nil
+	}
+	manifests, err := DecodeManifests(source.manifests)
+	for _, manifest := range manifests {
+		ref := manifest.Ref()
+		ref.Namespace = cmp.Or(ref.Namespace, source.namespace)
+		refs = append(refs, ref)
+	}
+	return refs, err
 }
 
 // WithManifest returns a copy of an apply, create or replace operation in which manifest replaces the original

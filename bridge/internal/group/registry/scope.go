@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/namespaces"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -156,7 +157,13 @@ func (d *Directory) ValidateScope(ctx context.Context, member string, p *plan.Pl
 	if allowed.isUnrestricted() {
 		return nil
 	}
+	isTeam := call.CallerOf(ctx).IsTeam
 	for _, step := range p.AllSteps() {
+		if isTeam {
+			if err := namespaces.CheckObject(account, step.Ref); err != nil {
+				return err
+			}
+		}
 		// Allow an empty namespace, as Clouddriver does for a single account. The resource is then cluster-scoped, or
 		// it goes to the default namespace of the member's kubeconfig.
 		if namespace := step.Ref.Namespace; namespace != "" && !allowed.allowsNamespace(namespace) {

@@ -16,6 +16,9 @@ type Caller struct {
 	// Access limits the members that a Spinnaker user can reach through a group. It is nil for users of the admin API,
 	// which has its own roles, and for older plugins. It is not stored, because each call brings the current value.
 	Access *clouddriverv1.UserAccess `json:"-"`
+	// IsTeam is true for a team role of the admin API, which must stay within the namespaces of each account. It is
+	// stored, so that the limit also applies to a rollback that resumes later.
+	IsTeam bool `json:",omitempty"`
 	// IsDeck is true for a read whose result is only displayed. Such a read does not wait for a disconnected agent, and
 	// its result may omit clusters.
 	IsDeck bool `json:"-"`

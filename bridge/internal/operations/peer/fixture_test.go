@@ -73,6 +73,7 @@ func (s observedStream) RecvMsg(m any) error {
 
 type allowAll struct{}
 
+func (allowAll) TeamPatterns() []string     { return nil }
 func (allowAll) DenialReason(string) string { return "" }
 
 func (allowAll) Subject() string { return "everyone" }

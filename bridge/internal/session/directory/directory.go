@@ -121,6 +121,8 @@ type Identity interface {
 	Subject() string
 	// AccountPatterns returns the patterns of the accounts that the agent may serve.
 	AccountPatterns() []string
+	// TeamPatterns returns the account patterns of the team that issued the agent's token, or nil.
+	TeamPatterns() []string
 }
 
 // AddSession records an agent's session on this bridge. closeSession must end the session without blocking, so that the
@@ -142,6 +144,7 @@ func (d *Directory) AddSession(id string, agent *linkv1.Agent, identity Identity
 		Version:         agent.GetVersion(),
 		Capability:      agent.GetCapability(),
 		AccountPatterns: identity.AccountPatterns(),
+		IssuerPatterns:  identity.TeamPatterns(),
 		ConnectedAt:     time.Now().UnixMilli(),
 		DescriptionJSON: description,
 		HasAgentRow:     true,

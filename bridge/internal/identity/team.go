@@ -1,0 +1,31 @@
+package identity
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/internal/glob"
+)
+
+// TeamPatterns returns the account patterns of the team for which a manager or an agent acts, or nil if the limits of
+// team roles do not apply. Those limits keep a team within its accounts' namespaces, out of other groups, and away
+// from credentials that it did not supply.
+func (i Identity) TeamPatterns() []string {
+	if i.Role == RoleTeamManager || i.HasTeamLimits {
+		return i.Patterns
+	}
+	return i.IssuerPatterns
+}
+
+// ActsForTeam reports whether the limits of team roles apply. See TeamPatterns.
+func (i Identity) ActsForTeam() bool { return len(i.TeamPatterns()) > 0 }
+
+// managesOnlyAsTeam reports whether a team-manager rule grants a pattern that no account-manager rule covers.
+func managesOnlyAsTeam(rules []*TokenRule) bool {
+	patterns := map[Role][]string{}
+	for _, r := range rules {
+		patterns[r.Role] = append(patterns[r.Role], r.Accounts...)
+	}
+	return slices.ContainsFunc(patterns[RoleTeamManager], func(pattern string) bool {
+		return !glob.MatchAny(patterns[RoleAccountManager], pattern)
+	})
+}

@@ -1,0 +1,45 @@
+package namespaces
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// Guard is a call.Runner for single accounts that rejects the commands that RejectCommand rejects.
+type Guard struct {
+	Next     call.Runner
+	Accounts call.Accounts
+}
+
+// Run implements call.Runner.
+func (g Guard) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
+	output io.Writer) (*linkv1.Outcome, error) {
+	if rejection := RejectCommand(ctx, g.Accounts, []string{account}, op, opts.IsMutation); rejection != nil {
+		return rejection, nil
+	}
+	return g.Next.Run(ctx, account, op, opts, output)
+}
+
+// RejectCommand returns a failed outcome if the caller has a team role and a command leaves the namespaces of any named
+// account. Otherwise it returns nil.
+func RejectCommand(ctx context.Context, accounts call.Accounts, names []string, op *linkv1.Operation,
+	isMutation bool) *linkv1.Outcome {
+	if !call.CallerOf(ctx).IsTeam {
+		return nil
+	}
+	for _, name := range names {
+		err := fmt.Errorf("cannot check the namespaces of account %q: account not found", name)
+		if account, found := accounts.Find(ctx, name); found {
+			err = checkCommand(account, op, isMutation)
+		}
+		if err != nil {
+			return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
+				Cause: linkv1.Failure_CAUSE_CLIENT, Message: "the command was not run: " + err.Error()}}}
+		}
+	}
+	return nil
+}
