@@ -1,7 +1,12 @@
 package identity
 
 import (
+	"crypto/sha256"
+	"crypto/tls"
+	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,6 +60,10 @@ func TestRestore_IsDetectedOnce(t *testing.T) {
 	})
 	must.NoError(t, p.env.Start(ctx, "agent", 0))
 	expectRestores(2)
+	out, _ := p.run(p.cli, "--bridge", p.env.Bridges[0].Admin, "--token-file", p.env.Bridges[0].AdminTokenFile, "doctor")
+	if !strings.Contains(out, "a restore of the database was detected") {
+		t.Errorf("the doctor does not report the restore: %s", out)
+	}
 }
 
 // awaitRecordedSession waits until the first bridge has a session that other bridges can see.
@@ -72,4 +81,67 @@ func (p *fixture) awaitRecordedSession() {
 		return db.QueryRowContext(p.t.Context(), "SELECT COUNT(*) FROM fairlead_agent WHERE session = ?",
 			status.Msg.GetSessions()[0].GetSession()).Scan(&count) == nil && count > 0
 	})
+}
+
+func TestRestore_DoesNotShareJoinToken(t *testing.T) {
+	p, ctx := newFixture(t), t.Context()
+	bridge := p.env.Bridges[0]
+	id, token := p.createToken(1, "joined")
+	start := func(dir string) *process {
+		return p.startAgent(bridge.Agents, combine(withToken(t, token), func(config map[string]any) {
+			section(config, "clouddriver", "auth")["certificateFile"] = filepath.Join(dir, "certificate.pem")
+		}), "joined")
+	}
+	const refusal = "another agent has already used it"
+	originalDir, copyDir := t.TempDir(), t.TempDir()
+	restore := backup.Take(t, p.env.MySQL.DSN)
+	original := start(originalDir)
+	original.awaitOutput("msg=attached")
+
+	// The original stays connected during the restore, and binds the token again without reconnecting.
+	restore()
+	must.Eventually(t, waitTimeout, "the token is bound again", func() bool {
+		list, err := p.admin.ListTokens(ctx, connect.NewRequest(&adminv1.ListTokensRequest{}))
+		return err == nil && slices.ContainsFunc(list.Msg.GetTokens(), func(t *adminv1.Token) bool {
+			return t.GetId() == id && t.GetUsed() == 1
+		})
+	})
+	copied := start(copyDir)
+	copied.awaitOutput(refusal)
+	copied.stop()
+
+	// The original is offline during the second restore, so the copy enrolls first.
+	original.stop()
+	must.NoError(t, p.env.Stop(ctx, "bridge", 0, false))
+	restore()
+	must.NoError(t, p.env.Start(ctx, "bridge", 0))
+	copied = start(copyDir)
+	copied.awaitOutput("msg=attached")
+	start(originalDir).awaitOutput("msg=attached")
+	copied.awaitOutput(refusal)
+	for _, command := range []string{"status", "doctor"} {
+		p.eventually(func() error {
+			out, _ := p.run(p.cli, "--bridge", bridge.Admin, "--token-file", bridge.AdminTokenFile, command)
+			out = strings.Join(strings.Fields(out), " ")
+			for _, want := range []string{"accepted: " + describeAgent(t, originalDir),
+				"refused: " + describeAgent(t, copyDir), "token revoke " + id} {
+				if !strings.Contains(out, want) {
+					return fmt.Errorf("%s does not show %s: %s", command, want, out)
+				}
+			}
+			return nil
+		})
+	}
+}
+
+// describeAgent returns how the bridge names the agent whose certificate is in dir.
+func describeAgent(t *testing.T, dir string) string {
+	t.Helper()
+	name, err := os.Hostname()
+	must.NoError(t, err)
+	file := filepath.Join(dir, "certificate.pem")
+	pair, err := tls.LoadX509KeyPair(file, file)
+	must.NoError(t, err)
+	hash := sha256.Sum256(pair.Leaf.RawSubjectPublicKeyInfo)
+	return fmt.Sprintf("agent %q (key %x,", name, hash[:4])
 }

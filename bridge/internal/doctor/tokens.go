@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/humantime"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -17,10 +18,17 @@ import (
 // presents its token only when it renews its certificate, which it does once in this period.
 const rejectionReportPeriod = 24 * time.Hour
 
+// restoreReportPeriod is how long a restore is reported.
+const restoreReportPeriod = 24 * time.Hour
+
 // TokensStatus holds all tokens, or the error from listing them.
 type TokensStatus struct {
 	List []*adminv1.Token
-	Err  error
+	// Shared lists the join tokens with which too many agents have enrolled.
+	Shared []identity.SharedToken
+	// LastRestore is when a restore of the database was last detected, or zero.
+	LastRestore time.Time
+	Err         error
 }
 
 func tokenChecks() []check {
@@ -41,6 +49,12 @@ func tokenChecks() []check {
 }
 
 func checkTokens(_ context.Context, env *checkInput) (findings []Finding) {
+	findings = SharedTokenFindings(env.Tokens.Shared, env.Now)
+	if at := env.Tokens.LastRestore; env.Now.Sub(at) < restoreReportPeriod {
+		findings = append(findings, warningFinding(reasoncode.Unauthorized, "a restore of the database was detected "+
+			humantime.FormatAgo(at, env.Now)+", so tokens that were revoked after the backup can be valid again",
+			`run "fairlead token list", revoke them again, and complete the steps in docs/administer/backup.md`)...)
+	}
 	byState := map[identity.TokenState][]string{}
 	for _, t := range env.Tokens.List {
 		state, name := identity.StateOfToken(t, env.Now), t.GetId()+" for "+english.List(t.GetAccounts(), 1)
@@ -65,5 +79,28 @@ func checkTokens(_ context.Context, env *checkInput) (findings []Finding) {
 	report(identity.TokenPermanent, reasoncode.NeverExpires,
 		"anyone who has a copy of these permanent tokens can connect an agent",
 		rejoin+`; for an agent with several accounts, see "Rotate a token" in docs/secure/agent-identity.md`)
+	return findings
+}
+
+// SharedTokenFindings returns a finding for each of the first shared tokens. It stays until the token is revoked,
+// because the refused agents had access to its accounts.
+func SharedTokenFindings(tokens []identity.SharedToken, now time.Time) (findings []Finding) {
+	describe := func(keys []store.TokenKey) string {
+		var agents []string
+		for _, key := range keys {
+			agents = append(agents, fmt.Sprintf("agent %q (key %.4x, enrolled %s)", truncate.Text(key.Agent, 63), key.Hash,
+				humantime.FormatAgo(time.UnixMilli(key.EnrolledAt), now)))
+		}
+		return summarizeNames(agents)
+	}
+	for _, t := range tokens[:min(len(tokens), maxListedNames)] {
+		findings = append(findings, Finding{Level: Fault, Code: reasoncode.Unauthorized,
+			Text: fmt.Sprintf("too many agents enrolled with the join token %s for %s after a database restore; "+
+				"accepted: %s; now refused: %s", t.ID, english.List(t.AccountPatterns, 1), describe(t.Accepted),
+				describe(t.Refused)),
+			Fix: fmt.Sprintf(`run "%s" with the account's previous flags, apply the output to the correct cluster, `+
+				`and run "fairlead token revoke %s"; replace any Secret that was deployed to the account since the restore`,
+				identity.JoinCommand, t.ID)})
+	}
 	return findings
 }

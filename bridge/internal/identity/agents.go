@@ -82,6 +82,9 @@ func (a *AgentAuthenticator) identifyByCertificate(ctx context.Context, chain []
 		tokenID, err := authority.verifyClientCertificate(leaf, agentURIHost, now)
 		if err == nil {
 			id, err := a.cfg.Tokens.AgentIdentity(ctx, tokenID)
+			if err == nil {
+				id.CheckKey, err = a.cfg.Tokens.admitKey(ctx, keyOfCertificate(leaf, tokenID))
+			}
 			id.Name = "certificate of token " + tokenID
 			return id, err
 		}

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
@@ -146,7 +147,7 @@ func newAgentCertificate(t *testing.T, a *Authority, now time.Time) *x509.Certif
 	if err != nil {
 		t.Fatal(err)
 	}
-	der, err := a.issueAgentCertificate("token", &key.PublicKey, now)
+	der, err := a.issueAgentCertificate(store.TokenKey{TokenID: "token"}, &key.PublicKey, now)
 	if err != nil {
 		t.Fatal(err)
 	}

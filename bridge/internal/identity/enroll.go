@@ -18,6 +18,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
@@ -71,26 +72,30 @@ func (a *AgentAuthenticator) Enroll(ctx context.Context, e EnrollRequest) (Enrol
 		return EnrollResult{}, &AuthError{Reason: err.Error(), MalformedRequest: true}
 	}
 	key := sha256.Sum256(request.RawSubjectPublicKeyInfo)
-	var id Identity
+	// Check the certificate first, because that records its key again if a database restore has removed it.
+	id, renewalErr := a.authenticateRenewal(ctx, authority, e, request)
 	var tokenRejection string
-	if e.Token != "" {
+	if err = renewalErr; e.Token != "" {
+		renewed := id
 		id, err = a.cfg.Tokens.Redeem(ctx, e.Token, key, e.PersistsCertificate, e.AgentName)
-		// If the token is expired or used up, authenticate the agent by its existing certificate instead. The token's
-		// record of this agent's enrollment may have been lost in a database restore, or an outdated manifest
-		// may have been applied over a working agent.
-		if r := (*AuthError)(nil); errors.As(err, &r) && r.enrollmentClosed && len(e.Certificate) > 0 {
-			if renewed, renewErr := a.authenticateRenewal(ctx, authority, e.Certificate, request); renewErr == nil {
-				id, tokenRejection, err = renewed, r.Reason, nil
-			}
+		// If the token is expired or used up, keep the identity of the existing certificate. An outdated manifest may
+		// have been applied over a working agent.
+		if r := (*AuthError)(nil); errors.As(err, &r) && r.enrollmentClosed && renewalErr == nil {
+			id, tokenRejection, err = renewed, r.Reason, nil
 		}
-	} else {
-		id, err = a.authenticateRenewal(ctx, authority, e.Certificate, request)
 	}
 	if err != nil {
 		return EnrollResult{}, err
 	}
-	now := time.Now()
-	der, err := authority.issueAgentCertificate(id.TokenID, request.PublicKey, now)
+	keys, err := a.cfg.Tokens.loadKeys(ctx, id.TokenID)
+	if err != nil {
+		return EnrollResult{}, err
+	}
+	enrollment := store.TokenKey{TokenID: id.TokenID}
+	if i := indexOfKey(keys, key[:]); i >= 0 {
+		enrollment = keys[i]
+	}
+	der, err := authority.issueAgentCertificate(enrollment, request.PublicKey, time.Now())
 	if err != nil {
 		return EnrollResult{}, fmt.Errorf("cannot issue agent certificate: %w", err)
 	}
@@ -101,12 +106,12 @@ func (a *AgentAuthenticator) Enroll(ctx context.Context, e EnrollRequest) (Enrol
 // authenticateRenewal authenticates a renewal request by the agent's previous certificate. The built-in CA must have
 // issued that certificate, and its key must match the request. Expired certificates are accepted, because an agent may
 // have been offline for a long time. Access can still be withdrawn by revoking the token.
-func (a *AgentAuthenticator) authenticateRenewal(ctx context.Context, authority *Authority, der []byte,
+func (a *AgentAuthenticator) authenticateRenewal(ctx context.Context, authority *Authority, e EnrollRequest,
 	request *x509.CertificateRequest) (Identity, error) {
-	if len(der) == 0 {
+	if len(e.Certificate) == 0 {
 		return Identity{}, ErrUnauthenticated
 	}
-	c, err := x509.ParseCertificate(der)
+	c, err := x509.ParseCertificate(e.Certificate)
 	if err != nil {
 		return Identity{}, authErrorf("cannot parse the certificate to renew: %v", err)
 	}
@@ -117,7 +122,17 @@ func (a *AgentAuthenticator) authenticateRenewal(ctx context.Context, authority 
 	if string(c.RawSubjectPublicKeyInfo) != string(request.RawSubjectPublicKeyInfo) {
 		return Identity{}, authErrorf("the certificate to renew does not match the key in the signing request")
 	}
-	return a.cfg.Tokens.AgentIdentity(ctx, tokenID)
+	id, err := a.cfg.Tokens.AgentIdentity(ctx, tokenID)
+	if err != nil {
+		return Identity{}, err
+	}
+	key := keyOfCertificate(c, tokenID)
+	key.Agent = truncate.Bytes(e.AgentName, 255)
+	if err := a.cfg.Tokens.restoreKey(ctx, key); err != nil {
+		return Identity{}, err
+	}
+	_, err = a.cfg.Tokens.checkKey(key)
+	return id, err
 }
 
 // maxCSRBytes limits how much input from unauthenticated callers is parsed.
@@ -149,27 +164,34 @@ func parseCSR(der []byte) (*x509.CertificateRequest, error) {
 }
 
 // issueAgentCertificate issues a certificate for an agent's public key.
-func (a *Authority) issueAgentCertificate(tokenID string, key any, now time.Time) ([]byte, error) {
-	return a.issueClientCertificate(agentURIHost, tokenID, key, agentCertificateTTL, now)
+func (a *Authority) issueAgentCertificate(enrollment store.TokenKey, key any, now time.Time) ([]byte, error) {
+	uri := clientURI(agentURIHost, enrollment.TokenID)
+	if enrollment.EnrolledAt != 0 {
+		uri.RawQuery = fmt.Sprint(enrolledAtParameter, "=", enrollment.EnrolledAt)
+	}
+	return a.issueClientCertificate(uri, key, agentCertificateTTL, now)
+}
+
+func clientURI(kind, tokenID string) *url.URL {
+	return &url.URL{Scheme: uriScheme, Host: kind, Path: "/" + tokenID}
 }
 
 // issueClientCertificate issues a certificate for the public key of an agent or a plugin. The certificate names only
-// the token ID, and ignores any names in the signing request. The token's permissions are looked up each time the
+// the token in uri, and ignores any names in the signing request. The token's permissions are looked up each time the
 // certificate is used.
-func (a *Authority) issueClientCertificate(kind, tokenID string, key any, ttl time.Duration, now time.Time) ([]byte,
-	error) {
+func (a *Authority) issueClientCertificate(uri *url.URL, key any, ttl time.Duration, now time.Time) ([]byte, error) {
 	serial, err := newSerialNumber()
 	if err != nil {
 		return nil, err
 	}
 	template := &x509.Certificate{
 		SerialNumber: serial,
-		Subject:      pkix.Name{CommonName: "Fairlead " + kind + ", token " + tokenID},
+		Subject:      pkix.Name{CommonName: "Fairlead " + uri.Host + ", token " + uri.Path[1:]},
 		NotBefore:    now.Add(-clockSkewAllowance),
 		NotAfter:     now.Add(ttl),
 		KeyUsage:     x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-		URIs:         []*url.URL{{Scheme: uriScheme, Host: kind, Path: "/" + tokenID}},
+		URIs:         []*url.URL{uri},
 	}
 	return x509.CreateCertificate(rand.Reader, template, a.certificate, key, a.key)
 }

@@ -479,4 +479,6 @@ func (s *emptyTokenStore) TokensDigest(context.Context) (string, error) {
 	return fmt.Sprint(s.state.Load()), nil
 }
 
+func (*emptyTokenStore) TokenKeys(context.Context) ([]store.TokenKey, error) { return nil, nil }
+
 func (*emptyTokenStore) MarkTokensUsed(context.Context, []string) error { return nil }

@@ -129,7 +129,7 @@ func (p *PluginAuthenticator) IssueCertificate(ctx context.Context, csr []byte, 
 	if err != nil {
 		return PluginCertificate{}, err
 	}
-	der, err := authority.issueClientCertificate(pluginURIHost, id, request.PublicKey, ttl, time.Now())
+	der, err := authority.issueClientCertificate(clientURI(pluginURIHost, id), request.PublicKey, ttl, time.Now())
 	if err != nil {
 		return PluginCertificate{}, fmt.Errorf("cannot issue plugin certificate: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -67,6 +68,9 @@ type TokenStore interface {
 	RevokeToken(ctx context.Context, id string) (found bool, err error)
 	MarkTokensUsed(ctx context.Context, ids []string) error
 	RedeemToken(ctx context.Context, id string, key [32]byte, agent string) (store.RedeemResult, error)
+	TokenKeys(ctx context.Context) ([]store.TokenKey, error)
+	KeysOfToken(ctx context.Context, id string) ([]store.TokenKey, error)
+	RestoreTokenKey(ctx context.Context, key store.TokenKey) error
 }
 
 // Identity is an authenticated agent, plugin or user.
@@ -109,6 +113,9 @@ type Identity struct {
 	//
 	// Call Revalidate periodically from a single goroutine. It is nil for credentials that need no revalidation.
 	Revalidate func() error
+	// CheckKey returns an error if the agent's key may no longer use its token, and keeps the key recorded under the
+	// agent's name. Call it like Revalidate. It is nil unless the built-in CA issued the agent's certificate.
+	CheckKey func(agentName string) error
 
 	// matchedRules are the rules that accepted an OIDC token.
 	matchedRules []*TokenRule
@@ -160,11 +167,17 @@ type TokenManager struct {
 	store         TokenStore
 	log           *slog.Logger
 	lookupLimiter *rate.Limiter
+	// needsRefresh is set when the cache has changed since the last poll. The digest cannot show that the database has
+	// lost such a change, because a restore brings back the digest too.
+	needsRefresh atomic.Bool
 
 	mu              sync.Mutex
 	byHash          map[[32]byte]*cachedToken
 	byID            map[string]*cachedToken
 	recentlyUsedIDs map[string]bool // IDs of the tokens that were used since the last poll
+	// keysByToken holds the keys of each limited-use token. unrecordedKeys holds those that sessions found missing.
+	keysByToken    map[string][]store.TokenKey
+	unrecordedKeys map[string]store.TokenKey
 }
 
 type cachedToken struct {
@@ -185,6 +198,8 @@ func NewTokenManager(s TokenStore, log *slog.Logger) *TokenManager {
 		byHash:          map[[32]byte]*cachedToken{},
 		byID:            map[string]*cachedToken{},
 		recentlyUsedIDs: map[string]bool{},
+		keysByToken:     map[string][]store.TokenKey{},
+		unrecordedKeys:  map[string]store.TokenKey{},
 	}
 }
 
@@ -292,6 +307,7 @@ func (t *TokenManager) Revoke(ctx context.Context, id string) error {
 	if !found {
 		return fmt.Errorf("token %q: %w", id, ErrTokenNotFound)
 	}
+	defer t.needsRefresh.Store(true)
 	return t.refresh(ctx)
 }
 
@@ -444,6 +460,7 @@ func (t *TokenManager) updateCache(list []store.Token, now time.Time) (last cach
 			k = &cachedToken{done: make(chan struct{})}
 			t.byHash[found.Hash], t.byID[found.ID] = k, k
 		}
+		found.RevokedAt = cmp.Or(found.RevokedAt, k.RevokedAt) // A restore must not undo a revocation.
 		k.Token, k.loadedAt = found, now
 		if found.ExpiresAt != 0 {
 			k.expiresAt = now.Add(time.Duration(found.RemainingMillis) * time.Millisecond)

@@ -2,6 +2,7 @@ package identity
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -19,6 +20,21 @@ func (t *TokenManager) refresh(ctx context.Context) error {
 	}
 	t.updateCache(list, time.Now())
 	t.evictDeletedTokens(list, start)
+	return errors.Join(t.repeatLostRevocations(ctx, list), t.refreshKeys(ctx))
+}
+
+// repeatLostRevocations revokes the tokens in list that this bridge knows as revoked, but a restored database does not.
+func (t *TokenManager) repeatLostRevocations(ctx context.Context, list []store.Token) error {
+	for _, stored := range list {
+		cached, _ := t.copyCachedToken(func() *cachedToken { return t.byID[stored.ID] })
+		if stored.RevokedAt != 0 || cached.RevokedAt == 0 {
+			continue
+		}
+		if _, err := t.store.RevokeToken(ctx, stored.ID); err != nil {
+			return err
+		}
+		t.log.Warn("revoked a token again, because the database had lost its revocation", "token", stored.ID)
+	}
 	return nil
 }
 
@@ -66,6 +82,9 @@ type pollState struct {
 }
 
 func (t *TokenManager) poll(ctx context.Context, last *pollState) error {
+	if t.needsRefresh.Swap(false) {
+		*last = pollState{}
+	}
 	state, err := t.store.TokensDigest(ctx)
 	if err != nil {
 		return err
@@ -81,5 +100,5 @@ func (t *TokenManager) poll(ctx context.Context, last *pollState) error {
 	ids := slices.Collect(maps.Keys(t.recentlyUsedIDs))
 	clear(t.recentlyUsedIDs)
 	t.mu.Unlock()
-	return t.store.MarkTokensUsed(ctx, ids)
+	return errors.Join(t.restoreUnrecordedKeys(ctx), t.store.MarkTokensUsed(ctx, ids))
 }

@@ -119,6 +119,11 @@ func (sess *session) checkIdentity() error {
 		return identity.ErrUnauthenticated
 	default:
 	}
+	if sess.identity.CheckKey != nil {
+		if err := sess.identity.CheckKey(sess.agentName()); err != nil {
+			return err
+		}
+	}
 	if sess.identity.Revalidate == nil {
 		return nil
 	}

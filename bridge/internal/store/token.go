@@ -1,10 +1,12 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // Token is a row of fairlead_token. Times are Unix milliseconds by the database's clock, and 0 means never.
@@ -98,7 +100,8 @@ func (s *Store) RedeemToken(ctx context.Context, id string, key [32]byte, agent 
 
 func (s *Store) redeemToken(ctx context.Context, tx *sql.Tx, id string, key [32]byte,
 	agent string) (RedeemResult, error) {
-	var maxUses, revoked, useCount, keyMatches int64
+	var maxUses int
+	var revoked int64
 	var expired bool
 	err := tx.QueryRowContext(ctx, `SELECT uses, revoked, expires <> 0 AND expires <= `+nowExpression+
 		` FROM fairlead_token WHERE id = ? FOR UPDATE`, id).Scan(&maxUses, &revoked, &expired)
@@ -110,16 +113,13 @@ func (s *Store) redeemToken(ctx context.Context, tx *sql.Tx, id string, key [32]
 	case revoked != 0:
 		return RedeemRevoked, nil
 	}
-	err = tx.QueryRowContext(ctx,
-		`SELECT COUNT(*), `+s.pick("COALESCE(SUM(public_key = ?), 0)", "COUNT(*) FILTER (WHERE public_key = ?)")+
-			` FROM fairlead_token_use WHERE token = ?`, key[:],
-		id).Scan(&useCount, &keyMatches)
-	switch {
+	keys, err := queryTokenKeys(ctx, tx, `token = ?`, id)
+	switch i := slices.IndexFunc(keys, func(k TokenKey) bool { return bytes.Equal(k.Hash, key[:]) }); {
 	case err != nil:
 		return 0, err
-	case keyMatches > 0:
+	case i >= 0 && i < maxUses:
 		return Redeemed, nil
-	case useCount >= maxUses:
+	case len(keys) >= maxUses:
 		return RedeemExhausted, recordRejection(ctx, tx, id, agent)
 	case expired:
 		return RedeemExpired, recordRejection(ctx, tx, id, agent)
@@ -155,9 +155,10 @@ func (s *Store) Tokens(ctx context.Context) ([]Token, error) {
 	return list, rows.Err()
 }
 
-// TokensDigest returns a value that changes whenever a token is created, revoked or deleted.
+// TokensDigest returns a value that changes whenever a token is created, revoked or deleted, or its keys change.
 func (s *Store) TokensDigest(ctx context.Context) (digest string, err error) {
-	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', COUNT(*), COALESCE(MAX(created), 0), COUNT(NULLIF(revoked, 0)), COALESCE(MAX(revoked), 0))
+	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', COUNT(*), COALESCE(MAX(created), 0), COUNT(NULLIF(revoked, 0)), COALESCE(MAX(revoked), 0),
+ (SELECT CONCAT_WS(' ', COUNT(*), COUNT(NULLIF(agent, '')), SUM(first_used)) FROM fairlead_token_use))
  FROM fairlead_token`).Scan(&digest)
 	return digest, err
 }

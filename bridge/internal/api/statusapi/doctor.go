@@ -90,7 +90,11 @@ func (s *StatusHandler) listTokens(ctx context.Context) *doctor.TokensStatus {
 	ctx, cancel := context.WithTimeout(ctx, listTokensTimeout)
 	defer cancel()
 	rows, err := s.Store.Tokens(ctx)
-	tokens := &doctor.TokensStatus{Err: err}
+	restoredAt, restoreErr := s.Store.LastRestore(ctx)
+	tokens := &doctor.TokensStatus{Shared: s.Trust.Tokens().SharedTokens(), Err: cmp.Or(err, restoreErr)}
+	if restoredAt != 0 {
+		tokens.LastRestore = time.UnixMilli(restoredAt)
+	}
 	for _, row := range rows {
 		tokens.List = append(tokens.List, respond.Token(row))
 	}

@@ -91,6 +91,11 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 			{Code: reasoncode.Degraded, Text: `the bridge is degraded; ask an operator to run "fairlead doctor"`}}
 	}
 	problems := slices.Concat(bridgeProblems, s.Monitor.AccountProblems(visibility))
+	if !visibility.IsLimited() {
+		for _, f := range doctor.SharedTokenFindings(s.Trust.Tokens().SharedTokens(), time.Now()) {
+			problems = append(problems, doctor.Finding{Code: f.Code, Text: f.Text + ". To fix this, " + f.Fix})
+		}
+	}
 	for _, p := range s.Polls.ProblemsOf(visibility.Includes) {
 		problems = append(problems, doctor.Finding{Code: p.Code, Text: p.String()})
 		response.PollProblems = append(response.PollProblems, p.String())

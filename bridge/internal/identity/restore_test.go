@@ -1,0 +1,132 @@
+package identity_test
+
+import (
+	"crypto/x509"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/backup"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+// restoreFixture has a join token that the agent "original" used after a backup. The agent "copy" was refused.
+type restoreFixture struct {
+	t              *testing.T
+	db             *storetest.DB
+	store          *store.Store
+	authority      *identity.Authority
+	bridge         *identity.AgentAuthenticator
+	tokens         *identity.TokenManager
+	original, copy *identity.EnrollRequest
+	restore        func()
+}
+
+func newRestoreFixture(t *testing.T, d *storetest.DB) *restoreFixture {
+	f := &restoreFixture{t: t, db: d, store: d.Open(t)}
+	key, _ := newKeyring(t)
+	var err error
+	f.authority, err = identity.LoadOrCreateAuthority(t.Context(), f.store, key)
+	must.NoError(t, err)
+	f.startBridge()
+	f.original = new(newJoinRequest(t, f.tokens))
+	f.original.AgentName = "original"
+	f.copy = &identity.EnrollRequest{Token: f.original.Token, CSR: newCSR(t, newECKey(t)), PersistsCertificate: true,
+		AgentName: "copy"}
+	f.restore = backup.Take(t, d.DSN)
+	must.NoError(t, f.enroll(f.original))
+	f.expectRefused("the copy before the restore", f.enroll(f.copy))
+	return f
+}
+
+func (f *restoreFixture) startBridge() {
+	f.tokens = startTokenManager(f.t, f.store)
+	f.bridge = identity.NewAgentAuthenticator(identity.AgentAuthConfig{Tokens: f.tokens,
+		Authority: func() *identity.Authority { return f.authority }, Log: slog.New(slog.DiscardHandler)})
+}
+
+// enroll enrolls an agent, or renews its certificate.
+func (f *restoreFixture) enroll(agent *identity.EnrollRequest) error {
+	enrolled, err := f.bridge.Enroll(f.t.Context(), *agent)
+	if err == nil {
+		agent.Certificate = enrolled.Certificates[0]
+	}
+	return err
+}
+
+func (f *restoreFixture) connect(agent *identity.EnrollRequest) (identity.Identity, error) {
+	c, err := x509.ParseCertificate(agent.Certificate)
+	must.NoError(f.t, err)
+	return f.bridge.Identify(f.t.Context(), identity.AgentCredentials{Certificates: []*x509.Certificate{c}})
+}
+
+func (f *restoreFixture) expectRefused(what string, err error) {
+	f.t.Helper()
+	if err == nil || !strings.Contains(err.Error(), "another agent has already used it") {
+		f.t.Fatalf("%s: got %v, want a refusal", what, err)
+	}
+}
+
+func (f *restoreFixture) expectOnlyOriginal() {
+	f.t.Helper()
+	f.expectRefused("the copy's enrollment", f.enroll(f.copy))
+	if f.copy.Certificate != nil {
+		f.expectRefused("the copy's session", errorOf(f.connect(f.copy)))
+		withoutToken := *f.copy
+		withoutToken.Token = ""
+		f.expectRefused("the copy's renewal without the token", f.enroll(&withoutToken))
+	}
+	must.NoError(f.t, errorOf(f.connect(f.original)))
+	must.NoError(f.t, f.enroll(f.original))
+}
+
+func TestRestore_LeavesJoinTokenToOriginalAgent(t *testing.T) {
+	server := storetest.Start(t)
+	for name, steps := range map[string]func(*restoreFixture){
+		"the original connects first": func(f *restoreFixture) { must.NoError(f.t, errorOf(f.connect(f.original))) },
+		"the original renews first":   func(f *restoreFixture) { must.NoError(f.t, f.enroll(f.original)) },
+		"the original renews after the window": func(f *restoreFixture) {
+			f.db.Exec(f.t, "UPDATE fairlead_token SET expires = 1")
+			must.NoError(f.t, f.enroll(f.original))
+		},
+		"the copy enrolls, then the original connects": func(f *restoreFixture) {
+			must.NoError(f.t, f.enroll(f.copy))
+			must.NoError(f.t, errorOf(f.connect(f.original)))
+		},
+		"the copy enrolls, then the original renews": func(f *restoreFixture) {
+			must.NoError(f.t, f.enroll(f.copy))
+			must.NoError(f.t, f.enroll(f.original))
+		},
+		"the copy connects first after a second restore": func(f *restoreFixture) {
+			must.NoError(f.t, f.enroll(f.copy))
+			must.NoError(f.t, f.enroll(f.original))
+			f.restore()
+			f.startBridge()
+			must.NoError(f.t, errorOf(f.connect(f.copy)))
+			must.NoError(f.t, errorOf(f.connect(f.original)))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newRestoreFixture(t, server.NewDatabase(t))
+			f.restore()
+			f.startBridge()
+			steps(f)
+			f.expectOnlyOriginal()
+		})
+	}
+}
+
+func TestRestore_RunningBridgeRepeatsRevocation(t *testing.T) {
+	f := newRestoreFixture(t, storetest.Start(t).NewDatabase(t))
+	id, err := f.connect(f.original)
+	must.NoError(t, err)
+	must.NoError(t, f.tokens.Revoke(t.Context(), id.TokenID))
+	f.restore()
+	must.Eventually(t, 30*time.Second, "the token is revoked again", func() bool {
+		return f.db.CountRows(t, "fairlead_token", "revoked <> 0") == 1
+	})
+}
