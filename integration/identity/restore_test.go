@@ -60,7 +60,8 @@ func TestRestore_IsDetectedOnce(t *testing.T) {
 	})
 	must.NoError(t, p.env.Start(ctx, "agent", 0))
 	expectRestores(2)
-	out, _ := p.run(p.cli, "--bridge", p.env.Bridges[0].Admin, "--token-file", p.env.Bridges[0].AdminTokenFile, "doctor")
+	out, _ := p.run(p.cli, "--bridge", p.env.Bridges[0].Admin, "--token-file", p.env.Bridges[0].AdminTokenFile,
+		"doctor")
 	if !strings.Contains(out, "a restore of the database was detected") {
 		t.Errorf("the doctor does not report the restore: %s", out)
 	}

@@ -8,8 +8,8 @@
 // Invariants:
 //   - Only its own process advances a counter, and only from the value that it last committed. Writes after a restore
 //     therefore cannot hide the restore.
-//   - Marks are encrypted with the key file, so an agent cannot fake a restore. Epochs cannot serve as marks, because an
-//     agent can claim any epoch.
+//   - Marks are encrypted with the key file, so an agent cannot fake a restore. Epochs cannot serve as marks, because
+//     an agent can claim any epoch.
 //   - An agent gets no new mark until the mark that it returned has been checked.
 //   - No session waits for the database. A returned mark is checked before other bridges see the session, and before
 //     store.LastRestore returns.

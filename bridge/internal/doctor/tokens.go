@@ -88,8 +88,8 @@ func SharedTokenFindings(tokens []identity.SharedToken, now time.Time) (findings
 	describe := func(keys []store.TokenKey) string {
 		var agents []string
 		for _, key := range keys {
-			agents = append(agents, fmt.Sprintf("agent %q (key %.4x, enrolled %s)", truncate.Text(key.Agent, 63), key.Hash,
-				humantime.FormatAgo(time.UnixMilli(key.EnrolledAt), now)))
+			agents = append(agents, fmt.Sprintf("agent %q (key %.4x, enrolled %s)", truncate.Text(key.Agent, 63),
+				key.Hash, humantime.FormatAgo(time.UnixMilli(key.EnrolledAt), now)))
 		}
 		return summarizeNames(agents)
 	}

@@ -101,6 +101,13 @@ func TestRestore_LeavesJoinTokenToOriginalAgent(t *testing.T) {
 			must.NoError(f.t, f.enroll(f.copy))
 			must.NoError(f.t, f.enroll(f.original))
 		},
+		"an older bridge renewed the original after the copy enrolled": func(f *restoreFixture) {
+			must.NoError(f.t, f.enroll(f.copy))
+			var err error
+			f.original.Certificate, err = f.authority.RenewWithoutEnrollmentTime(f.original.Certificate)
+			must.NoError(f.t, err)
+			must.NoError(f.t, errorOf(f.connect(f.original)))
+		},
 		"the copy connects first after a second restore": func(f *restoreFixture) {
 			must.NoError(f.t, f.enroll(f.copy))
 			must.NoError(f.t, f.enroll(f.original))

@@ -216,8 +216,8 @@ func (s *Store) recordRestore(ctx context.Context, lost Mark) error {
 	if inserted > 0 {
 		s.log.Warn("the database was restored or has lost writes; automatic syncs of earlier deploys are on hold",
 			"fix", "follow docs/administer/backup.md")
-		s.log.Info("audit", "actor", entry.Actor, "action", entry.Action, "target", entry.Target, "detail", entry.Detail,
-			"outcome", entry.Outcome)
+		s.log.Info("audit", "actor", entry.Actor, "action", entry.Action, "target", entry.Target,
+			"detail", entry.Detail, "outcome", entry.Outcome)
 	}
 	return nil
 }

@@ -38,7 +38,8 @@ func Take(t testing.TB, dsn string) (restore func()) {
 	}
 	copyTables := func(fromPrefix, toPrefix string) {
 		for table := range strings.SplitSeq(tables, ",") {
-			for statement := range strings.SplitSeq(fmt.Sprintf(copyStatements, fromPrefix+table, toPrefix+table), ";") {
+			statements := fmt.Sprintf(copyStatements, fromPrefix+table, toPrefix+table)
+			for statement := range strings.SplitSeq(statements, ";") {
 				_, err := db.ExecContext(t.Context(), statement)
 				must.NoError(t, err)
 			}
