@@ -35,10 +35,39 @@ func runSync(s *sequence, overwrite bool) bool {
 	switch {
 	case err != nil && !mayFail:
 		s.fail(syncSucceeds, "%v: %v", err, response)
-	case err == nil && len(response.GetOutdated()) > 0:
-		s.report(syncSuccessIsTrue, "the exit code is 0, but the sync skipped %v", response.GetOutdated())
+	case err == nil:
+		for _, k := range s.random.kinds {
+			requireOnlyPatched(s, k)
+		}
 	}
 	return run.succeeded
+}
+
+// requireOnlyPatched checks that a successful sync has skipped a resource only if its last change was a complete patch,
+// and if all members agree on the fields of its last manifest.
+func requireOnlyPatched(s *sequence, k kind) {
+	if !s.history.desired(k).isUnknown {
+		return
+	}
+	var deployed fields
+	isIncomplete := false
+	for _, r := range s.history {
+		if r.route != groupRoute || r.stated[k] == nil || r.verb == scaleVerb {
+			continue
+		}
+		if isIncomplete = r.isIncomplete; r.verb == deployVerb && !isIncomplete {
+			deployed = r.stated[k]
+		}
+	}
+	if isIncomplete {
+		s.report(syncSuccessIsTrue, "the exit code is 0, but the last change of %s is incomplete", k)
+	}
+	for _, n := range s.members {
+		own, first := s.live[n].driftFrom(k, deployed), s.live[s.members[0]].driftFrom(k, deployed)
+		if !slices.Equal(own, first) {
+			s.report(syncSuccessIsTrue, "the exit code is 0, but %s differs in %v and in %v", k, own, first)
+		}
+	}
 }
 
 // hasUnverifiedResource reports whether the sync could not tell the age of a resource that Fairlead never deployed.

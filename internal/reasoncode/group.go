@@ -82,6 +82,12 @@ const (
 	NotDeleted Code = "NotDeleted"
 	// RolledBack means that a sync of the member was rolled back.
 	RolledBack Code = "RolledBack"
+	// MembersDisagree means that another member no longer runs the release that the member missed.
+	MembersDisagree Code = "MembersDisagree"
+	// ValuesNotDeployed means that the member's values are not known to have been part of a deploy.
+	ValuesNotDeployed Code = "ValuesNotDeployed"
+	// DatabaseRestored means that the database was restored from a backup.
+	DatabaseRestored Code = "DatabaseRestored"
 )
 
 // These codes describe the verification of a member.
@@ -90,7 +96,7 @@ const (
 	Verifying Code = "Verifying"
 	// Verified means that all verification Jobs succeeded.
 	Verified Code = "Verified"
-	// NotVerified means that the rollout stopped before the verification ended.
+	// NotVerified means that the rollout stopped before the verification ended, or that its Jobs are not stored.
 	NotVerified Code = "NotVerified"
 	// VerificationFailed means that a verification Job failed.
 	VerificationFailed Code = "VerificationFailed"

@@ -38,7 +38,7 @@ type syncPage struct {
 // syncRow is a result that several members share. It covers every resource for which exactly those members have it.
 type syncRow struct {
 	Resources []string
-	// Result is "Create" or "Update" for a change, and the reason for a problem.
+	// Result is "Create", "Update" or "Verify" for a change, and the reason for a problem.
 	Result  string
 	Members nameList
 	// Drift has the fields that an update overwrites. DriftWarning is set if they are not known for every resource.
@@ -122,6 +122,8 @@ func (p *syncPage) setResult(r *adminv1.SyncGroupResponse) {
 				outcome.result, members, hasChange = updateResult, changes, true
 				if l.GetMissing() {
 					outcome.result = "Create"
+				} else if l.GetUnverified() {
+					outcome.result = "Verify"
 				}
 			}
 			members[outcome] = append(members[outcome], a.GetName())

@@ -39,6 +39,11 @@ func (b *fakeBridge) UpdateGroupDelivery(ctx context.Context, group string,
 	return cmp.Or(queryErr, err)
 }
 
+func (b *fakeBridge) LastRestore(ctx context.Context) (at int64, err error) {
+	err = b.query(ctx, "Deliveries", func() { at = b.restoredAt })
+	return at, err
+}
+
 func (b *fakeBridge) AddAuditEntry(ctx context.Context, a store.AuditEntry) error {
 	return b.query(ctx, "Audit", func() { b.audit = append(b.audit, a) })
 }

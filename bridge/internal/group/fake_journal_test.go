@@ -46,6 +46,8 @@ type fakeDatabase struct {
 	// deliveries is indexed by group.
 	deliveries map[string][]byte
 	audit      []store.AuditEntry
+	// restoredAt is when a restore was last detected, in Unix milliseconds.
+	restoredAt int64
 	// previous is indexed by secret name.
 	previous map[string]store.PreviousState
 	// fault may be nil. It receives the first word of a method name, such as "Save", and runs with the fixture's mutex

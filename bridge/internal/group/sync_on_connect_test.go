@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -224,12 +225,12 @@ func TestSyncOnConnect_DoesNotRepeatFailure(t *testing.T) {
 		w.leaveBehind(t)
 		w.setConnected("shop-01", false)
 		w.syncAutomatically(t, time.Hour)
-		w.expectBehind(t, "- NotStarted -")
+		w.expectBehind(t, "- Interrupted -")
 		w.expectAuditCount(t, 5)
 	})
 }
 
-func TestSyncOnConnect_ChangesMemberAtMostOnceAcrossCrash(t *testing.T) {
+func TestSyncOnConnect_ConvergesAfterCrash(t *testing.T) {
 	for calls, hasCrashed := 1, true; hasCrashed; calls++ {
 		runWithFixture(t, fmt.Sprint(calls), func(t *testing.T, w *fixture) {
 			w.leaveBehind(t)
@@ -242,13 +243,11 @@ func TestSyncOnConnect_ChangesMemberAtMostOnceAcrossCrash(t *testing.T) {
 			hasCrashed = b.dead
 			time.Sleep(time.Hour)
 			must.NoError(t, w.groups().Supervisor.CleanUpJournal(t.Context()))
-			w.syncAutomatically(t, time.Minute)
-			statuses, err := w.groups().Monitor.Check(t.Context(), allVisible)
-			must.NoError(t, err)
-			if n := before + len(w.changed); n > 1 || n > len(w.audit) {
+			w.syncAutomatically(t, 2*time.Minute)
+			w.expect(t, webKey, "2 2 2", imageField)
+			w.expectBehind(t, "- - -")
+			if n := before + len(w.changed); n > 2 || n > len(w.audit) {
 				t.Errorf("%d changes with %d audit entries", n, len(w.audit))
-			} else if n == 0 || len(statuses["shops"].Lags) > 0 {
-				w.expectBehind(t, "- Interrupted -")
 			}
 		})
 	}
@@ -275,6 +274,19 @@ func TestSyncOnConnect_UsesPermissionsOfEachDeployer(t *testing.T) {
 	})
 }
 
+func TestSyncOnConnect_KeepsNamespaceLimitOfTeam(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		ctx := call.WithCaller(t.Context(), call.Caller{User: "team", IsTeam: true})
+		_, problem := runOn(ctx, w.groups(),
+			applyCommand(manifestJSON("rbac.authorization.k8s.io/v1", "ClusterRole", "")).op(), true)
+		expectText(t, problem, "")
+		w.addMember()
+		w.restrict(3, &linkv1.Account{Namespaces: []string{"n"}})
+		w.syncAutomatically(t, time.Minute)
+		w.expectBehind(t, "- - - OutOfScope")
+	})
+}
+
 func TestSyncOnConnect_DoesNotTrustLabelsAlone(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		labels := map[string]string{"env": "prod"}
@@ -290,6 +302,15 @@ func TestSyncOnConnect_DoesNotTrustLabelsAlone(t *testing.T) {
 			}
 			return nil, "", nil
 		}
+		w.syncAutomatically(t, time.Hour)
+		w.expectBehind(t, "- - NotApproved NotApproved")
+		w.specs[0].Accounts = []string{"shop-*"}
+		w.syncAutomatically(t, time.Hour)
+		w.expectBehind(t, "- - NotApproved NotApproved")
+		w.specs[0].Accounts = []string{"shop-*", "shop-03"}
+		w.syncAutomatically(t, time.Hour)
+		w.expectBehind(t, "- - NotApproved -")
+		w.specs[0].Accounts, w.specs[0].Labels = []string{"*"}, nil
 		w.syncAutomatically(t, time.Hour)
 		w.expectBehind(t, "- - NotApproved -")
 		w.specs[0].Accounts, w.intercept = []string{"shop-*"}, nil

@@ -26,3 +26,44 @@ func TestSync_NamesCauseOfOutdatedState(t *testing.T) {
 		}
 	})
 }
+
+func TestSync_FailsForOutdatedResourceOnlyIfClustersDiffer(t *testing.T) {
+	patch := func() *stage { return newStage("Patch", appendArg()) }
+	for name, c := range map[string]struct {
+		want   string
+		change func(*testing.T, *fixture)
+	}{
+		"patched": {"- - -", func(t *testing.T, w *fixture) { w.mustRollOut(t, patch()) }},
+		"patched, without records": {"- - -", func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, patch())
+			clear(w.journal)
+			clear(w.deliveries)
+		}},
+		"patched with values": {"- - -", func(t *testing.T, w *fixture) {
+			w.setValues("small", "big")
+			w.mustRollOut(t, newStage("Patch", inNamespace(
+				`patch deployment web --type merge --patch {"spec":{"template":{"image":"`+tagPlaceholder+`"}}}`)))
+		}},
+		"missed the patch": {"- Outdated -", func(t *testing.T, w *fixture) { w.rollOutWithout(t, "shop-01", patch()) }},
+		"joined later": {"- - - Outdated", func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, patch())
+			w.addMember()
+		}},
+		"edited later": {"Outdated Outdated Outdated", func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, patch())
+			w.kubectl("shop-01", appendArg())
+		}},
+		"failed in the last wave": {"Outdated Outdated Outdated", func(t *testing.T, w *fixture) {
+			w.failJobsIn("shop-02")
+			expectText(t, w.rollOut(t, verifiedStage("1")), "verification")
+			w.expect(t, webKey, "2 2 2", imageField)
+		}},
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deployStage(applyWeb("1")))
+			c.change(t, w)
+			w.expectSync(t, c.want)
+			w.expectIdleSync(t, webKey)
+		})
+	}
+}

@@ -59,10 +59,9 @@ func TestSync_RestoresDesiredState(t *testing.T) {
 			{Account: "shop-02", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: webKey,
 				ProblemCode: reasoncode.Disconnected, Problem: "its agent is not connected"}}},
 		}}
-		for i, a := range want.Accounts {
-			want.Accounts[i].OutOfSyncObjects = append(a.OutOfSyncObjects, syncer.OutOfSyncObject{Key: "configmap/n/d",
-				ProblemCode: reasoncode.Outdated, Problem: "skipped: its stored state is outdated"})
-		}
+		// Only the disconnected member is not known to have the patch.
+		want.Accounts[2].OutOfSyncObjects = append(want.Accounts[2].OutOfSyncObjects, syncer.OutOfSyncObject{
+			Key: "configmap/n/d", ProblemCode: reasoncode.Outdated, Problem: "skipped: its stored state is outdated"})
 		for _, dryRun := range []bool{true, false} {
 			result, err := w.groups().Syncer.Sync(t.Context(), allVisible,
 				syncer.Request{Group: "shops", DryRun: dryRun})

@@ -132,7 +132,7 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 		msg := &adminv1.SyncGroupResponse_Account{Name: s.Account}
 		for _, l := range s.OutOfSyncObjects {
 			msg.Lacked = append(msg.Lacked, &adminv1.SyncGroupResponse_Lacking{Object: l.Key, Missing: l.Missing,
-				Differs: l.Differs, Problem: l.Problem, ProblemCode: string(l.ProblemCode)})
+				Differs: l.Differs, Unverified: l.Unverified, Problem: l.Problem, ProblemCode: string(l.ProblemCode)})
 		}
 		response.Accounts = append(response.Accounts, msg)
 	}

@@ -31,7 +31,7 @@ func TestPrintSync_ShowsStatusAndResults(t *testing.T) {
 			"service/n/a": "its last rollback is incomplete", "service/n/b": "its last rollback is incomplete"},
 		Accounts: []*adminv1.SyncGroupResponse_Account{{Name: "eu-1"},
 			{Name: "eu-2", Lacked: []*adminv1.SyncGroupResponse_Lacking{outOfSync("configmap/n/a", true, ""),
-				outOfSync("deployment/n/b", false, "")}},
+				outOfSync("deployment/n/b", false, ""), {Object: "deployment/n/c", Unverified: true}}},
 			{Name: "eu-3", Lacked: []*adminv1.SyncGroupResponse_Lacking{outOfSync("configmap/n/a", false, "its agent is away")}}}}
 	for _, c := range []struct {
 		dry  bool
@@ -39,7 +39,8 @@ func TestPrintSync_ShowsStatusAndResults(t *testing.T) {
 	}{
 		{want: []string{"eu-2\tconfigmap/n/a\tmissing\tcreated", "eu-2\tdeployment/n/b\tdifferent\tupdated",
 			"eu-3\tconfigmap/n/a\tunknown\tits agent is away",
-			"0 of 3 clusters already in sync (2 resources); skipped 3 outdated resources:\n",
+			"eu-2\tdeployment/n/c\tunverified\tverified",
+			"1 of 3 clusters already in sync (2 resources); skipped 3 outdated resources:\n",
 			"  deployment/n/old: it changed after its last deploy, or no member runs it; deploy the version that you want",
 			"  service/n/a, service/n/b: its last rollback is incomplete\n"}},
 		{dry: true, want: []string{"missing\twould be created"}},
@@ -47,8 +48,8 @@ func TestPrintSync_ShowsStatusAndResults(t *testing.T) {
 		var out strings.Builder
 		request := &adminv1.SyncGroupRequest{Group: "eu", DryRun: c.dry}
 		printSyncResult(&out, response, request)
-		if err := syncError(response, request); err == nil || !strings.HasPrefix(err.Error(), "3 clusters ") {
-			t.Errorf("got %v, want an error about 3 clusters", err)
+		if err := syncError(response, request); err == nil || !strings.HasPrefix(err.Error(), "1 cluster ") {
+			t.Errorf("got %v, want an error about 1 cluster", err)
 		}
 		for _, want := range c.want {
 			if !strings.Contains(out.String(), want) {

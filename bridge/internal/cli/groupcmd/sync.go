@@ -27,15 +27,17 @@ were skipped or that joined the group after a deployment. See docs/deploy/sync.m
 
 A sync runs as a rollout and can take several minutes. The rollout starts with a dry run on every
 cluster that is out of sync. It then updates those clusters in waves, and waits for the workloads in
-each wave to become healthy. If the command is interrupted or loses its connection, the rollout
-stops. To follow the progress, run "fairlead group status GROUP --watch" in another terminal.
+each wave to become healthy and to pass the verification Jobs of their deploy. If the command is
+interrupted or loses its connection, the rollout stops, and is not rolled back. To follow the
+progress, run "fairlead group status GROUP --watch" in another terminal.
 
 A sync creates missing resources and updates those that are older than the group's last deploy. It
 skips manual edits and deploys that are or may be newer, unless you pass --overwrite. It always
 skips resources whose stored state is outdated, for example after a patch or a stopped rollout. The
 output names the cause and the next step.
 
-The exit code is 0 only if no drift remains in the selected clusters, or would remain for --dry-run.`,
+The exit code is 0 only if the selected clusters are in sync afterward, or would be for --dry-run.
+A patched resource is in sync if it is the same in all of them.`,
 		Example: `  fairlead group sync eu-shops --dry-run
   fairlead group sync eu-shops --account shop-eu-18
   fairlead group sync eu-shops --account shop-eu-18 --overwrite`,
@@ -74,8 +76,7 @@ func syncError(r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) 
 	}
 	failed, hasProblem := 0, func(l *adminv1.SyncGroupResponse_Lacking) bool { return l.GetProblem() != "" }
 	for _, a := range r.GetAccounts() {
-		// Bridges of release 0.3.0 do not list outdated resources for each account.
-		if len(r.GetOutdated()) > 0 || slices.ContainsFunc(a.GetLacked(), hasProblem) {
+		if slices.ContainsFunc(a.GetLacked(), hasProblem) {
 			failed++
 		}
 	}
@@ -90,7 +91,7 @@ func syncError(r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) 
 func printSyncResult(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) {
 	inSync, hasRows := 0, false
 	for _, a := range r.GetAccounts() {
-		if len(a.GetLacked())+len(r.GetOutdated()) == 0 {
+		if len(a.GetLacked()) == 0 {
 			inSync++
 		}
 		for _, l := range a.GetLacked() {
@@ -101,18 +102,7 @@ func printSyncResult(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1
 				output.PrintRow(w, "ACCOUNT", "RESOURCE", "STATUS", "RESULT")
 				hasRows = true
 			}
-			status, result := "different", "updated"
-			if l.GetMissing() {
-				status, result = "missing", "created"
-			}
-			switch {
-			case l.GetProblem() != "":
-				if result = l.GetProblem(); !l.GetMissing() && !l.GetDiffers() {
-					status = "unknown"
-				}
-			case request.GetDryRun():
-				result = "would be " + result
-			}
+			status, result := describeSync(l, request.GetDryRun())
 			output.PrintRow(w, a.GetName(), formatKeys(l.GetObject()), status, result)
 		}
 	}
@@ -127,6 +117,24 @@ func printSyncResult(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1
 	}
 	fmt.Fprintf(w, "; skipped %s:\n", english.Pluralize(len(r.GetOutdated()), "outdated resource"))
 	printOutdatedCauses(w, r)
+}
+
+// describeSync returns the state of a resource before the sync, and what the sync did.
+func describeSync(l *adminv1.SyncGroupResponse_Lacking, isDryRun bool) (status, result string) {
+	switch {
+	case l.GetMissing():
+		status, result = "missing", "created"
+	case l.GetUnverified():
+		status, result = "unverified", "verified"
+	case l.GetDiffers() || l.GetProblem() == "": // Bridges of release 0.3.0 do not set Differs.
+		status, result = "different", "updated"
+	default:
+		status = "unknown"
+	}
+	if isDryRun {
+		result = "would be " + result
+	}
+	return status, cmp.Or(l.GetProblem(), result)
 }
 
 // printOutdatedCauses prints one line for each cause, with the resources that it applies to.

@@ -19,11 +19,11 @@ type Difference struct {
 	Step          plan.Step
 	Replicas      *int32
 	IsTerminating bool
+	// Manifest replaces the step's manifest if the object must keep other replicas. It is nil otherwise.
+	Manifest plan.Object
 
 	// The other fields are set only if the action is diff.Updated.
 
-	// Manifest replaces the step's manifest if the object must keep other replicas. It is nil otherwise.
-	Manifest    plan.Object
 	LiveRef     plan.Ref
 	Fingerprint plan.Fingerprint
 	Writes      []diff.Write
@@ -33,27 +33,23 @@ type Difference struct {
 	Unrepaired []diff.Change
 }
 
-// Differences runs the checks of Drift, and returns the objects of each member that are not known to be unchanged. The
-// list of a member that cannot be reached ends with that failure.
-func (cr *Comparer) Differences(ctx context.Context, spec *groupspec.Spec, members []string,
-	objectsOf func(memberIndex int) []*DeployedObject) ([][]Difference, error) {
+// CheckEach runs the checks of Drift, and calls visit for each result in the order of the member's objects. The calls
+// for different members are concurrent. The results of a member that cannot be reached end with that failure. The
+// changes in a result have confidential values.
+func (cr *Comparer) CheckEach(ctx context.Context, spec *groupspec.Spec, members []string,
+	objectsOf func(memberIndex int) []*DeployedObject, visit func(memberIndex int, d Difference)) error {
 	run, done, err := cr.startComparison(ctx, spec.Name, members)
 	if err != nil {
-		return nil, fmt.Errorf("group %q: %w", spec.Name, err)
+		return fmt.Errorf("group %q: %w", spec.Name, err)
 	}
 	defer done()
-	differences := make([][]Difference, len(members))
 	member.ForEach(members, func(i int, _ string) {
 		c := run.states[i]
 		for _, o := range objectsOf(i) {
-			d := c.checkObject(spec, o)
-			if d.Changes = nil; d.Action != diff.Unchanged { // The changes have confidential values.
-				differences[i] = append(differences[i], d)
-			}
-			if c.problem.ReasonCode != "" {
+			if visit(i, c.checkObject(spec, o)); c.problem.ReasonCode != "" {
 				return
 			}
 		}
 	})
-	return differences, ctx.Err()
+	return ctx.Err()
 }

@@ -1,7 +1,6 @@
 package compare
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -40,6 +39,8 @@ type DeployedObject struct {
 
 	// Problem is why the object cannot be checked in any member.
 	Problem string
+	// MayBeCurrent is true if the only known problem is a successful change without a manifest, such as a patch.
+	MayBeCurrent bool
 }
 
 // Drift returns the differences between a group's last deployed state and the live objects in the given members. If
@@ -113,7 +114,8 @@ func (cr *Comparer) LoadDeployedObjects(ctx context.Context, visible registry.Vi
 	causes := cr.DesiredState.ExplainOutdated(ctx, visible, spec.Name, outdatedKeys)
 	for _, o := range objects {
 		if slices.Contains(outdatedKeys, o.Key) {
-			o.Problem = cmp.Or(causes[o.Key], desired.UnknownOutdatedCause)
+			o.Problem = cmp.Or(causes[o.Key].Text, desired.UnknownOutdatedCause)
+			o.MayBeCurrent = !causes[o.Key].IsIncomplete
 		}
 	}
 	if len(rows) >= store.MaxGroupObjects {
@@ -135,7 +137,7 @@ func (cr *Comparer) LoadDeployedObjects(ctx context.Context, visible registry.Vi
 }
 
 // withoutUnusedVersions removes the earlier versions of versioned objects, which Spinnaker disables and deletes. It
-// keeps a ConfigMap or a Secret that a current manifest names. objects must be in the order of their last deploy.
+// keeps a ConfigMap or a Secret that a current manifest or its Jobs name. objects must be in deploy order.
 func withoutUnusedVersions(objects []*DeployedObject) []*DeployedObject {
 	newest, isEarlier := map[string]*DeployedObject{}, map[*DeployedObject]bool{}
 	for _, o := range objects {
@@ -148,8 +150,7 @@ func withoutUnusedVersions(objects []*DeployedObject) []*DeployedObject {
 	return slices.DeleteFunc(slices.Clone(objects), func(o *DeployedObject) bool {
 		ref := o.Step.Ref
 		isUser := func(user *DeployedObject) bool {
-			return !isEarlier[user] && user.Step.Ref.Namespace == ref.Namespace &&
-				bytes.Contains(plan.Manifests(user.Step.Op), []byte(`"`+ref.Name+`"`))
+			return !isEarlier[user] && user.Step.Ref.Namespace == ref.Namespace && user.Mentions(ref.Name)
 		}
 		return isEarlier[o] && !(ref.HasKind("configMap", "secret") && slices.ContainsFunc(objects, isUser))
 	})

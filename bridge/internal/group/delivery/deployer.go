@@ -14,6 +14,8 @@ import (
 // Deployer is the user who deployed an object, with the permissions that the user had then.
 type Deployer struct {
 	User string `json:"user,omitempty"`
+	// IsTeam is true for a team role of the admin API, which an account's namespaces limit.
+	IsTeam bool `json:"team,omitempty"`
 	// These are the fields of clouddriverv1.UserAccess.
 	Source   clouddriverv1.UserAccess_Source `json:"source,omitempty"`
 	IsAdmin  bool                            `json:"admin,omitempty"`

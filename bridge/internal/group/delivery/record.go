@@ -26,6 +26,8 @@ type Record struct {
 	// Generation counts the assignments of slots.
 	Generation int   `json:"generation"`
 	Claim      Claim `json:"claim,omitzero"`
+	// AcceptedRestore is the time of the last database restore after which a user has synced the whole group.
+	AcceptedRestore int64 `json:"acceptedRestore,omitempty"`
 
 	// objects is the desired state, by key.
 	objects map[string]Object
@@ -48,7 +50,7 @@ type Member struct {
 
 	// Generation is Record.Generation when the member got its slot.
 	Generation int `json:"generation"`
-	// Postponements counts the consecutive automatic syncs that could not start in the member.
+	// Postponements counts the consecutive automatic syncs that did not reach a result in the member.
 	Postponements int `json:"postponements,omitempty"`
 }
 
@@ -98,6 +100,16 @@ func (r *Record) findSlot(c Cluster) int {
 		return -1
 	}
 	return slot
+}
+
+// IsCurrent reports whether a member has received the stored version of an object, and has passed its checks.
+func (r *Record) IsCurrent(c Cluster, key string) bool {
+	return r.validEntry(key).isCurrent(r.findSlot(c))
+}
+
+// PredatesRestore reports whether a version may come from a backup that was restored at the given time, which can be 0.
+func (r *Record) PredatesRestore(v Version, restoredAt int64) bool {
+	return max(v.DeployedAt, r.AcceptedRestore+1) <= restoredAt
 }
 
 // AddMembers gives each current member a slot. Changes are recorded only for members that have one.

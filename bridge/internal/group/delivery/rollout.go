@@ -17,10 +17,6 @@ type Rollout struct {
 	Deployer Deployer
 }
 
-func hasSucceeded(m rollout.Member) bool {
-	return m.Phase == rollout.Healthy || m.Phase == rollout.Applied
-}
-
 // holdFor returns a hold if the member failed for another reason than its connection. A sync would fail too.
 func (c Rollout) holdFor(m rollout.Member) Hold {
 	if m.Phase == rollout.Failed && m.ReasonCode != reasoncode.Disconnected ||
@@ -53,7 +49,7 @@ func (r *Record) RecordDeploy(c Rollout, key string, isVersioned bool) {
 		}
 	}
 	r.forEachMember(c, func(slot int, m rollout.Member) {
-		if hasSucceeded(m) {
+		if m.HasSucceeded() {
 			e.markCurrent(slot)
 			return
 		}
@@ -74,7 +70,7 @@ func (r *Record) RecordScale(c Rollout, key string) {
 		e.set(slot, missedScale, true)
 	}
 	r.forEachMember(c, func(slot int, m rollout.Member) {
-		e.set(slot, missedScale, !hasSucceeded(m))
+		e.set(slot, missedScale, !m.HasSucceeded())
 		if h := c.holdFor(m); h.Code != "" || e.isCurrent(slot) {
 			e.setHold(slot, h)
 		}
@@ -86,8 +82,8 @@ func (r *Record) RecordPatch(c Rollout, key string) {
 	// Each blue/green deployment disables the earlier versions again, which makes up for a missed patch.
 	e, isRepeated := r.Entries[key], r.newerVersions[key] == deployedVersion
 	r.forEachMember(c, func(slot int, m rollout.Member) {
-		if e.has(slot, received) && (!hasSucceeded(m) || isRepeated) {
-			e.set(slot, stranded, !hasSucceeded(m))
+		if e.has(slot, received) && (!m.HasSucceeded() || isRepeated) {
+			e.set(slot, stranded, !m.HasSucceeded())
 		}
 	})
 }
@@ -104,6 +100,6 @@ func (r *Record) RecordDelete(c Rollout, key string, now time.Time) {
 		return
 	}
 	r.forEachMember(c, func(slot int, m rollout.Member) {
-		e.set(slot, received|stranded, !hasSucceeded(m) && previous.has(slot, received))
+		e.set(slot, received|stranded, !m.HasSucceeded() && previous.has(slot, received))
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// MaxPostponements limits the automatic syncs that end before they reach a member, such as one whose agent flaps.
+// MaxPostponements limits the automatic syncs that end without a result in a member, such as one whose agent flaps.
 const MaxPostponements = 5
 
 // Claim is the automatic sync that a bridge has started. A group has at most one.
@@ -47,6 +47,12 @@ func (r *Record) EndClaim(code reasoncode.Code, mayRetry bool) (hadGaps bool) {
 	return hadGaps
 }
 
+// IsPostponed reports whether the last automatic sync of a member ended without a result.
+func (r *Record) IsPostponed(c Cluster) bool {
+	slot := r.findSlot(c)
+	return slot >= 0 && r.Members[slot].Postponements > 0
+}
+
 // SyncResult is what a sync has found out about one object in one member.
 type SyncResult struct {
 	Version
@@ -56,6 +62,8 @@ type SyncResult struct {
 	IsCurrent, Differs bool
 	// MayExist is true if the sync found the object or may have created it.
 	MayExist bool
+	// IsUnverified is true if the sync may have written the object, and its verification Jobs have not passed.
+	IsUnverified bool
 	// WrittenAt is when the sync ended, in Unix milliseconds, if it has updated the object.
 	WrittenAt int64
 	// Hold is set if the sync failed or skipped the object.
@@ -78,8 +86,9 @@ func (r *Record) RecordSync(result SyncResult) {
 			e.setWrittenAt(slot, writtenAt)
 		}
 		r.Members[slot].Postponements = 0
-	case !e.isCurrent(slot): // Otherwise, the difference is drift.
-		e.set(slot, lacksManifest, result.Differs || e.has(slot, lacksManifest))
+	case !e.isCurrent(slot) || result.IsUnverified: // Otherwise, the difference is drift.
+		e.set(slot, hasManifest, e.has(slot, hasManifest) && !result.IsUnverified)
+		e.set(slot, lacksManifest, result.Differs || result.IsUnverified || e.has(slot, lacksManifest))
 		if result.MayExist && !e.has(slot, received) {
 			e.set(slot, received, true)
 			e.setWrittenAt(slot, 0)

@@ -162,6 +162,7 @@ func (c *coordinator) selectMembers(ctx context.Context,
 			active++
 		}
 		account := rollout.Member{Name: name, Phase: rollout.Pending}
+		account.Verification.HasNoJobs = c.isSync && !p.PlanningFailed() && len(p.Verifications) == 0
 		switch r, changes := c.admitMember(ctx, name), history.undoableChanges[name]; {
 		case r.Code == rollout.Skip:
 			account.Phase, account.Problem = rollout.Skipped, r.Problem

@@ -180,6 +180,13 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 // apply runs an Apply when its member has capacity. The action is admitted as a whole, before it asks whether it may
 // change the member. Otherwise, the rollout could be aborted or lose its lease while the change waits for capacity.
 func (d *actionDriver) apply(ctx context.Context, a rollout.Apply) rollout.Result {
+	if d.admitChange != nil {
+		if problem := d.admitChange(d.applyWaitCtx, a.Member); d.applyWaitCtx.Err() != nil {
+			return rollout.Result{Code: rollout.Deferred}
+		} else if problem.ReasonCode != "" {
+			return rollout.Result{Code: rollout.Skip, Problem: problem, NothingChanged: true}
+		}
+	}
 	waitCtx, cancel := context.WithTimeout(d.applyWaitCtx, applyQueueTimeout)
 	defer cancel()
 	client, release, err := d.client.WithLivenessProbe(d.probeStart).AdmitApply(waitCtx, a.Member)

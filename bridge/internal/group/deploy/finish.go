@@ -129,7 +129,7 @@ func resultFrame(r *clouddriverv1.RolloutResponse_Result) *clouddriverv1.Rollout
 // rollBackIfStopped runs or awaits the automatic rollback of a rollout that has ended, and adds the result to the
 // rollout's error. It returns an error only if the caller has disconnected and will resume the rollout.
 func (c *coordinator) rollBackIfStopped(ctx context.Context, res executionResult) (executionResult, error) {
-	if res.state.Outcome != rollout.Stopped || !c.rollsBackAutomatically() ||
+	if res.state.Outcome != rollout.Stopped || !c.rollsBackAutomatically() || c.isSync && res.state.WasInterrupted() ||
 		!slices.ContainsFunc(res.state.Members, func(m rollout.Member) bool { return m.Changed }) {
 		return res, nil
 	}

@@ -1,10 +1,12 @@
 package deploy
 
 import (
+	"context"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 )
 
 // rolloutRequest describes a rollout to run. It is built from a Clouddriver operation, a single command or a sync.
@@ -31,6 +33,8 @@ type rolloutRequest struct {
 	// isSync is true if the plans come from the desired state. A sync stops if it conflicts with another rollout.
 	isSync bool
 
+	// admitChange is SyncRequest.Admit, or nil.
+	admitChange func(ctx context.Context, member string) rollout.Problem
 	// onRecorded is called once the rollout is in the journal, and onProgress is called with progress lines for the
 	// caller. Both may be nil.
 	onRecorded func()

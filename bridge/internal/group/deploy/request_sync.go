@@ -7,7 +7,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // SyncRequest describes a rollout whose plans come from the desired state.
@@ -19,13 +18,15 @@ type SyncRequest struct {
 	DryRun      bool
 	// OnRecorded is called once the rollout is in the journal.
 	OnRecorded func()
+	// Admit is called before each member is changed, and may be nil. A problem skips the member.
+	Admit func(ctx context.Context, member string) rollout.Problem
 }
 
 // SyncOutcome is the result of a SyncRequest.
 type SyncOutcome struct {
-	Members      []rollout.Member
+	rollout.State
+
 	ErrorMessage string
-	OutcomeCode  reasoncode.Code
 	// FailedObjectByMember maps each failed member to the key of the object whose step failed.
 	FailedObjectByMember map[string]string
 }
@@ -33,7 +34,7 @@ type SyncOutcome struct {
 // RunSync rolls out the plans of a sync, or only dry-runs them.
 func (d *Deployer) RunSync(ctx context.Context, s SyncRequest) (SyncOutcome, error) {
 	req := rolloutRequest{Set: s.Set, id: s.ID, verb: journal.SyncVerb, requestedAt: s.RequestedAt, isSync: true,
-		commandID: []byte(journal.SyncVerb), onRecorded: s.OnRecorded}
+		commandID: []byte(journal.SyncVerb), onRecorded: s.OnRecorded, admitChange: s.Admit}
 	req.setTarget(ctx)
 	c := d.newCoordinator(ctx, req)
 	run := c.start
@@ -41,6 +42,5 @@ func (d *Deployer) RunSync(ctx context.Context, s SyncRequest) (SyncOutcome, err
 		run = c.predictSync
 	}
 	res, err := run(ctx)
-	return SyncOutcome{Members: res.state.Members, ErrorMessage: res.errorMessage, OutcomeCode: res.state.OutcomeCode(),
-		FailedObjectByMember: c.failedObjectByMember}, err
+	return SyncOutcome{State: res.state, ErrorMessage: res.errorMessage, FailedObjectByMember: c.failedObjectByMember}, err
 }

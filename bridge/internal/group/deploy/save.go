@@ -215,7 +215,7 @@ func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) err
 	s.mu.Lock()
 	deleted := slices.Sorted(maps.Keys(s.detail.DeletedObjects))
 	s.mu.Unlock()
-	if err := update.Commit(ctx, state, steps, s.claimedObjects(), deleted); err != nil {
+	if err := update.Commit(ctx, s.id, state, steps, s.claimedObjects(), deleted); err != nil {
 		return err
 	}
 	return update.RecordDeliveries(ctx, s.id, state, steps, deleted)

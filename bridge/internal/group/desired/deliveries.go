@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
@@ -37,10 +38,7 @@ func (s *State) UpdateDeliveries(ctx context.Context, group string, update func(
 	defer cancel()
 	var clusters []delivery.Cluster
 	if spec := s.Directory.FindSpec(group); spec != nil {
-		all, _ := s.Directory.Accounts.List()
-		for _, m := range registry.MembersOf(spec, all) {
-			clusters = append(clusters, ClusterOf(m))
-		}
+		clusters = s.ClustersOf(spec)
 	}
 	return s.UpdateGroupDelivery(ctx, group, func(row store.GroupDelivery) ([]byte, error) {
 		r := s.decodeDeliveries(group, row)
@@ -67,6 +65,22 @@ func (s *State) decodeDeliveries(group string, row store.GroupDelivery) *deliver
 	}
 	r.Init(objects)
 	return r
+}
+
+// RestoredAt returns when the database was last restored from a backup, in Unix milliseconds, or 0.
+func (s *State) RestoredAt(ctx context.Context) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	return s.LastRestore(ctx)
+}
+
+// ClustersOf returns the identities of a group's members.
+func (s *State) ClustersOf(spec *groupspec.Spec) (clusters []delivery.Cluster) {
+	all, _ := s.Directory.Accounts.List()
+	for _, m := range registry.MembersOf(spec, all) {
+		clusters = append(clusters, ClusterOf(m))
+	}
+	return clusters
 }
 
 // ClusterOf returns the identity of a member.
@@ -131,6 +145,7 @@ func (u *Update) RecordDeliveries(ctx context.Context, rolloutID string, state r
 	caller := call.CallerOf(ctx)
 	c := delivery.Rollout{ID: rolloutID, Members: state.Members,
 		Deployer: delivery.NewDeployer(caller.User, caller.Access, declarations)}
+	c.Deployer.IsTeam = caller.IsTeam
 	// Without Fiat, the list has every account of the installation that the user can deploy to.
 	c.Deployer.Accounts = slices.DeleteFunc(c.Deployer.Accounts, func(name string) bool {
 		return !glob.MatchAny(u.Spec.Accounts, name)

@@ -28,7 +28,12 @@ func (s *State) Decode(ctx context.Context, spec *groupspec.Spec,
 	if err := proto.Unmarshal(content, op); err != nil {
 		return nil, err
 	}
+	r, err := decodeRelease(op)
+	if err != nil {
+		return nil, err
+	}
 	op, isTemplate := unwrapTemplate(op)
+	op.Caller = nil
 	p, err := plan.New([]*linkv1.Operation{op}, "", member.CallerOf(ctx))
 	if err != nil {
 		return nil, err
@@ -37,7 +42,7 @@ func (s *State) Decode(ctx context.Context, spec *groupspec.Spec,
 		return nil, errors.New("invalid stored operation: expected exactly one manifest")
 	}
 	o := &Object{Key: row.Object, Plan: p, Step: p.Steps[0], Replicas: row.Replicas,
-		DeployedAt: time.UnixMilli(row.AppliedAt)}
+		DeployedAt: time.UnixMilli(row.AppliedAt), release: r}
 	if isTemplate {
 		o.template, err = substitution.Parse(p, spec)
 	}
@@ -55,6 +60,10 @@ type Object struct {
 	Replicas *int32
 	// DeployedAt is when the manifest was stored, by the database's clock.
 	DeployedAt time.Time
+
+	release release
+	// values replaces the group's current values if it is set.
+	values *substitution.Definitions
 }
 
 // HasEarlierValues reports whether a live object was applied from the object's template, but with other values than
@@ -71,19 +80,28 @@ func (o *Object) HasEarlierValues(live, current plan.Object) bool {
 	return manifest != nil && diff.HasContent(live, manifest) && !diff.Compare(manifest, current).IsEmpty()
 }
 
-// StepFor returns the step that applies a desired object to a member, with the member's current values.
+// StepFor returns the step that applies a desired object to a member, with the member's values.
 func (s *State) StepFor(ctx context.Context, spec *groupspec.Spec, o *Object,
 	account string) (plan.Step, error) {
 	if o.template == nil {
 		return o.Step, nil
 	}
-	if !spec.Substitute {
-		return plan.Step{}, errors.New(`the manifest has placeholders, but the group no longer sets "substitute: true"; ` +
-			"enable substitution or deploy the resource again")
-	}
-	p, err := o.template.Render(s.Directory.LookupFor(ctx, spec, account))
+	p, err := s.render(ctx, spec, o, o.template, account)
 	if err != nil {
 		return plan.Step{}, err
 	}
 	return p.Steps[0], nil
+}
+
+func (s *State) render(ctx context.Context, spec *groupspec.Spec, o *Object, template *substitution.Template,
+	name string) (*plan.Plan, error) {
+	if !spec.Substitute {
+		return nil, errors.New(`the manifest has placeholders, but the group no longer sets "substitute: true"; ` +
+			"enable substitution or deploy the resource again")
+	}
+	if o.values == nil {
+		return template.Render(s.Directory.LookupFor(ctx, spec, name))
+	}
+	account, _ := s.Directory.Accounts.Find(ctx, name)
+	return template.Render(o.values.Lookup(name, account.Labels))
 }

@@ -18,10 +18,17 @@ import (
 const UnknownOutdatedCause = "the stored state is outdated because of a patch, an undo, an incomplete rollout or " +
 	"rollback, or a deploy without a common manifest; deploy the version that you want"
 
+// OutdatedCause is why the stored state of an object is outdated.
+type OutdatedCause struct {
+	Text string
+	// IsIncomplete is true if the object's last rollout or rollback has not succeeded.
+	IsIncomplete bool
+}
+
 // ExplainOutdated returns the cause for each key that a recent rollout of the group explains. If the journal cannot be
 // read, it logs the error and returns the causes that it has, because the other objects can still be checked or synced.
 func (s *State) ExplainOutdated(ctx context.Context, visible registry.Visibility, group string,
-	keys []string) map[string]string {
+	keys []string) map[string]OutdatedCause {
 	causes, err := s.findOutdatedCauses(ctx, visible, group, keys)
 	if err != nil {
 		s.Log.Warn("cannot find out why resources are outdated", "group", group, "error", err)
@@ -30,8 +37,8 @@ func (s *State) ExplainOutdated(ctx context.Context, visible registry.Visibility
 }
 
 func (s *State) findOutdatedCauses(ctx context.Context, visible registry.Visibility, group string,
-	keys []string) (map[string]string, error) {
-	causes := map[string]string{}
+	keys []string) (map[string]OutdatedCause, error) {
+	causes := map[string]OutdatedCause{}
 	if len(keys) == 0 {
 		return causes, nil
 	}
@@ -53,9 +60,10 @@ func (s *State) findOutdatedCauses(ctx context.Context, visible registry.Visibil
 		if r == nil || !r.Detail.ObjectsMarkedOutdated || !registry.CanViewMembers(visible, r.State.Members) {
 			continue
 		}
-		cause := outdatedCause(r, rollbacks[r.Row.ID])
+		cause := OutdatedCause{Text: outdatedCause(r, rollbacks[r.Row.ID]),
+			IsIncomplete: rollbacks[r.Row.ID] != nil || !rollout.Outcome(r.Row.State).Succeeded()}
 		for key := range Keys(r.Detail.ClaimedObjects) {
-			if cause != "" && causes[key] == "" && slices.Contains(keys, key) {
+			if cause.Text != "" && causes[key].Text == "" && slices.Contains(keys, key) {
 				causes[key] = cause
 			}
 		}

@@ -36,6 +36,7 @@ type Store interface {
 	GroupDeliveryRevisions(ctx context.Context) (map[string]string, error)
 	FindGroupDelivery(ctx context.Context, group string) (store.GroupDelivery, error)
 	UpdateGroupDelivery(ctx context.Context, group string, update func(store.GroupDelivery) ([]byte, error)) error
+	LastRestore(ctx context.Context) (int64, error)
 }
 
 // State reads and writes the last deployed manifests of all groups.

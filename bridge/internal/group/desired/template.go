@@ -28,12 +28,11 @@ func unwrapTemplate(stored *linkv1.Operation) (op *linkv1.Operation, isTemplate 
 	return stored, false
 }
 
-// desiredOperation returns the operation to store for a step of a member's plan, without any values of that member. It
-// returns nil if there is no such operation, and the object then stays outdated.
-func (u *Update) desiredOperation(state rollout.State, step plan.Step) (op *linkv1.Operation, isTemplate bool,
-	err error) {
+// desiredStep returns a step of a member's plan without any values of that member. It returns the zero Step if there is
+// no such step, and the object then stays outdated.
+func (u *Update) desiredStep(state rollout.State, step plan.Step) (_ plan.Step, isTemplate bool, err error) {
 	if u.Values == nil {
-		return step.Op, false, nil
+		return step, false, nil
 	}
 	key := step.Ref.Key()
 	// Clouddriver copies fields from a member's live objects into its plan, such as the selector of a Service. Those
@@ -50,16 +49,16 @@ func (u *Update) desiredOperation(state rollout.State, step plan.Step) (op *link
 		if shared.Op == nil {
 			shared = own
 		} else if !own.Manifest.EqualIgnoringReplicas(shared.Manifest) {
-			return nil, false, nil
+			return plan.Step{}, false, nil
 		}
 	}
 	if u.ReplanEachWave && plan.UsesSourceCapacity(shared) {
 		if shared = withReplicasOf(shared, u.NewMemberPlan.FindManifestStep(key)); shared.Op == nil {
-			return nil, false, nil
+			return plan.Step{}, false, nil
 		}
 		shared.Op, err = plan.WithManifest(shared.Op, shared.Manifest)
 	}
-	return shared.Op, substitution.StepHasPlaceholder(shared), err
+	return shared, substitution.StepHasPlaceholder(shared), err
 }
 
 // mayHaveSelectorValues reports whether Clouddriver may have copied a member's values from the selector of a live

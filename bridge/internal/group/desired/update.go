@@ -86,13 +86,14 @@ func identityOperation(step plan.Step) (*linkv1.Operation, error) {
 
 // Commit writes the changes of a successful rollout to the desired state. An object that was patched or
 // rolled back stays outdated. deleted has the keys of the deleted objects.
-func (u *Update) Commit(ctx context.Context, state rollout.State, steps []plan.Step,
+func (u *Update) Commit(ctx context.Context, rolloutID string, state rollout.State, steps []plan.Step,
 	claims map[string]string, deleted []string) error {
 	for _, key := range deleted {
 		if err := u.state.DeleteGroupObject(ctx, u.Spec.Name, key); err != nil {
 			return err
 		}
 	}
+	releases := u.newReleaseBuilder(ctx, rolloutID, state, steps)
 	for _, step := range steps {
 		var err error
 		switch key := step.Ref.Key(); {
@@ -102,7 +103,7 @@ func (u *Update) Commit(ctx context.Context, state rollout.State, steps []plan.S
 			len(key) <= maxObjectKeyLength:
 			var hasValues bool
 			if hasValues, err = u.mayHaveSelectorValues(ctx, steps, step); err == nil && !hasValues {
-				err = u.storeManifest(ctx, state, key, step)
+				err = u.storeManifest(ctx, state, releases, step)
 			}
 		}
 		if err != nil {
@@ -124,16 +125,21 @@ func (u *Update) storeReplicas(ctx context.Context, claims map[string]string, st
 }
 
 // storeManifest stores a step's operation in the desired state.
-func (u *Update) storeManifest(ctx context.Context, state rollout.State, key string, step plan.Step) error {
-	op, isTemplate, err := u.desiredOperation(state, step)
-	if op == nil || err != nil {
+func (u *Update) storeManifest(ctx context.Context, state rollout.State, releases releaseBuilder,
+	step plan.Step) error {
+	step, isTemplate, err := u.desiredStep(state, step)
+	if step.Op == nil || err != nil {
 		return err
 	}
-	op = proto.CloneOf(op)
+	op := proto.CloneOf(step.Op)
 	if op.Caller = nil; isTemplate {
 		op = wrapTemplate(op)
 	}
-	row, err := u.newDesiredRow(key, op)
+	r, err := releases.releaseOf(step)
+	if err = errors.Join(err, r.attachTo(op)); err != nil {
+		return err
+	}
+	row, err := u.newDesiredRow(step.Ref.Key(), op)
 	if err != nil {
 		return err
 	}

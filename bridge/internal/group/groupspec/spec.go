@@ -57,7 +57,7 @@ type Spec struct {
 	CanarySoak time.Duration
 	// AutoRollback restores every changed member when a rollout stops.
 	AutoRollback bool
-	// SyncOnConnect syncs a member once if it is behind when it joins or reconnects.
+	// SyncOnConnect syncs a member if it is behind when it joins or reconnects.
 	SyncOnConnect bool
 
 	// Substitute enables placeholders in manifests. Values has the defaults for all members, and Overrides has the

@@ -16,6 +16,8 @@ const (
 	maxValueNames = 100
 	maxValueBytes = 4096
 	maxOverrides  = 1000
+	// defaultSource is the MemberValue.Source of a value that no override sets.
+	defaultSource = "values"
 )
 
 var valueNamePattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]{0,62}$`)
@@ -66,6 +68,9 @@ type MemberValue struct {
 	SelectedByLabels bool
 }
 
+// IsOverride reports whether the value comes from an override.
+func (v MemberValue) IsOverride() bool { return v.Source != "" && v.Source != defaultSource }
+
 // ValuesFor returns the values of a member, by name. Overrides that assign values by name take precedence over the
 // other overrides, so that a label never displaces a value that is assigned by name. Among overrides of the same sort,
 // the last one takes precedence.
@@ -78,7 +83,7 @@ func (s *Spec) ValuesFor(account string, accountLabels map[string]string) map[st
 			}
 		}
 	}
-	set(s.Values, "values", false)
+	set(s.Values, defaultSource, false)
 	for _, byLabels := range []bool{true, false} {
 		for i, o := range s.Overrides {
 			if o.assignsByName() != byLabels && o.Matches(account, accountLabels) {
@@ -128,13 +133,25 @@ func (o *Override) matchesAny(labelsByMember map[string]map[string]string) bool 
 	return false
 }
 
-// assignsByName reports whether the override applies only to certain account names. The pattern "*" is no restriction.
-// Together with labels, no pattern with a wildcard is one, because every account that it matches can declare the
-// labels.
+// assignsByName reports whether the override applies only to certain account names.
 func (o *Override) assignsByName() bool {
 	return len(o.Accounts) > 0 && !slices.ContainsFunc(o.Accounts, func(pattern string) bool {
-		return strings.Trim(pattern, "*") == "" || len(o.Labels) > 0 && strings.Contains(pattern, "*")
+		return !restrictsNames(pattern, len(o.Labels) > 0)
 	})
+}
+
+// SelectsByName reports whether a member belongs to the group because of its name, and not because of labels or a zone.
+func (s *Spec) SelectsByName(member string) bool {
+	return slices.ContainsFunc(s.Accounts, func(pattern string) bool {
+		return restrictsNames(pattern, len(s.Labels)+len(s.Zones) > 0) && glob.MatchAny([]string{pattern}, member)
+	})
+}
+
+// restrictsNames reports whether an account pattern determines what a selector matches. The pattern "*" is no
+// restriction. Together with labels, no pattern with a wildcard is one, because the owner of every account that it
+// matches can set the labels.
+func restrictsNames(pattern string, hasLabels bool) bool {
+	return strings.Trim(pattern, "*") != "" && !(hasLabels && strings.Contains(pattern, "*"))
 }
 
 func (o *Override) describeSelector() string {

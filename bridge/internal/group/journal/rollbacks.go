@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // MaxRollbackCandidates limits the rollouts that are searched for the newest one that changed something.
@@ -56,7 +57,15 @@ func DecodeRollback(row store.Rollout) *rollback.Report {
 
 // NeedsRollback reports whether a rollout has ended in a state in which autoRollback applies.
 func NeedsRollback(row store.Rollout) bool {
-	return row.State == string(rollout.Stopped) || row.State == StateInterrupted
+	return (row.State == string(rollout.Stopped) || row.State == StateInterrupted) && !IsInterruptedSync(row)
+}
+
+// IsInterruptedSync reports whether a sync has not succeeded only because something interrupted it. Its members have
+// the group's release, so the sync is repeated instead of rolled back.
+func IsInterruptedSync(row store.Rollout) bool {
+	var summary Summary
+	return row.Verb == SyncVerb && StopRequest(row.StopCode, row.StopReason).ReasonCode != reasoncode.Aborted &&
+		json.Unmarshal([]byte(row.Plan), &summary) == nil && summary.State != nil && summary.State.WasInterrupted()
 }
 
 // ReviseReport replaces the report of an incomplete rollback. It returns ErrTakenOver if the row has changed since it

@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // This file separates the verification Jobs of a plan from its changes.
@@ -80,6 +82,23 @@ func (s *Step) convertToVerification(seed string) (err error) {
 	}
 	s.Op, err = WithManifest(AsCreate(s.Op), s.Manifest)
 	return err
+}
+
+// VerificationRef identifies a verification Job without the suffix of its rollout.
+func (s Step) VerificationRef() Ref {
+	s.Ref.Name = s.Ref.Name[:strings.LastIndexByte(s.Ref.Name, '-')]
+	return s.Ref
+}
+
+// VerificationCommand returns the command from which another rollout can run the same verification Job.
+func (s Step) VerificationCommand() (*linkv1.Operation, error) {
+	manifest, metadata := maps.Clone(s.Manifest), maps.Clone(s.Manifest.NestedObject("metadata"))
+	metadata["name"], manifest["metadata"] = s.VerificationRef().Name, map[string]any(metadata)
+	op, err := WithManifest(s.Op, manifest)
+	if err == nil {
+		op.Caller = nil
+	}
+	return op, err
 }
 
 func setVerificationDefaults(spec Object) {

@@ -73,7 +73,7 @@ func (rs *Restorer) findAbandonedRollbacks(ctx context.Context) (ids []string, e
 // runAbandonedRollback runs the rollback of a rollout. After an error, a later poll finds the rollback again.
 func (rs *Restorer) runAbandonedRollback(ctx context.Context, id string) {
 	target, err := rs.Journal.FindRecord(ctx, id)
-	if err == nil && target != nil && len(target.ChangedMembers()) > 0 {
+	if err == nil && target != nil && !journal.IsInterruptedSync(target.Row) && len(target.ChangedMembers()) > 0 {
 		_, err = rs.RollBackAutomatically(ctx, id, job.Progress{})
 	}
 	if err == nil {

@@ -16,6 +16,8 @@ type Verification struct {
 	// CreatedJobCount counts the Jobs that are known to have been created. All but the last have passed.
 	CreatedJobCount int  `json:"createdJobs,omitempty"`
 	HasPassed       bool `json:"passed,omitempty"`
+	// HasNoJobs is true if the member's plan has no Jobs, although other members of the same sync have some.
+	HasNoJobs bool `json:"noJobs,omitempty"`
 }
 
 // HasEndedVerification reports whether the member's Jobs are no longer needed. Delete them only if this is true in the
@@ -47,7 +49,7 @@ func (m *Machine) verifyWave(now time.Time) (actions []Action, complete bool) {
 }
 
 func (m *Machine) awaitsVerification(member *Member) bool {
-	return m.cfg.Verifies && !member.Verification.HasPassed && (member.Phase == Healthy || member.Phase == Applied)
+	return m.cfg.Verifies && !member.Verification.HasPassed && !member.Verification.HasNoJobs && member.HasSucceeded()
 }
 
 // RecordVerifyProgress reports how many Jobs a member has had, and what its verification is waiting for.

@@ -112,8 +112,9 @@ func (s *Reader) findRollbacksOrPending(ctx context.Context, rows []store.Rollou
 		if err != nil {
 			return nil, err
 		}
-		for _, row := range pending {
-			if journal.NeedsRollback(row) {
+		for _, row := range rows {
+			isPending := slices.ContainsFunc(pending, func(p store.Rollout) bool { return p.ID == row.ID })
+			if isPending && journal.NeedsRollback(row) {
 				reports[row.ID] = &rollback.Report{RolloutID: row.ID, State: rollback.Pending, IsAutomatic: true}
 			}
 		}

@@ -5,8 +5,8 @@
 // sequence for "((fairlead".
 //
 // Parse finds the placeholders (syntax.go, document.go), and Template.Render replaces them with the results of a Lookup
-// (lookup.go). A Snapshot keeps the values of a running rollout. version.go lets Clouddriver recognize an unchanged
-// versioned object.
+// (lookup.go). A Snapshot keeps the values of a running rollout, and Definitions keeps them for automatic syncs.
+// version.go lets Clouddriver recognize an unchanged versioned object.
 //
 // These invariants hold:
 //   - Only string values of a decoded document change, so a value never changes the structure of a manifest.

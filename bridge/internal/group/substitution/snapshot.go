@@ -1,6 +1,9 @@
 package substitution
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // Snapshot holds the values that a rollout started with, so that later changes to the group or to labels do not affect
 // the rollout. Its JSON is stored in the journal, so it lists each distinct value only once.
@@ -58,4 +61,12 @@ func (s *Snapshot) Lookup(member string, current Lookup) Lookup {
 		}
 		return current(reference)
 	}
+}
+
+// Matches reports whether all members still have the recorded values.
+func (s *Snapshot) Matches(lookupFor func(member string) Lookup) bool {
+	current := NewSnapshot(slices.Collect(maps.Keys(s.References)), s.Members, lookupFor)
+	return maps.EqualFunc(s.References, current.References, func(a, b snapshotColumn) bool {
+		return slices.Equal(a.Values, b.Values) && slices.Equal(a.Indexes, b.Indexes)
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
@@ -45,11 +46,23 @@ type advisor struct {
 	command, runSync string
 	// groupProblem returns why the group rejects all rollouts.
 	groupProblem func() rollout.Problem
+	// restoredAt is when the database was last restored, or 0.
+	restoredAt int64
+	// connected returns the connected members, and hasPeer caches whether one of them has an object, by key.
+	connected func() []delivery.Cluster
+	hasPeer   map[string]bool
 }
 
-func (m *Monitor) newAdvisor(spec *groupspec.Spec) advisor {
+// newAdvisor returns an advisor for one version of the group's record.
+func (m *Monitor) newAdvisor(spec *groupspec.Spec, restoredAt int64) advisor {
 	command := "fairlead group sync " + shell.Quote(spec.Name)
 	return advisor{Monitor: m, spec: spec, command: command, runSync: `run "` + command + `"`,
+		restoredAt: restoredAt, hasPeer: map[string]bool{},
+		connected: sync.OnceValue(func() []delivery.Cluster {
+			return slices.DeleteFunc(m.desiredState.ClustersOf(spec), func(c delivery.Cluster) bool {
+				return len(m.pool.AgentProcessIDs(c.Name)) == 0
+			})
+		}),
 		groupProblem: sync.OnceValue(func() rollout.Problem {
 			state := registry.Inspector{Directory: m.guard.Directory}.State(spec)
 			return cmp.Or(state.HiddenProblem, state.WaveProblem)
@@ -75,6 +88,9 @@ func (a advisor) explain(r *delivery.Record, account call.Account, gaps []delive
 	case lag.Code != "":
 	case wait.Code != "":
 		lag = wait
+	case r.IsPostponed(desired.ClusterOf(account)):
+		lag = Lag{Code: reasoncode.Interrupted, Reason: "an automatic sync could not finish",
+			Fix: `it is retried automatically; see "fairlead audit list"`}
 	default:
 		lag = Lag{Code: reasoncode.WaitingForRollout,
 			Fix: "an automatic sync starts when no rollout of the group is running"}
@@ -92,10 +108,6 @@ func (a advisor) explain(r *delivery.Record, account call.Account, gaps []delive
 
 // findObstacle returns why no automatic sync may start for a gap, or a Lag without a code.
 func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap delivery.Gap) Lag {
-	// An agent declares its zone and its labels, so only names limit which agents can join. The labels of a dynamic
-	// account come from a user.
-	isSelfSelected := slices.Contains(a.spec.Accounts, "*") &&
-		(len(a.spec.Zones) > 0 || len(a.spec.Labels) > 0 && account.Declaration.GetDynamic() == 0)
 	switch {
 	case gap.Kind == delivery.MissedDelete:
 		return Lag{Code: reasoncode.NotDeleted,
@@ -113,9 +125,12 @@ func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap deli
 		return a.explainHold(gap.Hold, r.Claim)
 	case !a.spec.SyncOnConnect || gap.DeployerID == "":
 		return Lag{Code: reasoncode.Behind, Fix: a.runSync}
-	case isSelfSelected && !gap.WasTargeted:
-		return Lag{Code: reasoncode.NotApproved, Reason: "the cluster joined only by labels or a zone that its agent declares",
-			Fix: "if it belongs in the group, " + a.runSync}
+	case r.PredatesRestore(gap.Version, a.restoredAt):
+		return a.explainHold(delivery.Hold{Code: reasoncode.DatabaseRestored}, r.Claim)
+	case !gap.WasTargeted && !a.spec.SelectsByName(account.Declaration.GetName()):
+		return Lag{Code: reasoncode.NotApproved,
+			Reason: "the cluster joined after the deploy, and the group does not select it by name",
+			Fix:    "if it belongs in the group, " + a.runSync}
 	}
 	for _, access := range r.Deployers[gap.DeployerID].PossibleAccess() {
 		if !registry.CanWrite(access, account.Declaration) {
@@ -123,6 +138,14 @@ func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap deli
 				Reason: "the deployer is not known to have WRITE permission on the account",
 				Fix:    "deploy as a user who has that permission, or " + a.runSync}
 		}
+	}
+	if _, isKnown := a.hasPeer[gap.Key]; !isKnown {
+		a.hasPeer[gap.Key] = slices.ContainsFunc(a.connected(),
+			func(c delivery.Cluster) bool { return r.IsCurrent(c, gap.Key) })
+	}
+	if !a.hasPeer[gap.Key] {
+		return Lag{Code: reasoncode.NoMemberAvailable, Reason: "no connected member is known to run it",
+			Fix: "reconnect a member that does, or " + a.runSync}
 	}
 	return Lag{}
 }
@@ -133,10 +156,26 @@ func (a advisor) explainHold(h delivery.Hold, claim delivery.Claim) Lag {
 	switch group := shell.Quote(a.spec.Name); {
 	case h.Code == reasoncode.Progressing && h.RolloutID == claim.RolloutID:
 		lag.Reason, lag.Fix = "an automatic sync has started", `run "fairlead group status `+group+` --watch"`
+	case h.Code == reasoncode.MembersDisagree:
+		lag.Reason = "other members no longer run that release"
+		lag.Fix = `see "fairlead group drift ` + group + `", and deploy the version that you want`
+	case h.Code == reasoncode.DatabaseRestored:
+		lag.Reason = "the database was restored, so that release may have been withdrawn"
+		lag.Fix = `see "fairlead group drift ` + group + `", then deploy again or ` + a.runSync
 	case h.RolloutID != "":
 		lag.Reason = fmt.Sprintf("the last attempt did not succeed (%s)", h.Code)
 		lag.Fix = fmt.Sprintf(`see "fairlead group show %s --rollout %s", fix the cause, and %s`, group, h.RolloutID,
 			a.runSync)
+	case h.Code == reasoncode.ValuesNotDeployed:
+		lag.Reason, lag.Fix = "its values are not known to have been deployed", "to use the current values, "+a.runSync
+	case h.Code == reasoncode.NoMemberAvailable:
+		lag.Reason = "no other member that runs it could be read"
+	case h.Code == reasoncode.Outdated:
+		lag.Reason = "a sync cannot repeat the last change of another resource of the application"
+	case h.Code == reasoncode.Superseded:
+		lag.Reason = "another group or a direct deploy has changed the application since"
+	case h.Code == reasoncode.NotVerified:
+		lag.Reason, lag.Fix = "an older bridge did not store the verification Jobs", "deploy again"
 	case h.Code == reasoncode.ConcurrentChange:
 		lag.Reason = "the resource was edited in the cluster"
 		lag.Fix = fmt.Sprintf(`see "fairlead group drift %s"; to discard edits, run "%s --overwrite"`, group, a.command)

@@ -3,7 +3,6 @@ package syncer
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,8 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
@@ -23,7 +22,7 @@ import (
 
 const (
 	checkInterval = 10 * time.Second
-	// retryDelay follows a sync that could not start in some members.
+	// retryDelay follows a sync that ended without a result in some members.
 	retryDelay = time.Minute
 	// autoSyncTimeout allows for the comparisons before and after the longest rollout.
 	autoSyncTimeout = 90 * time.Minute
@@ -65,12 +64,17 @@ func (s *AutoSyncer) Run(ctx context.Context) error {
 		}
 		s.Monitor.setGauge(statuses)
 		for group, status := range statuses {
-			if !status.isDue && status.claim.RolloutID == "" || time.Now().Before(status.claim.ExpiresAt) ||
-				!s.isIdle(ctx, group) {
+			var work func() error
+			switch {
+			case status.claim.RolloutID != "":
+				work = func() error { return s.endAbandonedClaim(ctx, group, status.claim) }
+			case status.isDue && !time.Now().Before(status.claim.ExpiresAt) && s.isIdle(ctx, group):
+				work = func() error { return s.syncGroup(ctx, group) }
+			default:
 				continue
 			}
 			workers.TryGo(func() error {
-				if err := s.syncGroup(ctx, group); err != nil && ctx.Err() == nil {
+				if err := work(); err != nil && ctx.Err() == nil {
 					s.Log.Warn("an automatic sync failed", "group", group, "error", err)
 				}
 				return nil
@@ -96,8 +100,8 @@ func (s *AutoSyncer) syncGroup(ctx context.Context, group string) error {
 	if err != nil || len(c.gaps) == 0 {
 		return err
 	}
-	ctx = call.WithCaller(ctx,
-		call.Caller{User: c.deployer.User, DisplayName: journal.AutoSyncActor, Access: c.deployer.PossibleAccess()[0]})
+	ctx = call.WithCaller(ctx, call.Caller{User: c.deployer.User, DisplayName: journal.AutoSyncActor,
+		Access: c.deployer.PossibleAccess()[0], IsTeam: c.deployer.IsTeam})
 	request := Request{Group: group, Accounts: slices.Sorted(maps.Keys(c.gaps)), claim: &c}
 	hasStarted := false
 	result, err := s.sync(ctx, fullVisibility{}, request, func(id string) {
@@ -105,40 +109,39 @@ func (s *AutoSyncer) syncGroup(ctx context.Context, group string) error {
 		hasStarted = true
 		s.audit(ctx, request, id, "")
 	})
+	code := reasoncode.Interrupted
 	if !hasStarted {
-		s.audit(ctx, request, "", describeFailure(result, err))
-	}
-	code := reasoncode.NotStarted
-	if hasStarted && err != nil {
-		code = reasoncode.Interrupted
-	}
-	// A bridge that shuts down leaves the remaining members to the next sync.
-	mayRetry := code == reasoncode.NotStarted || errors.Is(ctx.Err(), context.Canceled)
-	endClaim := func(r *delivery.Record) {
-		if r.Claim.RolloutID == c.rolloutID && r.EndClaim(code, mayRetry) {
-			r.Claim.ExpiresAt = time.Now().Add(retryDelay)
+		problem := findFirstProblem(result, err)
+		s.audit(ctx, request, "", problem.Reason)
+		if code = reasoncode.NotStarted; problem.ReasonCode == reasoncode.NoMemberAvailable {
+			code = problem.ReasonCode
 		}
+	} else if err != nil && !c.isRecorded { // Only the journal shows whether the sync may be retried.
+		return err
 	}
-	return cmp.Or(err, s.Comparer.DesiredState.UpdateDeliveries(context.WithoutCancel(ctx), group, endClaim))
+	return cmp.Or(err, s.endClaim(ctx, group, c.rolloutID, code, true))
 }
 
-// describeFailure returns the first problem of a sync, or "".
-func describeFailure(result Result, err error) string {
+// findFirstProblem returns the first problem of a sync, or the zero Problem.
+func findFirstProblem(result Result, err error) rollout.Problem {
 	if err != nil {
-		return err.Error()
+		return rollout.ProblemOf(err)
 	}
 	for _, a := range result.Accounts {
 		for _, o := range a.OutOfSyncObjects {
-			if o.ProblemCode != "" && o.ProblemCode != reasoncode.Outdated {
-				return fmt.Sprintf("%s: %s: %s", a.Account, formatKey(o.Key), o.ProblemCode)
+			if o.ProblemCode != "" {
+				return rollout.Problemf(o.ProblemCode, "%s: %s: %s", a.Account, formatKey(o.Key), o.ProblemCode)
 			}
 		}
 	}
-	return result.Error
+	return rollout.Problem{ReasonCode: result.ErrorCode, Reason: result.Error}
 }
 
 func (s *AutoSyncer) audit(ctx context.Context, r Request, rolloutID, failure string) {
 	detail := fmt.Sprintf("deployer=%q accounts=%s", r.claim.deployer.User, strings.Join(r.Accounts, ","))
+	if r.claim.skipReason != "" {
+		detail = fmt.Sprintf("skipped=%q %s", r.claim.skipReason, detail)
+	}
 	entry := store.AuditEntry{Actor: journal.AutoSyncActor, Bridge: truncate.Text(s.BridgeName, 190),
 		Action: "group.sync", Target: r.Group, Detail: truncate.Text(detail, 2048), Outcome: "ok",
 		OutcomeCode: reasoncode.Succeeded, NoWait: true, RolloutID: rolloutID}

@@ -10,13 +10,15 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// claimTTL exceeds the timeout of the comparison that precedes a sync's rollout.
-const claimTTL = 15 * time.Minute
+// claimTTL exceeds the timeouts of the two comparisons that precede a sync's rollout.
+const claimTTL = 25 * time.Minute
 
 // claim is what one automatic sync may apply. All objects have the same deployer, whom agents may impersonate.
 type claim struct {
@@ -24,6 +26,11 @@ type claim struct {
 	deployer  delivery.Deployer
 	// gaps is indexed by member and key.
 	gaps map[string]map[string]delivery.Gap
+
+	// skipReason is the first reason why the sync must not copy an application.
+	skipReason string
+	// isRecorded is true once the gaps have the result of the sync.
+	isRecorded bool
 }
 
 // claimGaps reserves the next automatic sync of a group for this bridge. The claim has no gaps if none is due.
@@ -36,7 +43,11 @@ func (s *AutoSyncer) claimGaps(ctx context.Context, group string) (c claim, err 
 	if err != nil {
 		return c, err
 	}
-	inUse, a := map[string]bool{}, s.Monitor.newAdvisor(spec)
+	restoredAt, err := s.Comparer.DesiredState.RestoredAt(ctx)
+	if err != nil {
+		return c, err
+	}
+	inUse, a := map[string]bool{}, s.Monitor.newAdvisor(spec, restoredAt)
 	for _, o := range objects {
 		inUse[o.Key] = true
 	}
@@ -44,11 +55,12 @@ func (s *AutoSyncer) claimGaps(ctx context.Context, group string) (c claim, err 
 	ready := slices.DeleteFunc(registry.MembersOf(spec, all), func(account call.Account) bool {
 		return a.findDelay(account).Code != ""
 	})
+	a.connected() // The update must not wait for the locks of other packages.
 	err = s.Comparer.DesiredState.UpdateDeliveries(ctx, group, func(r *delivery.Record) {
-		if c = (claim{}); time.Now().Before(r.Claim.ExpiresAt) {
+		clear(a.hasPeer)
+		if c = (claim{}); r.Claim.RolloutID != "" || time.Now().Before(r.Claim.ExpiresAt) {
 			return
 		}
-		r.EndClaim(reasoncode.Interrupted, false)
 		c = a.selectGaps(r, ready, inUse)
 		for account, gaps := range c.gaps {
 			r.Claim = delivery.Claim{RolloutID: c.rolloutID, ExpiresAt: time.Now().Add(claimTTL)}
@@ -58,6 +70,33 @@ func (s *AutoSyncer) claimGaps(ctx context.Context, group string) (c claim, err 
 		}
 	})
 	return c, err
+}
+
+// endAbandonedClaim ends a claim whose bridge has not recorded a result. It allows a retry unless the journal shows that
+// the sync failed or was aborted.
+func (s *AutoSyncer) endAbandonedClaim(ctx context.Context, group string, c delivery.Claim) error {
+	r, err := s.Journal.FindRecord(ctx, c.RolloutID)
+	switch {
+	case err != nil:
+		return err
+	case r == nil && time.Now().Before(c.ExpiresAt):
+		return nil
+	case r != nil && r.Row.State != journal.StateInterrupted &&
+		(r.Row.State == string(rollout.Running) || r.Row.HeartbeatAge < claimTTL): // The bridge may still be working.
+		return nil
+	case r == nil || r.State.Outcome.Succeeded() || journal.IsInterruptedSync(r.Row):
+		return s.endClaim(ctx, group, c.RolloutID, reasoncode.Interrupted, true)
+	}
+	return s.endClaim(ctx, group, c.RolloutID,
+		cmp.Or(journal.StopRequest(r.Row.StopCode, r.Row.StopReason).ReasonCode, reasoncode.Failed), false)
+}
+
+func (s *AutoSyncer) endClaim(ctx context.Context, group, rolloutID string, code reasoncode.Code, mayRetry bool) error {
+	return s.Comparer.DesiredState.UpdateDeliveries(context.WithoutCancel(ctx), group, func(r *delivery.Record) {
+		if r.Claim.RolloutID == rolloutID && r.EndClaim(code, mayRetry) {
+			r.Claim.ExpiresAt = time.Now().Add(retryDelay)
+		}
+	})
 }
 
 // selectGaps returns the gaps without an obstacle that belong to the deployer whose objects must be applied first.

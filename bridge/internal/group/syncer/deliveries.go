@@ -11,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -19,18 +18,16 @@ import (
 
 func (p *planner) recordDeliveries(ctx context.Context, req deploy.SyncRequest, items [][]*item,
 	outcome deploy.SyncOutcome) error {
-	record, err := p.Comparer.DesiredState.LoadDeliveries(ctx, p.spec.Name)
-	if err != nil {
-		return err
-	}
 	absentKeys, results := make([][]string, len(items)), make([][]delivery.SyncResult, len(items))
 	member.ForEach(req.Members, func(i int, account string) {
-		gaps := record.Gaps(delivery.Cluster{Name: account}, nil)
-		absentKeys[i] = p.findAbsentObjects(ctx, account, gaps)
-		results[i] = slices.DeleteFunc(p.memberResults(req, account, items[i], outcome),
-			func(result delivery.SyncResult) bool { return p.isStillFailing(ctx, result, gaps) })
+		absentKeys[i], results[i] = p.findAbsentObjects(ctx, account), p.memberResults(req, account, items[i], outcome)
 	})
-	return p.Comparer.DesiredState.UpdateDeliveries(ctx, p.spec.Name, func(r *delivery.Record) {
+	// A sync of the whole group that a user has started confirms a restored desired state.
+	acceptsRestore := p.claim == nil && len(req.Members) == len(p.members) && outcome.ErrorMessage == ""
+	return p.Comparer.DesiredState.UpdateDeliveries(context.WithoutCancel(ctx), p.spec.Name, func(r *delivery.Record) {
+		if acceptsRestore {
+			r.AcceptedRestore = max(r.AcceptedRestore, p.restoredAt)
+		}
 		for _, result := range slices.Concat(results...) {
 			r.RecordSync(result)
 		}
@@ -59,14 +56,16 @@ func (p *planner) memberResults(req deploy.SyncRequest, account string, items []
 		case it.problem.ReasonCode == "":
 			result.IsCurrent, result.WrittenAt = true, time.Now().UnixMilli()
 		default:
-			result.Differs, result.MayExist = it.Action != diff.Unknown, it.Action == diff.Updated || m.Changed
+			result.Differs = it.Action != diff.Unknown
+			result.MayExist = it.Action == diff.Updated || it.Action == diff.Unchanged
 			if result.Hold.Code = it.problem.ReasonCode; planned.FindManifestStep(o.Key).Op != nil {
-				result.Hold.RolloutID = req.ID
+				result.Hold.RolloutID, result.MayExist = req.ID, result.MayExist || m.Changed
+				result.IsUnverified = m.Changed && o.HasJobs()
 			}
 		}
 		if isPostponed(result.Hold, m, outcome) {
 			result.Hold = delivery.Hold{}
-		} else if result.Hold.RolloutID != "" && outcome.OutcomeCode == reasoncode.Aborted {
+		} else if result.Hold.RolloutID != "" && outcome.ReasonCode == reasoncode.Aborted {
 			result.Hold.Code = reasoncode.Aborted
 		}
 		results = append(results, result)
@@ -74,51 +73,32 @@ func (p *planner) memberResults(req deploy.SyncRequest, account string, items []
 	return results
 }
 
-// isPostponed reports whether an object is out of sync only because the sync could not run in its member yet.
+// isPostponed reports whether an object is out of sync only because the sync could not run or finish in its member.
 func isPostponed(h delivery.Hold, m rollout.Member, outcome deploy.SyncOutcome) bool {
-	isTemporary := func(code reasoncode.Code) bool {
-		return slices.Contains([]reasoncode.Code{reasoncode.Disconnected, reasoncode.Unreachable, reasoncode.Throttled,
-			reasoncode.Frozen, reasoncode.CircuitBreakerOpen, reasoncode.MemberNotFound}, code)
-	}
-	switch code := outcome.OutcomeCode; {
+	switch {
 	case h.RolloutID == "":
-		return isTemporary(h.Code)
+		return rollout.Problem{ReasonCode: h.Code}.IsTransient()
 	case m.Phase == rollout.Failed || m.Phase == rollout.Skipped:
-		return !m.Changed && isTemporary(m.ReasonCode)
+		return m.IsTransient() && (!m.Changed || outcome.WasInterrupted())
 	default: // Another member's dry run says nothing about this member, but a failed canary or an abort does.
-		return m.Phase == rollout.Pending && (isTemporary(code) || code == reasoncode.Superseded ||
-			code == reasoncode.PreflightFailed || code == reasoncode.NoMemberAvailable)
+		return outcome.WasInterrupted() || outcome.OutcomeCode() == reasoncode.PreflightFailed
 	}
 }
 
 // findAbsentObjects returns the keys of the objects whose patch or delete an account missed, and that it no longer
 // has. An object that cannot be read counts as present.
-func (p *planner) findAbsentObjects(ctx context.Context, account string, gaps []delivery.Gap) (keys []string) {
+func (p *planner) findAbsentObjects(ctx context.Context, account string) (keys []string) {
 	client := p.Comparer.Pool.PreviewClient(p.spec.Name)
-	for _, gap := range gaps {
+	for key, gap := range p.gaps[account] {
 		if gap.Kind != delivery.MissedPatch && gap.Kind != delivery.MissedDelete {
 			continue
 		}
-		switch live, result := client.GetObject(ctx, account, member.NewGet(desired.RefOf(gap.Key))); {
+		switch live, result := client.GetObject(ctx, account, member.NewGet(desired.RefOf(key))); {
 		case result.Err != nil:
 			return keys
 		case result.OK() && live == nil:
-			keys = append(keys, gap.Key)
+			keys = append(keys, key)
 		}
 	}
 	return keys
-}
-
-// isStillFailing reports whether a workload has its manifest from an attempt that did not succeed, and is not known to
-// be healthy now. The sync had nothing to apply, so its rollout did not check the workload.
-func (p *planner) isStillFailing(ctx context.Context, result delivery.SyncResult, gaps []delivery.Gap) bool {
-	ref := desired.RefOf(result.Key)
-	isHeld := func(gap delivery.Gap) bool { return gap.Key == result.Key && gap.Hold.Code != "" }
-	if !result.IsCurrent || result.WrittenAt != 0 || !ref.IsWorkload() || !slices.ContainsFunc(gaps, isHeld) {
-		return false
-	}
-	get := member.NewGet(ref)
-	get.Diagnose = true
-	live, read := p.Comparer.Pool.PreviewClient(p.spec.Name).GetObject(ctx, result.Member, get)
-	return live == nil || p.Deployer.Checker.Assess(result.Member, read.Outcome, read.Output).State != health.Healthy
 }

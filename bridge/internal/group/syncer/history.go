@@ -56,11 +56,12 @@ func (p *planner) loadRollouts(ctx context.Context, items []*item) error {
 		records = append(records, more...)
 	}
 	var stored store.Rollout
+	var hadJobs bool
 	for _, r := range records {
 		isDeploy := slices.Contains([]string{journal.DeployVerb, "apply", "replace"}, r.Row.Verb)
 		if isDeploy && r.Row.Group == p.spec.Name &&
 			stored.StartedAt < r.Row.StartedAt && r.Row.StartedAt <= o.DeployedAt.UnixMilli() {
-			stored = r.Row
+			stored, hadJobs = r.Row, r.State.Policy != nil && r.State.Policy.Verifies
 		}
 	}
 	for _, r := range records {
@@ -72,7 +73,7 @@ func (p *planner) loadRollouts(ctx context.Context, items []*item) error {
 			c.description = fmt.Sprintf("rollout %s (%s) of group %s", r.Row.ID, c.verb, r.Row.Group)
 		}
 		for _, it := range items {
-			it.releaseID = stored.ID
+			it.releaseID, it.hasUnknownJobs = stored.ID, hadJobs && o.RolloutID() == ""
 			it.addRollout(r, c)
 		}
 	}
@@ -88,6 +89,11 @@ func (it *item) addRollout(r *journal.Record, c change) {
 	}
 	// Each member of a sync has its own plan, and a rollout can fail before it reaches an object.
 	if c.result = t.FingerprintAfter; c.result == nil && (c.isDesired || c.verb == journal.SyncVerb) {
+		return
+	}
+	// A sync that only checked the object did not replace what another group had deployed.
+	if before := t.FingerprintBefore; c.verb == journal.SyncVerb && !c.isDesired && before != nil &&
+		before.FullHash == c.result.FullHash {
 		return
 	}
 	isChanged := func(m rollout.Member) bool { return m.Name == it.account && r.HasChange(m) }

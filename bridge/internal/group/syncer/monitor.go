@@ -10,14 +10,13 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 )
 
-// Monitor finds the members that are behind. It reads only the database: one query, and the records that have changed.
+// Monitor finds the members that are behind. It reads only the database: two queries, and the changed records.
 type Monitor struct {
 	desiredState *desired.State
 	guard        *registry.Guard
@@ -79,6 +78,10 @@ func (m *Monitor) Check(ctx context.Context, visible registry.Visibility) (map[s
 	if err != nil {
 		return nil, err
 	}
+	restoredAt, err := m.desiredState.RestoredAt(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for name := range m.records.Range {
 		if group, _ := name.(string); revisions[group] == "" {
 			m.records.Delete(name)
@@ -92,7 +95,7 @@ func (m *Monitor) Check(ctx context.Context, visible registry.Visibility) (map[s
 		if err != nil {
 			return nil, err
 		}
-		statuses[spec.Name] = m.checkGroup(&spec, record, registry.MembersOf(&spec, all))
+		statuses[spec.Name] = m.newAdvisor(&spec, restoredAt).checkGroup(record, registry.MembersOf(&spec, all))
 	}
 	return statuses, nil
 }
@@ -112,8 +115,8 @@ func (m *Monitor) loadRecord(ctx context.Context, group, revision string) (*cach
 	return cached, nil
 }
 
-func (m *Monitor) checkGroup(spec *groupspec.Spec, record *cachedRecord, members []call.Account) GroupStatus {
-	status, a := GroupStatus{claim: record.Claim}, m.newAdvisor(spec)
+func (a advisor) checkGroup(record *cachedRecord, members []call.Account) GroupStatus {
+	status := GroupStatus{claim: record.Claim}
 	wasCurrent, current := *record.current.Load(), make(map[delivery.Cluster]bool, len(members))
 	for _, account := range members {
 		var gaps []delivery.Gap

@@ -1,6 +1,7 @@
 package syncer
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -8,7 +9,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
-	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
@@ -29,10 +29,52 @@ type planner struct {
 	members   []string
 	visible   registry.Visibility
 	overwrite bool
-	// objects is the desired state, without its outdated objects.
-	objects []*compare.DeployedObject
 	// claim is nil unless the sync is automatic.
 	claim *claim
+
+	// objects and outdated together are the desired state.
+	objects, outdated []*compare.DeployedObject
+	record            *delivery.Record
+	clusters          []delivery.Cluster
+	// gaps has what each synced member has missed, by key.
+	gaps map[string]map[string]delivery.Gap
+	// restoredAt is when the database was last restored before the sync, or 0.
+	restoredAt int64
+}
+
+// load reads the desired state, and what the given members have missed of it.
+func (p *planner) load(ctx context.Context, accounts []string) error {
+	state := p.Comparer.DesiredState
+	all, err := p.Comparer.LoadDeployedObjects(ctx, p.visible, p.spec)
+	if err != nil {
+		return err
+	}
+	if p.record, err = state.LoadDeliveries(ctx, p.spec.Name); err != nil {
+		return err
+	}
+	inUse := map[string]bool{}
+	for _, o := range all {
+		if inUse[o.Key] = true; p.claim != nil {
+			o.UseDeployedValues()
+		}
+		if o.Problem == "" {
+			p.objects = append(p.objects, o)
+		} else {
+			p.outdated = append(p.outdated, o)
+		}
+	}
+	p.clusters, p.gaps = state.ClustersOf(p.spec), map[string]map[string]delivery.Gap{}
+	for _, cluster := range p.clusters {
+		if !slices.Contains(accounts, cluster.Name) {
+			continue
+		}
+		p.gaps[cluster.Name] = map[string]delivery.Gap{}
+		for _, gap := range p.record.Gaps(cluster, inUse) {
+			p.gaps[cluster.Name][gap.Key] = gap
+		}
+	}
+	p.restoredAt, err = state.RestoredAt(ctx)
+	return err
 }
 
 // objectsOf returns the objects that the sync covers in a member.
@@ -45,7 +87,7 @@ func (p *planner) objectsOf(account string) []*compare.DeployedObject {
 	})
 }
 
-// item is an object that is out of sync in one member, or that cannot be checked there.
+// item is an object that is out of sync in one member, cannot be checked there, or has yet to pass its checks.
 type item struct {
 	compare.Difference
 
@@ -53,24 +95,30 @@ type item struct {
 	changes []change
 	// releaseID is the rollout that stored the desired manifest, or "" if the journal does not have it.
 	releaseID string
+	// hasUnknownJobs is true if that rollout had verification Jobs, but did not store them.
+	hasUnknownJobs bool
 	// problem is why the object stays out of sync.
 	problem rollout.Problem
 }
 
 // findItems returns the items of each account, in the order in which they can be applied.
 func (p *planner) findItems(ctx context.Context, accounts []string) ([][]*item, error) {
-	differences, err := p.Comparer.Differences(ctx, p.spec, accounts,
-		func(i int) []*compare.DeployedObject { return p.objectsOf(accounts[i]) })
+	items, byObject := make([][]*item, len(accounts)), map[string][]*item{}
+	err := p.Comparer.CheckEach(ctx, p.spec, accounts,
+		func(i int) []*compare.DeployedObject { return p.objectsOf(accounts[i]) },
+		func(i int, d compare.Difference) {
+			if d.Changes = nil; d.Action != diff.Unchanged || p.needsChecks(accounts[i], d.Object) {
+				items[i] = append(items[i], &item{Difference: d, account: accounts[i], problem: findObstacle(d)})
+			}
+		})
 	if err != nil {
 		return nil, err
 	}
-	items, byObject := make([][]*item, len(accounts)), map[string][]*item{}
-	for i, account := range accounts {
+	for i := range accounts {
 		var unordered []*item
-		for _, d := range differences[i] {
-			it := &item{Difference: d, account: account, problem: findObstacle(d)}
-			if items[i] = append(items[i], it); it.problem.ReasonCode == "" && !p.overwrite {
-				unordered, byObject[d.Object.Key] = append(unordered, it), append(byObject[d.Object.Key], it)
+		for _, it := range items[i] {
+			if it.problem.ReasonCode == "" && !p.overwrite {
+				unordered, byObject[it.Object.Key] = append(unordered, it), append(byObject[it.Object.Key], it)
 			}
 		}
 		if len(unordered) == 0 {
@@ -85,34 +133,15 @@ func (p *planner) findItems(ctx context.Context, accounts []string) ([][]*item, 
 			return nil, err
 		}
 	}
-	if p.overwrite {
-		return items, nil
-	}
-	record, err := p.Comparer.DesiredState.LoadDeliveries(ctx, p.spec.Name)
-	if err != nil {
-		return nil, err
-	}
-	all, _ := p.Directory.Accounts.List()
-	uids := map[string]string{}
-	for _, account := range all {
-		uids[account.Declaration.GetName()] = desired.ClusterOf(account).UID
-	}
 	for i, account := range accounts {
-		p.skipNewer(items[i], p.gapsOf(record, delivery.Cluster{Name: account, UID: uids[account]}))
+		for _, it := range items[i] {
+			it.problem = cmp.Or(it.problem, p.findUnknownJobs(it))
+		}
+		if !p.overwrite {
+			p.skipNewer(items[i], p.gaps[account])
+		}
 	}
 	return items, nil
-}
-
-// gapsOf returns what a member has missed, by key.
-func (p *planner) gapsOf(record *delivery.Record, cluster delivery.Cluster) map[string]delivery.Gap {
-	if p.claim != nil {
-		return p.claim.gaps[cluster.Name]
-	}
-	gaps := map[string]delivery.Gap{}
-	for _, gap := range record.Gaps(cluster, nil) {
-		gaps[gap.Key] = gap
-	}
-	return gaps
 }
 
 // findObstacle returns why not even a sync that overwrites can apply an object.
@@ -142,7 +171,7 @@ func (p *planner) skipNewer(items []*item, gaps map[string]delivery.Gap) {
 	const advice = `deploy the version that you want, or run "fairlead group sync" with --overwrite`
 	skipped := map[string]string{}
 	for _, it := range items {
-		if it.problem.ReasonCode != "" {
+		if it.problem.ReasonCode != "" || it.Action == diff.Unchanged {
 			continue
 		}
 		code, reason := it.findNewerChange()
@@ -187,7 +216,11 @@ func (p *planner) planMember(ctx context.Context, items []*item, id string) (pla
 				Problem: rollout.Problemf(code, "%s: %s", formatKey(it.Object.Key), it.problem.Reason)}, nil
 		}
 	}
-	steps, err := plan.New(commands, id, member.CallerOf(ctx))
+	jobs, err := p.verificationCommands(ctx, items)
+	if err != nil {
+		return planset.MemberPlan{Problem: rollout.Problemf(reasoncode.SubstitutionFailed, "%s", err)}, nil
+	}
+	steps, err := plan.New(append(commands, jobs...), id, member.CallerOf(ctx))
 	return planset.MemberPlan{Plan: steps}, err
 }
 

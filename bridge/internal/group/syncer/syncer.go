@@ -64,7 +64,7 @@ type Result struct {
 type AccountResult struct {
 	Account string
 	// OutOfSyncObjects lists the objects that differed from the desired state or were not checked. It has the
-	// first outdated object too, because clients take an account with an empty list to be in sync.
+	// first outdated object in which the account may differ from the others.
 	OutOfSyncObjects []OutOfSyncObject
 }
 
@@ -72,8 +72,9 @@ type AccountResult struct {
 type OutOfSyncObject struct {
 	// Key identifies the object, such as "deployment/shop/web".
 	Key string
-	// Missing and Differs are both false if the object was not checked.
-	Missing, Differs bool
+	// Missing, Differs and Unverified are all false if the object was not checked. An unverified object has its
+	// manifest, but has not passed its health checks and verification Jobs.
+	Missing, Differs, Unverified bool
 	// Problem is why the object is still out of sync or is not healthy.
 	Problem     string
 	ProblemCode reasoncode.Code
@@ -100,49 +101,42 @@ func (sy *Syncer) sync(ctx context.Context, visible registry.Visibility, r Reque
 	req.Members = slices.DeleteFunc(slices.Clone(members), func(account string) bool {
 		return len(r.Accounts) > 0 && !slices.Contains(r.Accounts, account)
 	})
-	objects, err := sy.Comparer.LoadDeployedObjects(ctx, visible, spec)
-	if err != nil {
+	p := &planner{Syncer: sy, spec: spec, members: members, visible: visible, overwrite: r.Overwrite, claim: r.claim}
+	if err := p.load(ctx, req.Members); err != nil {
 		return Result{}, err
 	}
-	res := Result{ObjectCount: len(objects), OutdatedCauses: map[string]string{}}
-	var current []*compare.DeployedObject
-	for _, o := range objects {
-		if o.Problem == "" {
-			current = append(current, o)
-		} else {
-			res.OutdatedKeys, res.OutdatedCauses[o.Key] = append(res.OutdatedKeys, o.Key), o.Problem
-		}
-	}
-	p := &planner{Syncer: sy, spec: spec, members: members, visible: visible, overwrite: r.Overwrite,
-		objects: current, claim: r.claim}
 	items, err := p.findItems(ctx, req.Members)
 	if err != nil {
 		return Result{}, err
 	}
-	for i, account := range req.Members {
-		if req.Plans[account], err = p.planMember(ctx, items[i], req.ID); err != nil {
-			return Result{}, err
-		}
+	outdatedKeys := make([]string, len(items))
+	if r.claim != nil {
+		req.Admit, err = p.applyPeerCheck(ctx, req.Members, items)
+	} else if len(p.outdated) > 0 {
+		outdatedKeys, err = p.findOutdatedKeys(ctx, req.Members, p.outdated)
+	}
+	for i := 0; i < len(items) && err == nil; i++ {
+		req.Plans[req.Members[i]], err = p.planMember(ctx, items[i], req.ID)
+	}
+	if err != nil {
+		return Result{}, err
 	}
 	outcome, err := sy.Deployer.RunSync(ctx, req)
 	if err != nil {
 		return Result{}, err
 	}
-	if res.Error = outcome.ErrorMessage; res.Error != "" {
-		res.ErrorCode = outcome.OutcomeCode
-	}
 	for i, account := range req.Members {
 		setProblems(account, items[i], outcome)
 	}
-	if !r.DryRun {
-		if err = sy.verify(ctx, req, items); err == nil {
-			err = p.recordDeliveries(ctx, req, items, outcome)
+	if !r.DryRun && ctx.Err() == nil {
+		err = sy.checkApplied(ctx, req, items)
+	}
+	if !r.DryRun && err == nil {
+		if err = p.recordDeliveries(ctx, req, items, outcome); err == nil && r.claim != nil {
+			r.claim.isRecorded = true
 		}
 	}
-	for i, account := range req.Members {
-		res.addAccount(account, items[i])
-	}
-	return res, cmp.Or(err, ctx.Err())
+	return p.newResult(req.Members, items, outdatedKeys, outcome), cmp.Or(err, ctx.Err())
 }
 
 // setProblems sets the problem of each item that the rollout did not repair. It uses the redacted reasons, because the
@@ -152,13 +146,17 @@ func setProblems(account string, items []*item, outcome deploy.SyncOutcome) {
 	for _, it := range items {
 		switch {
 		case it.problem.ReasonCode != "":
-		case m.Phase == rollout.Healthy || m.Phase == rollout.Applied:
+		case m.HasSucceeded() && outcome.Outcome == rollout.Stopped && outcome.WasInterrupted() &&
+			m.Wave == outcome.StartedWaveCount: // The soak may not have ended.
+			it.problem = rollout.Problemf(reasoncode.Interrupted, "applied, but the sync stopped during its checks")
+		case m.HasSucceeded():
 			if len(it.Unrepaired) > 0 {
 				it.problem = unrepairedProblem(it.Unrepaired[0].Field)
 			}
 		case m.Phase == rollout.Pending:
 			it.problem = rollout.Problemf(reasoncode.NotStarted, "not started")
-		case failedObject == "" || failedObject == it.Object.Key:
+		case failedObject == "" || failedObject == it.Object.Key || !slices.ContainsFunc(items,
+			func(it *item) bool { return it.Object.Key == failedObject }): // The key can be that of a Job.
 			it.problem = rollout.Problemf(cmp.Or(m.ReasonCode, reasoncode.NotReady), "%s",
 				cmp.Or(m.Reason, "not healthy yet"))
 		default:
@@ -175,40 +173,48 @@ func findMember(outcome deploy.SyncOutcome, account string) rollout.Member {
 	return rollout.Member{Phase: rollout.Pending}
 }
 
-// verify checks the applied items again. A controller or an automatic rollback may have reverted them.
-func (sy *Syncer) verify(ctx context.Context, req deploy.SyncRequest, items [][]*item) error {
-	remaining, err := sy.Comparer.Differences(ctx, req.Spec, req.Members,
-		func(i int) (applied []*compare.DeployedObject) {
-			for _, it := range items[i] {
-				if it.problem.ReasonCode == "" {
-					applied = append(applied, it.Object)
-				}
-			}
-			return applied
-		})
-	for i, differences := range remaining {
-		for _, d := range differences {
-			it := items[i][slices.IndexFunc(items[i], func(it *item) bool { return it.Object == d.Object })]
-			it.problem = rollout.Problemf(reasoncode.Mismatch, `applied, but still differs; see "fairlead group drift"`)
-			if d.Action == diff.Unknown {
-				it.problem = rollout.Problemf(d.ReasonCode, "applied, but not verified: %s", d.Note)
+// checkApplied checks the applied items again. A controller or an automatic rollback may have reverted them.
+func (sy *Syncer) checkApplied(ctx context.Context, req deploy.SyncRequest, items [][]*item) error {
+	return sy.Comparer.CheckEach(ctx, req.Spec, req.Members, func(i int) (applied []*compare.DeployedObject) {
+		for _, it := range items[i] {
+			if it.problem.ReasonCode == "" {
+				applied = append(applied, it.Object)
 			}
 		}
-	}
-	return err
+		return applied
+	}, func(i int, d compare.Difference) {
+		it := items[i][slices.IndexFunc(items[i], func(it *item) bool { return it.Object == d.Object })]
+		if d.Action == diff.Unknown {
+			it.problem = rollout.Problemf(d.ReasonCode, "applied, but not verified: %s", d.Note)
+		} else if d.Action != diff.Unchanged {
+			it.problem = rollout.Problemf(reasoncode.Mismatch, `applied, but still differs; see "fairlead group drift"`)
+		}
+	})
 }
 
-func (r *Result) addAccount(account string, items []*item) {
-	var objects []OutOfSyncObject
-	for _, it := range items {
-		objects = append(objects, OutOfSyncObject{Key: it.Object.Key, Missing: it.Action == diff.Missing,
-			Differs: it.Action == diff.Updated, Problem: it.problem.Reason, ProblemCode: it.problem.ReasonCode})
+func (p *planner) newResult(accounts []string, items [][]*item, outdatedKeys []string,
+	outcome deploy.SyncOutcome) Result {
+	r := Result{ObjectCount: len(p.objects) + len(p.outdated), OutdatedCauses: map[string]string{}}
+	if r.Error = outcome.ErrorMessage; r.Error != "" {
+		r.ErrorCode = outcome.OutcomeCode()
 	}
-	if len(r.OutdatedKeys) > 0 {
-		objects = append(objects, OutOfSyncObject{Key: r.OutdatedKeys[0], ProblemCode: reasoncode.Outdated,
-			Problem: "skipped: its stored state is outdated"})
+	for _, o := range p.outdated {
+		r.OutdatedKeys, r.OutdatedCauses[o.Key] = append(r.OutdatedKeys, o.Key), o.Problem
 	}
-	r.Accounts = append(r.Accounts, AccountResult{Account: account, OutOfSyncObjects: objects})
+	for i, account := range accounts {
+		var objects []OutOfSyncObject
+		for _, it := range items[i] {
+			objects = append(objects, OutOfSyncObject{Key: it.Object.Key, Missing: it.Action == diff.Missing,
+				Differs: it.Action == diff.Updated, Unverified: it.Action == diff.Unchanged, Problem: it.problem.Reason,
+				ProblemCode: it.problem.ReasonCode})
+		}
+		if outdatedKeys[i] != "" {
+			objects = append(objects, OutOfSyncObject{Key: outdatedKeys[i], ProblemCode: reasoncode.Outdated,
+				Problem: "skipped: its stored state is outdated"})
+		}
+		r.Accounts = append(r.Accounts, AccountResult{Account: account, OutOfSyncObjects: objects})
+	}
+	return r
 }
 
 // formatKey returns the key of an object without its empty namespace.

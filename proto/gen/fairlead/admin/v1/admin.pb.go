@@ -11929,8 +11929,8 @@ func (x *ListGroupValuesResponse_Value) GetAccounts() []string {
 type SyncGroupResponse_Account struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The objects that were out of sync or could not be checked. Empty if the member was in sync. If any objects are
-	// outdated, the first of them is listed with the problem code Outdated.
+	// The objects that were out of sync or could not be checked. Empty if the member was in sync. The first outdated
+	// object in which the member may differ from the others is listed with the problem code Outdated.
 	Lacked        []*SyncGroupResponse_Lacking `protobuf:"bytes,2,rep,name=lacked,proto3" json:"lacked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11989,8 +11989,11 @@ type SyncGroupResponse_Lacking struct {
 	// Why the object was not synced or is not healthy; empty if it was synced, or would be.
 	Problem     string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
 	ProblemCode string `protobuf:"bytes,4,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
-	// The object is known to exist and to differ. If neither missing nor differs is set, it could not be checked.
-	Differs       bool `protobuf:"varint,5,opt,name=differs,proto3" json:"differs,omitempty"`
+	// The object is known to exist and to differ. If none of missing, differs and unverified is set, it could not be
+	// checked.
+	Differs bool `protobuf:"varint,5,opt,name=differs,proto3" json:"differs,omitempty"`
+	// The member had the object's manifest, but had not passed its health checks and verification Jobs.
+	Unverified    bool `protobuf:"varint,6,opt,name=unverified,proto3" json:"unverified,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12056,6 +12059,13 @@ func (x *SyncGroupResponse_Lacking) GetProblemCode() string {
 func (x *SyncGroupResponse_Lacking) GetDiffers() bool {
 	if x != nil {
 		return x.Differs
+	}
+	return false
+}
+
+func (x *SyncGroupResponse_Lacking) GetUnverified() bool {
+	if x != nil {
+		return x.Unverified
 	}
 	return false
 }
@@ -13738,7 +13748,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\baccounts\x18\x02 \x03(\tR\baccounts\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x17\n" +
 	"\ano_wait\x18\x04 \x01(\bR\x06noWait\x12\x1c\n" +
-	"\toverwrite\x18\x05 \x01(\bR\toverwrite\"\xa9\x06\n" +
+	"\toverwrite\x18\x05 \x01(\bR\toverwrite\"\xc9\x06\n" +
 	"\x11SyncGroupResponse\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\rR\aobjects\x12\x1a\n" +
 	"\boutdated\x18\x02 \x03(\tR\boutdated\x12H\n" +
@@ -13758,13 +13768,16 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ac\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12D\n" +
-	"\x06lacked\x18\x02 \x03(\v2,.fairlead.admin.v1.SyncGroupResponse.LackingR\x06lacked\x1a\x92\x01\n" +
+	"\x06lacked\x18\x02 \x03(\v2,.fairlead.admin.v1.SyncGroupResponse.LackingR\x06lacked\x1a\xb2\x01\n" +
 	"\aLacking\x12\x16\n" +
 	"\x06object\x18\x01 \x01(\tR\x06object\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x18\n" +
 	"\aproblem\x18\x03 \x01(\tR\aproblem\x12!\n" +
 	"\fproblem_code\x18\x04 \x01(\tR\vproblemCode\x12\x18\n" +
-	"\adiffers\x18\x05 \x01(\bR\adiffers\"\xa3\x01\n" +
+	"\adiffers\x18\x05 \x01(\bR\adiffers\x12\x1e\n" +
+	"\n" +
+	"unverified\x18\x06 \x01(\bR\n" +
+	"unverified\"\xa3\x01\n" +
 	"\x13ListRolloutsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +

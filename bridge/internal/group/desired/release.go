@@ -1,0 +1,166 @@
+package desired
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file stores the values and the verification Jobs of a deploy with each of its manifests. They share the
+// manifest's row, so that encryption, rollbacks and expiry cover them.
+
+// releaseField is the number of the field that has the release, in the caller of a stored operation. Bridges of every
+// release replace that caller, so none sends the values of other members to an agent.
+const releaseField = 1000
+
+// release is what a sync needs to repeat a deploy, in addition to the manifest.
+type release struct {
+	RolloutID string `json:"rollout"`
+	// Jobs has the encoded operations that create the verification Jobs.
+	Jobs            [][]byte `json:"jobs,omitempty"`
+	HasPlaceholders bool     `json:"placeholders,omitempty"`
+	// Values is nil if the group's values or the members' labels changed during the rollout.
+	Values *substitution.Definitions `json:"values,omitempty"`
+}
+
+func (r release) attachTo(op *linkv1.Operation) error {
+	content, err := json.Marshal(r)
+	op.Caller = &linkv1.Caller{}
+	op.GetCaller().ProtoReflect().SetUnknown(
+		protowire.AppendBytes(protowire.AppendTag(nil, releaseField, protowire.BytesType), content))
+	return err
+}
+
+// decodeRelease returns the zero release for an operation that release 0.4.0 or earlier has stored.
+func decodeRelease(op *linkv1.Operation) (r release, err error) {
+	fields := op.GetCaller().ProtoReflect().GetUnknown()
+	if number, _, n := protowire.ConsumeTag(fields); number == releaseField {
+		content, _ := protowire.ConsumeBytes(fields[n:])
+		err = json.Unmarshal(content, &r)
+	}
+	return r, err
+}
+
+// releaseBuilder describes the release of each object of a successful rollout.
+type releaseBuilder struct {
+	*Update
+
+	rolloutID string
+	jobs      []plan.Step
+	// hasWorkloads is true if the Jobs belong only to the workloads. A shared Namespace or ConfigMap would otherwise
+	// keep the Jobs of a workload that was replaced long ago.
+	hasWorkloads bool
+	// missedLabels has the labels of the members that missed the rollout. It is nil if the values are unknown.
+	missedLabels map[string]map[string]string
+}
+
+func (u *Update) newReleaseBuilder(ctx context.Context, rolloutID string, state rollout.State,
+	steps []plan.Step) releaseBuilder {
+	b := releaseBuilder{Update: u, rolloutID: rolloutID, missedLabels: map[string]map[string]string{},
+		hasWorkloads: slices.ContainsFunc(steps, func(s plan.Step) bool { return s.Ref.IsController() })}
+	for _, m := range state.Members {
+		if !m.HasSucceeded() {
+			account, _ := u.state.Directory.Accounts.Find(ctx, m.Name)
+			b.missedLabels[m.Name] = account.Labels
+		} else if p := u.Plans[m.Name].Unsubstituted(); p != nil {
+			b.jobs = p.Verifications
+		}
+	}
+	if u.Values != nil && !u.Values.Matches(func(member string) substitution.Lookup {
+		return u.state.Directory.LookupFor(ctx, u.Spec, member)
+	}) {
+		b.missedLabels = nil
+	}
+	return b
+}
+
+// releaseOf returns the release of a step without any values of a member.
+func (b releaseBuilder) releaseOf(step plan.Step) (release, error) {
+	r, p := release{RolloutID: b.rolloutID}, &plan.Plan{Steps: []plan.Step{step}}
+	if step.Ref.IsController() || !b.hasWorkloads {
+		p.Verifications = b.jobs
+	}
+	for _, job := range p.Verifications {
+		op, err := job.VerificationCommand()
+		if err != nil {
+			return r, err
+		}
+		content, err := proto.Marshal(op)
+		if r.Jobs = append(r.Jobs, content); err != nil {
+			return r, err
+		}
+	}
+	if b.Values == nil {
+		return r, nil
+	}
+	template, err := substitution.Parse(p, b.Spec)
+	if r.HasPlaceholders = template != nil; r.HasPlaceholders && b.missedLabels != nil {
+		r.Values = substitution.NewDefinitions(b.Spec, template.References(), b.missedLabels)
+	}
+	return r, err
+}
+
+// RolloutID returns the rollout that stored the object, or "" if release 0.4.0 or earlier did. Those releases stored
+// neither values nor verification Jobs.
+func (o *Object) RolloutID() string { return o.release.RolloutID }
+
+// HasJobs reports whether the object's deploy had verification Jobs.
+func (o *Object) HasJobs() bool { return len(o.release.Jobs) > 0 }
+
+// Mentions reports whether the object's manifest or one of its verification Jobs contains a name.
+func (o *Object) Mentions(name string) bool {
+	return slices.ContainsFunc(append([][]byte{plan.Manifests(o.Step.Op)}, o.release.Jobs...), func(b []byte) bool {
+		return bytes.Contains(b, []byte(`"`+name+`"`))
+	})
+}
+
+// HasKnownValues reports whether the values of the object's deploy were recorded, or it used none.
+func (o *Object) HasKnownValues() bool {
+	return o.release.Values != nil || o.template == nil && !o.release.HasPlaceholders
+}
+
+// UseDeployedValues makes StepFor and JobsFor use the known values of the deploy instead of the group's current values.
+func (o *Object) UseDeployedValues() { o.values = o.release.Values }
+
+// FindNewOverride returns a value that an override now sets differently for a member than in the deploy, or "".
+func (s *State) FindNewOverride(ctx context.Context, spec *groupspec.Spec, o *Object, member string) string {
+	if o.release.Values == nil {
+		return ""
+	}
+	account, _ := s.Directory.Accounts.Find(ctx, member)
+	return o.release.Values.FindNewOverride(spec, member, account.Labels)
+}
+
+// JobsFor returns the steps that create the verification Jobs of an object in a member.
+func (s *State) JobsFor(ctx context.Context, spec *groupspec.Spec, o *Object, member string) ([]plan.Step, error) {
+	commands := make([]*linkv1.Operation, len(o.release.Jobs))
+	for i, content := range o.release.Jobs {
+		commands[i] = &linkv1.Operation{}
+		if err := proto.Unmarshal(content, commands[i]); err != nil {
+			return nil, errors.New("invalid stored verification Job")
+		}
+	}
+	p, err := plan.New(commands, "", nil)
+	var template *substitution.Template
+	if err == nil && o.release.HasPlaceholders {
+		template, err = substitution.Parse(p, spec)
+	}
+	if err == nil && template != nil {
+		p, err = s.render(ctx, spec, o, template, member)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p.Verifications, nil
+}

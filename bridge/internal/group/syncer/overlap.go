@@ -1,0 +1,62 @@
+package syncer
+
+import (
+	"context"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/compare"
+	"github.com/fairlead/fairlead/bridge/internal/group/desired"
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
+
+// This file orders the automatic syncs of groups that share a member. The later deploy wins, not the faster sync.
+
+// findLaterDeploys returns the missed objects of which another group of the member has deployed another version since.
+func (c *peerCheck) findLaterDeploys(ctx context.Context,
+	name string) (map[*compare.DeployedObject]rollout.Problem, error) {
+	var keys []string
+	byKey, problems := map[string]*compare.DeployedObject{}, map[*compare.DeployedObject]rollout.Problem{}
+	for _, o := range c.missed[name] {
+		for _, key := range desired.EquivalentKeys(o.Key) {
+			keys, byKey[key] = append(keys, key), o
+		}
+	}
+	account, _ := c.Directory.Accounts.Find(ctx, name)
+	for _, other := range c.Directory.Specs() {
+		if other.Name == c.spec.Name || !registry.IsMember(&other, &account) {
+			continue
+		}
+		queryCtx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+		rows, err := c.Comparer.DesiredState.FindGroupObjects(queryCtx, other.Name, keys)
+		if cancel(); err != nil {
+			return nil, err
+		}
+		for _, row := range rows {
+			o := byKey[row.Object]
+			if o != nil && row.AppliedAt > o.DeployedAt.UnixMilli() && !c.hasSameManifest(ctx, name, o, &other, row) {
+				problems[o] = rollout.Problemf(reasoncode.Superseded, "another group of the account deployed %s later",
+					formatKey(o.Key))
+			}
+		}
+	}
+	return problems, nil
+}
+
+// hasSameManifest reports whether another group's object is known to give a member the same manifest as o.
+func (c *peerCheck) hasSameManifest(ctx context.Context, account string, o *compare.DeployedObject,
+	group *groupspec.Spec, row store.GroupObject) bool {
+	state := c.Comparer.DesiredState
+	other, err := state.Decode(ctx, group, row)
+	if err != nil || row.UntrackedChangeCount > 0 {
+		return false
+	}
+	other.UseDeployedValues()
+	own, ownErr := state.StepFor(ctx, c.spec, o.Object, account)
+	theirs, err := state.StepFor(ctx, group, other, account)
+	return ownErr == nil && err == nil && diff.Compare(own.Manifest, theirs.Manifest).IsEmpty()
+}

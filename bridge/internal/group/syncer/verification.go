@@ -1,0 +1,69 @@
+package syncer
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/compare"
+	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file decides which checks a member must pass before it counts as current.
+
+// needsChecks reports whether a member that has an object's manifest is still behind until the object has passed its
+// checks. The sync applies such a manifest again, which changes nothing, so that its rollout runs those checks.
+func (p *planner) needsChecks(account string, o *compare.DeployedObject) bool {
+	gap, hasGap := p.gaps[account][o.Key]
+	return hasGap && gap.Kind == delivery.Missed &&
+		(o.Step.Ref.IsWorkload() || o.HasJobs() || o.RolloutID() == "" && isFailedVerification(gap.Hold))
+}
+
+func isFailedVerification(h delivery.Hold) bool {
+	return h.Code == reasoncode.VerificationFailed || h.Code == reasoncode.VerificationTimeout
+}
+
+// findUnknownJobs returns a problem if an item needs the verification Jobs of a deploy that did not store them. A user
+// can still sync a member in which those Jobs never ran, as in the release that stored the object.
+func (p *planner) findUnknownJobs(it *item) rollout.Problem {
+	const reason = "an older bridge ran the deploy and did not store its verification Jobs; deploy again"
+	switch hold := p.gaps[it.account][it.Object.Key].Hold; {
+	case it.Object.RolloutID() == "" && isFailedVerification(hold):
+		return rollout.Problemf(hold.Code, "its verification failed, and "+reason)
+	case it.hasUnknownJobs && p.claim != nil:
+		return rollout.Problemf(reasoncode.NotVerified, reason)
+	}
+	return rollout.Problem{}
+}
+
+// verificationCommands returns the Jobs of the items that the sync applies. If several deploys had a Job of the same
+// name, only the last one runs, because the earlier ones tested releases that the member does not get.
+func (p *planner) verificationCommands(ctx context.Context, items []*item) (commands []*linkv1.Operation, err error) {
+	items = slices.DeleteFunc(slices.Clone(items), func(it *item) bool {
+		return it.problem.ReasonCode != "" || !it.Object.HasJobs()
+	})
+	slices.SortStableFunc(items, func(a, b *item) int { return b.Object.DeployedAt.Compare(a.Object.DeployedAt) })
+	hasName := map[string]bool{}
+	for _, it := range items {
+		jobs, err := p.Comparer.DesiredState.JobsFor(ctx, p.spec, it.Object.Object, it.account)
+		if err != nil {
+			return nil, err
+		}
+		var own []*linkv1.Operation
+		known := maps.Clone(hasName)
+		for _, job := range jobs {
+			op, err := job.VerificationCommand()
+			if err != nil {
+				return nil, err
+			}
+			if name := job.VerificationRef().Key(); !known[name] {
+				own, hasName[name] = append(own, op), true
+			}
+		}
+		commands = append(own, commands...)
+	}
+	return commands, nil
+}
