@@ -106,8 +106,14 @@ func TestRollBack_ChangesNothingInBlockedCluster(t *testing.T) {
 		before, desired := w.dump(), fmt.Sprint(w.desired)
 		for _, dryRun := range []bool{true, false} {
 			expectText(t, w.rollBack(t, restore.RollbackOptions{DryRun: dryRun}), "0 of 3", reason)
-			expectText(t, fmt.Sprint(w.desired), desired)
-			w.expectDump(t, before)
+			if w.expectDump(t, before); dryRun {
+				expectText(t, fmt.Sprint(w.desired), desired)
+			}
+		}
+		w.addMember() // The release is withdrawn, although every member still runs it.
+		w.syncAutomatically(t, time.Minute)
+		if w.sync(t); w.clusters["shop-03"].objects[webKey] != nil {
+			t.Error("a sync deployed the release to a new member")
 		}
 	}
 	runWithAutoRollback(t, "the last resource was edited", func(t *testing.T, w *fixture) {

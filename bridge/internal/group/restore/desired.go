@@ -41,8 +41,8 @@ func (c laterDesiredChanges) addRollout(target, other *journal.Record) {
 	}
 }
 
-// markDesiredStateOutdated runs before the first write. If the rollback does not complete, a sync then does not deploy
-// the target's manifests again. A rollback that writes nothing leaves the desired state valid.
+// markDesiredStateOutdated runs before the first write, and when a rollback ends incomplete. The change is withdrawn
+// even if the rollback could write nothing, so no sync may deploy the target's manifests again.
 func (r *rollbackRun) markDesiredStateOutdated(ctx context.Context) error {
 	r.outdatedMu.Lock()
 	defer r.outdatedMu.Unlock()

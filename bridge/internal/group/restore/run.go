@@ -257,19 +257,14 @@ func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Repo
 		if err := r.restoreDesiredState(ctx); err != nil {
 			return nil, err
 		}
+	} else if err := r.markDesiredStateOutdated(ctx); err != nil {
+		return nil, err
 	}
 	if err := r.reportOtherRollouts(ctx); err != nil {
 		return nil, err
 	}
 	if r.report.Finish(); r.abortReason != "" {
 		r.report.Abort(r.abortReason)
-	}
-	// A sync must not spread the change in the meantime.
-	if slices.ContainsFunc(r.report.Members, rollback.MemberResult.IsUnavailable) ||
-		slices.ContainsFunc(r.report.Members, rollback.MemberResult.KeepsRelease) {
-		if err := r.markDesiredStateOutdated(ctx); err != nil {
-			return nil, err
-		}
 	}
 	r.isSaved = false
 	if _, err := r.save(ctx); err != nil {
