@@ -49,6 +49,8 @@ type Options struct {
 	// Fiat adds a real Fiat and Front50, and enables authorization in all services and Clouddriver's account storage.
 	// Env.Users lists the users.
 	Fiat bool `json:"fiat,omitempty"`
+	// FiatIfAvailable sets Fiat unless Fiat or Front50 is missing.
+	FiatIfAvailable bool `json:"-"`
 	// Permissions sets the permissions of the clusters' agent and stock accounts, by account name. With Fiat, the
 	// other accounts of the clusters have DefaultPermissions.
 	Permissions map[string]Permissions `json:"permissions,omitempty"`
@@ -224,7 +226,7 @@ func (o *Options) validate() error {
 	if o.Orca && (o.Clouddriver == NoClouddriver || o.Clouddriver == PluginHost) {
 		return errors.New("an Orca needs a Clouddriver")
 	}
-	if o.Fiat && (o.Clouddriver == NoClouddriver || o.Clouddriver == PluginHost) {
+	if (o.Fiat || o.FiatIfAvailable) && (o.Clouddriver == NoClouddriver || o.Clouddriver == PluginHost) {
 		return fmt.Errorf("--fiat needs a Clouddriver: set --clouddriver to a release instead of %q", o.Clouddriver)
 	}
 	if o.Stock && o.WithoutKubectl {

@@ -30,6 +30,9 @@ func Up(ctx context.Context, options Options) (*Env, error) {
 	if err := cleanDir(options.Dir); err != nil {
 		return nil, err
 	}
+	if err := options.resolveFiat(ctx); err != nil {
+		return nil, err
+	}
 	u, err := newLauncher(options)
 	if err != nil {
 		return nil, err

@@ -18,6 +18,8 @@ jobs:
       FAIRLEAD_TEST_CLOUDDRIVERS: ${{ matrix.release }}
       FAIRLEAD_CLOUDDRIVER_IMAGE: ghcr.io/spinnaker/clouddriver:${{ matrix.release }}-latest
       FAIRLEAD_ORCA_IMAGE: ghcr.io/spinnaker/orca:${{ matrix.release }}-latest
+      FAIRLEAD_FIAT_IMAGE: ghcr.io/spinnaker/fiat:${{ matrix.release }}-latest
+      FAIRLEAD_FRONT50_IMAGE: ghcr.io/spinnaker/front50:${{ matrix.release }}-latest
     steps:
       - uses: actions/checkout@v7
         with:
@@ -30,7 +32,8 @@ jobs:
           ln -s /opt/docker/bin/docker /usr/local/bin/docker
       - name: Pull the images and record their digests
         run: |
-          for image in "$FAIRLEAD_CLOUDDRIVER_IMAGE" "$FAIRLEAD_ORCA_IMAGE"; do
+          for image in "$FAIRLEAD_CLOUDDRIVER_IMAGE" "$FAIRLEAD_ORCA_IMAGE" "$FAIRLEAD_FIAT_IMAGE" \
+            "$FAIRLEAD_FRONT50_IMAGE"; do
             docker pull --quiet "$image"
             docker image inspect --format '* {{index .RepoDigests 0}}' "$image" >>"$GITHUB_STEP_SUMMARY"
           done

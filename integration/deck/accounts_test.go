@@ -39,7 +39,8 @@ func TestAccount_ShowsDisconnectedAgent(t *testing.T) {
 	plugin.expectAbsent(banner, canary)
 	plugin.inspect("disconnected")
 
-	err := f.Gate.REST(testenv.WriterUser).Get(t.Context(), "/manifests/"+remote+"/"+namespace+"/deployment%20web", nil)
+	err := f.Gate.REST(testenv.DeveloperUser).Get(t.Context(),
+		"/manifests/"+remote+"/"+namespace+"/deployment%20web", nil)
 	if !hasStatus(err, http.StatusInternalServerError) {
 		t.Errorf("got %v, want status 500 instead of cached data for a client other than Deck", err)
 	}

@@ -50,10 +50,10 @@ type browser struct {
 	variant variant
 }
 
-// browse opens a page of the application as WriterUser.
+// browse opens a page of the application as DeveloperUser.
 func (f *fixture) browse(v variant, route string) *browser {
 	f.t.Helper()
-	return f.browseAs(testenv.WriterUser, v, route)
+	return f.browseAs(testenv.DeveloperUser, v, route)
 }
 
 func (f *fixture) browseAs(user string, v variant, route string) *browser {

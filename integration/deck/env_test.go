@@ -121,7 +121,7 @@ func (f *fixture) createApplications() {
 	}, nil))
 }
 
-// setGroup creates or replaces a group, and waits until WriterUser can use it.
+// setGroup creates or replaces a group, and waits until DeveloperUser can use it.
 func (f *fixture) setGroup(name string, definition object) {
 	f.t.Helper()
 	definition["name"] = name
@@ -130,7 +130,7 @@ func (f *fixture) setGroup(name string, definition object) {
 	_, err = f.admin.SetGroup(f.t.Context(), connect.NewRequest(&adminv1.SetGroupRequest{Definition: string(text)}))
 	must.NoError(f.t, err)
 	f.wait(func(ctx context.Context) error {
-		_, err := f.readView(ctx, testenv.WriterUser, name, application, "fairlead-group")
+		_, err := f.readView(ctx, testenv.DeveloperUser, name, application, "fairlead-group")
 		return err
 	})
 }

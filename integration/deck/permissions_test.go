@@ -22,10 +22,10 @@ const (
 
 func TestPermissions_HideLiveValuesWithoutRead(t *testing.T) {
 	f := newFixture(t, object{"waves": waves("0s", "0s")})
-	writer, id := f.start(withPlugin, deployStage(group, deployment(newImage)))
-	writer.expect(executionStatus, orca.Succeeded)
-	writer.expect(rolloutCard, "4 of 4 clusters changed", "Complete", liveValue)
-	writer.inspect("complete")
+	developer, id := f.start(withPlugin, deployStage(group, deployment(newImage)))
+	developer.expect(executionStatus, orca.Succeeded)
+	developer.expect(rolloutCard, "4 of 4 clusters changed", "Complete", liveValue)
+	developer.inspect("complete")
 	execution, err := f.orcaClient().Get(t.Context(), id)
 	must.NoError(t, err)
 	f.checkViewsRequireRead("fairlead-rollout_" + id + "_" + execution.Stage(0).ID)
@@ -46,7 +46,7 @@ func (f *fixture) checkViewsRequireRead(rolloutView string) {
 	for view, want := range map[string]string{
 		rolloutView: liveValue, "fairlead-group": canary, "fairlead-accounts": "accounts",
 	} {
-		if got, err := f.readView(ctx, testenv.WriterUser, group, application, view); err != nil ||
+		if got, err := f.readView(ctx, testenv.DeveloperUser, group, application, view); err != nil ||
 			!strings.Contains(got, want) {
 			t.Errorf("%s with READ: got %s, %v, want %q", view, got, err, want)
 		}

@@ -55,7 +55,7 @@ func (f *fixture) savePipeline(stage object) string {
 	// Each service caches the user's applications, and Front50 caches the pipelines.
 	f.wait(func(ctx context.Context) error {
 		var saved []struct{ ID string }
-		gate := f.Gate.REST(testenv.WriterUser)
+		gate := f.Gate.REST(testenv.DeveloperUser)
 		if err := gate.Get(ctx, "/applications/"+application+"/pipelineConfigs", &saved); err != nil {
 			return err
 		}
@@ -90,9 +90,7 @@ func (f *fixture) start(v variant, stage object) (*browser, string) {
 	return b, id
 }
 
-func (f *fixture) orcaClient() *orca.Client {
-	return &orca.Client{REST: *f.Orca.REST(testenv.AdminUser)}
-}
+func (f *fixture) orcaClient() *orca.Client { return orca.NewClient(f.Env) }
 
 func stageRoute(execution string) string { return "/executions/" + execution + "?stage=0" }
 

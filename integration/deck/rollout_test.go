@@ -26,7 +26,7 @@ func TestRollout_ShowsProgressAndRollbackAfterCancel(t *testing.T) {
 	stock.inspect("running")
 
 	plugin.cancel()
-	plugin.expect(rolloutCard, "2 of 4 clusters changed, 2 restored", "Rolled back", "canceled by writer")
+	plugin.expect(rolloutCard, "2 of 4 clusters changed, 2 restored", "Rolled back", "canceled by developer")
 	plugin.inspect("canceled")
 	f.awaitImage(oldImage, members...)
 	stock.expect(executionStatus, orca.Canceled)

@@ -58,7 +58,7 @@ func TestAgentUpgrade_FailsNoStage(t *testing.T) {
 func (f *podFleet) runPipelines(t *testing.T, targets []string) (stop func()) {
 	var isStopped atomic.Bool
 	var loops errgroup.Group
-	client := orca.Client{REST: testenv.REST{URL: f.env.Orca.URL}}
+	client := orca.NewClient(f.env)
 	for _, target := range targets {
 		loops.Go(func() error {
 			count := 0

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -37,10 +38,11 @@ func newSuite(t *testing.T, options testenv.Options) *suite {
 	if *maxConcurrentCases < 1 {
 		t.Fatalf("-concurrent-cases is %d: set it to at least 1", *maxConcurrentCases)
 	}
-	if !options.Orca {
+	if options.FiatIfAvailable = options.Orca; !options.Orca {
 		options.Clouddriver, options.WithoutKubectl = testenv.NoClouddriver, true
 	}
 	s := &suite{env: testenv.UpForTest(t, options), cli: testenv.Program(t, testenv.CLIProgram)}
+	must.NoError(t, orca.CreateApplication(t.Context(), s.env, application))
 	config, err := clientcmd.BuildConfigFromFlags("", s.env.Clusters[0].Kubeconfig)
 	must.NoError(t, err)
 	config.QPS = -1

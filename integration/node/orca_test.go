@@ -104,13 +104,8 @@ func newOrcaSuite(t *testing.T) *suite {
 }
 
 func (s *suite) awaitAccounts(t *testing.T, names ...string) {
-	ctx := must.Context(t, caseTimeout)
-	for _, name := range names {
-		must.NoError(t, poll(ctx, name+" in Clouddriver", func() (bool, error) {
-			accounts, err := s.env.REST().Accounts(ctx)
-			return slices.Contains(accounts, name), err
-		}))
-	}
+	must.NoError(t, orca.AwaitAccess(must.Context(t, caseTimeout), s.env.RESTAs(testenv.DeveloperUser), application,
+		names...))
 }
 
 // deployWithOrca runs a pipeline with one Deploy (Manifest) or Run Job stage.
@@ -124,7 +119,7 @@ func (c *testCase) deployWithOrca(account string) verdict {
 	if account == c.members[0].StockAccount && c.Reason != "" {
 		stage["stageTimeoutMs"] = builtInTimeout.Milliseconds()
 	}
-	client := orca.Client{REST: testenv.REST{URL: c.env.Orca.URL}}
+	client := orca.NewClient(c.env)
 	return c.observe(func() (bool, string) {
 		id, err := client.Start(c.ctx, application, c.id, stage)
 		must.NoError(c.t, err)

@@ -33,7 +33,10 @@ func TestStageWait_RollsBackCrashAfterLastWave(t *testing.T) {
 			config["accounts"] = object{"groups": []object{{"name": rollbackGroup, "accounts": []string{"*"},
 				"autoRollback": true, "waves": []object{{"size": 1, "soak": "0s"}}}}}
 		},
-		ConfigureService: func(_ string, orca object) {
+		ConfigureService: func(name string, orca object) {
+			if name != "orca" {
+				return
+			}
 			proxy.SetTargets(orca["clouddriver"].(object)["baseUrl"].(string))
 			orca["clouddriver"] = object{"baseUrl": proxy.URL}
 		}})

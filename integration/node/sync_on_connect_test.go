@@ -56,7 +56,7 @@ func TestSyncOnConnect_UpdatesReturningMember(t *testing.T) {
 // deployWithConfigMap runs a Deploy stage whose pods cannot start without a ConfigMap that Clouddriver versions.
 func (c *testCase) deployWithConfigMap(account, release string) {
 	w := workload{Name: release, Volume: object{"configMap": object{"name": "settings"}}, Spec: object{"replicas": 1}}
-	client := orca.Client{REST: testenv.REST{URL: c.env.Orca.URL}}
+	client := orca.NewClient(c.env)
 	id, err := client.Start(c.ctx, application, release, object{
 		"type": "deployManifest", "account": account, "cloudProvider": "kubernetes", "source": "text",
 		"moniker": object{"app": application}, "manifests": []any{w.manifest(c.t, "", c.id, c.image), object{

@@ -190,7 +190,7 @@ func TestVerification_QueriesPrometheus(t *testing.T) {
 func TestVerification_RunsInOrcaStages(t *testing.T) {
 	s := newVerificationSuite(t, testenv.Options{Clusters: 2, Orca: true}, "3s")
 	s.awaitAccounts(t, rollbackGroup)
-	client := orca.Client{REST: testenv.REST{URL: s.env.Orca.URL}}
+	client := orca.NewClient(s.env)
 	run := func(account string, stage object, pattern string, duringJob ...func(id string) error) *orca.Execution {
 		t.Helper()
 		stage["account"], stage["cloudProvider"], stage["source"] = account, "kubernetes", "text"

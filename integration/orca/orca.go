@@ -1,4 +1,6 @@
 // Package orca runs pipelines through the REST API of a real Orca, for integration suites.
+//
+// Suites run pipelines as testenv.DeveloperUser, because an administrator passes every permission check.
 package orca
 
 import (

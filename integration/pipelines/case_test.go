@@ -168,7 +168,7 @@ func (c *testCase) awaitTask(e *orca.Execution) *testenv.Task {
 	if id == "" {
 		c.t.Fatalf("the stage has no Clouddriver task: %s", e)
 	}
-	task, err := c.env.REST().WaitTask(c.ctx, id)
+	task, err := c.newClient().WaitTask(c.ctx, id)
 	if err != nil {
 		c.t.Fatalf("the Clouddriver task did not end although the pipeline is %s: %v", e.Status, err)
 	}

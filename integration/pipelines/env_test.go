@@ -1,11 +1,12 @@
 // Package pipelines runs pipelines through a real Orca and Clouddriver, on an account of the built-in provider, an
-// agent account and groups. It asserts the resulting state of every cluster.
+// agent account and groups. It asserts the resulting state of every cluster. If Fiat is available, it is enabled, and
+// the pipelines run as a user who is not an administrator.
 package pipelines
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"testing"
@@ -49,7 +50,7 @@ const (
 )
 
 var sharedEnv = testenv.SharedEnv{Options: testenv.Options{
-	Cluster: testenv.EmbeddedCluster, Clusters: 3, Stock: true, Orca: true,
+	Cluster: testenv.EmbeddedCluster, Clusters: 3, Stock: true, Orca: true, FiatIfAvailable: true,
 	Configure: func(config map[string]any) {
 		// No stage reads the cache, and a caching cycle of a stock account runs kubectl for every namespace.
 		for _, account := range config["kubernetes"].(map[string]any)["accounts"].([]any) {
@@ -101,8 +102,8 @@ func newSuiteFor(t *testing.T, env *testenv.Env) *suite {
 	}
 	admin, err := env.Bridges[0].AdminClient()
 	must.NoError(t, err)
-	s := &suite{env: env, orca: &orca.Client{REST: testenv.REST{URL: env.Orca.URL}}, admin: admin,
-		clouddriver: env.REST()}
+	s := &suite{env: env, orca: orca.NewClient(env), admin: admin, clouddriver: env.RESTAs(testenv.DeveloperUser)}
+	must.NoError(t, orca.CreateApplication(t.Context(), env, application))
 	for n, info := range env.Clusters {
 		kube, err := env.Kube(n)
 		must.NoError(t, err)
@@ -123,7 +124,7 @@ func newSuiteFor(t *testing.T, env *testenv.Env) *suite {
 // wavesWithoutSoak turns off the default soak, which integration/node tests.
 func wavesWithoutSoak() []object { return []object{{"size": 1, "soak": "0s"}} }
 
-// createGroups creates the groups and waits until Clouddriver has them.
+// createGroups creates the groups and waits until the user can use them.
 func (s *suite) createGroups(t *testing.T) {
 	t.Helper()
 	ctx := must.Context(t, 3*time.Minute)
@@ -144,16 +145,8 @@ func (s *suite) createGroups(t *testing.T) {
 		_, err = s.admin.SetGroup(ctx, connect.NewRequest(&adminv1.SetGroupRequest{Definition: string(definition)}))
 		must.NoError(t, err)
 	}
-	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		accounts, err := s.env.REST().Accounts(ctx)
-		if err != nil {
-			return err
-		}
-		for name := range groups {
-			if !slices.Contains(accounts, name) {
-				return fmt.Errorf("group %s is not among Clouddriver's accounts: %v", name, accounts)
-			}
-		}
-		return nil
-	}))
+	must.NoError(t, orca.AwaitAccess(ctx, s.clouddriver, application, slices.Collect(maps.Keys(groups))...))
 }
+
+// newClient returns a client that calls the first Clouddriver as the user who runs the pipelines.
+func (s *suite) newClient() *testenv.REST { return s.env.RESTAs(testenv.DeveloperUser) }

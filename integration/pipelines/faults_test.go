@@ -184,7 +184,7 @@ func freezeStopsWaves(c *testCase) {
 	probe := testenv.Deploy(c.account, application, c.configMap("probe").
 		with(object{"name": c.namespace, "namespace": metav1.NamespaceDefault}, "metadata"))
 	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
-		task, _, err := c.env.REST().Run(ctx, probe)
+		task, _, err := c.newClient().Run(ctx, probe)
 		if err == nil && !regexp.MustCompile(frozen).MatchString(fmt.Sprint(task.Status, task.ResultObjects)) {
 			err = errors.New("the group is not frozen: " + task.Status.Status)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 // TestFleetCancel ends, pauses and slows stages whose rollout waits for its canary, in groups with autoRollback.
@@ -61,7 +62,7 @@ func newCancelCase(c *testCase) *cancelCase {
 	return &cancelCase{testCase: c, release: release, laterWave: laterWave}
 }
 
-// callOrca sends a request as the user "operator", and returns the ID of the execution that a POST has started.
+// callOrca sends a request, and returns the ID of the execution that a POST has started.
 func (c *cancelCase) callOrca(method, endpoint string, body any) string {
 	c.t.Helper()
 	var started struct{ Ref string }
@@ -69,7 +70,7 @@ func (c *cancelCase) callOrca(method, endpoint string, body any) string {
 	if method == http.MethodPost {
 		response = &started
 	}
-	client := c.env.Orca.REST("operator")
+	client := c.env.Orca.REST(testenv.DeveloperUser)
 	if endpoint == "/ops" {
 		client.Header.Set("Content-Type", "application/context+json")
 	}
@@ -109,7 +110,7 @@ func (c *cancelCase) expectRelease() {
 func (c *cancelCase) cancelPipeline() {
 	c.id = c.startBlocked(c.release, badImage)
 	c.callOrca(http.MethodPut, "/pipelines/"+c.id+"/cancel", nil)
-	c.expectRollback(reasoncode.PipelineCanceled, "canceled by operator")
+	c.expectRollback(reasoncode.PipelineCanceled, "canceled by developer")
 }
 
 // The wave ends right after the cancellation, so the rollout asks Orca before a poll is overdue.
@@ -138,7 +139,7 @@ func (c *cancelCase) cancelAdHocTask() {
 		object{"application": application, "description": "Deploy", "job": []object{c.release}})
 	c.awaitState(canary, "Deployment web "+badImage+" x2")
 	c.callOrca(http.MethodPut, "/tasks/"+c.id+"/cancel", nil)
-	c.expectRollback(reasoncode.PipelineCanceled, "canceled by operator")
+	c.expectRollback(reasoncode.PipelineCanceled, "canceled by developer")
 }
 
 func (c *cancelCase) timeOut(options object) {
@@ -190,7 +191,7 @@ func (c *cancelCase) startPaused() {
 func (c *cancelCase) cancelWhilePaused() {
 	c.startPaused()
 	c.callOrca(http.MethodPut, "/pipelines/"+c.id+"/cancel", nil)
-	c.expectRollback(reasoncode.PipelineCanceled, "canceled by operator")
+	c.expectRollback(reasoncode.PipelineCanceled, "canceled by developer")
 }
 
 func (c *cancelCase) pauseAndResume() {

@@ -2,22 +2,20 @@ package pipelines
 
 import (
 	"bytes"
-	"context"
 	"database/sql"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -44,19 +42,13 @@ func (s *suite) labelAccounts(t *testing.T) {
 	}
 }
 
-// useOwnGroup switches the case to a new group of all clusters, and waits until Clouddriver has that group. A group's
+// useOwnGroup switches the case to a new group of all clusters, and waits until the user can use that group. A group's
 // last deployed state and latest rollout then belong to this case alone.
 func (c *testCase) useOwnGroup(settings object) {
 	c.t.Helper()
 	must.NoError(c.t, c.setOwnGroup(settings))
 	c.account = c.namespace
-	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
-		accounts, err := c.clouddriver.Accounts(ctx)
-		if err == nil && !slices.Contains(accounts, c.account) {
-			err = fmt.Errorf("group %s is not among Clouddriver's accounts: %v", c.account, accounts)
-		}
-		return err
-	}))
+	must.NoError(c.t, orca.AwaitAccess(c.ctx, c.clouddriver, application, c.account))
 }
 
 // setOwnGroup creates or replaces the group that is named after the namespace of the case.

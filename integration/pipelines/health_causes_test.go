@@ -168,7 +168,7 @@ func reasonWhileWaiting(c *testCase) {
 	const reason = `(?i)` + webPod + `.*configmap \\?"settings\\?"`
 	c.awaitDetails(id, reason)
 	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
-		status, err := c.readStatus(ctx, c.env.REST(), c.account, "deployment web")
+		status, err := c.readStatus(ctx, c.newClient(), c.account, "deployment web")
 		if err == nil && (status.Stable.State || status.Failed.State ||
 			!regexp.MustCompile(reason).MatchString(status.Stable.Message) ||
 			c.isGroup() && !strings.Contains(status.Stable.Message, c.clusters[third].account)) {
@@ -221,7 +221,7 @@ func rerunGetsTheFullLimit(c *testCase) {
 	c.runToFailure(stage)
 	id := c.start(stage)
 	c.awaitDetails(id, "node affinity/selector")
-	status, err := c.readStatus(c.ctx, c.env.REST(), c.clusters[c.members[0]].account, "deployment web")
+	status, err := c.readStatus(c.ctx, c.newClient(), c.clusters[c.members[0]].account, "deployment web")
 	if err != nil || !status.Failed.State {
 		c.t.Errorf("want a failed status outside the pipeline, got %+v: %v", status, err)
 	}

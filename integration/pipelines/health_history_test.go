@@ -68,7 +68,7 @@ func logLinesStayInStage(c *testCase) {
 	if !c.isGroup() { // The error of a rollout is stored in the journal, so it has no log lines.
 		c.expectError(e, crashLogLine)
 	}
-	status, err := c.readStatus(c.ctx, c.env.REST(), c.account, "deployment web")
+	status, err := c.readStatus(c.ctx, c.newClient(), c.account, "deployment web")
 	if err != nil || !strings.Contains(status.Failed.Message, crashLogLine) {
 		c.t.Errorf("want a failed status with log lines, got %+v: %v", status, err)
 	}

@@ -160,7 +160,7 @@ func (c *testCase) awaitDetails(id, pattern string) {
 		}
 		details := raw.Stages[0].Context
 		view := "/manifests/" + c.account + "/" + raw.Application + "/fairlead-rollout_" + id + "_" + raw.Stages[0].ID
-		return (!c.isGroup() || c.env.REST().Get(c.ctx, view, &details) == nil) && matcher.Match(details)
+		return (!c.isGroup() || c.newClient().Get(c.ctx, view, &details) == nil) && matcher.Match(details)
 	})
 	if err != nil || e.Finished() {
 		c.t.Fatalf("want a running stage whose details match %q, got %v: %v", pattern, e, err)

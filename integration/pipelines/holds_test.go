@@ -2,7 +2,6 @@ package pipelines
 
 import (
 	"fmt"
-	"net/http"
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -42,8 +41,7 @@ type pendingRead func(*testenv.REST) (done bool, err error)
 
 // asOrca returns a client whose requests have the headers of one of Orca's tasks.
 func (c *testCase) asOrca() *testenv.REST {
-	rest := c.env.REST()
-	rest.Header = http.Header{}
+	rest := c.newClient()
 	rest.Header.Set("X-SPINNAKER-EXECUTION-ID", c.namespace+":stage:task")
 	rest.Header.Set("X-SPINNAKER-APPLICATION", application)
 	return rest
@@ -62,7 +60,7 @@ func (c *testCase) isHeldUntilChange(read pendingRead) bool {
 		done, err := read(c.asOrca())
 		held <- result{done, err}
 	}()
-	if done, err := read(c.env.REST()); done || err != nil {
+	if done, err := read(c.newClient()); done || err != nil {
 		c.t.Errorf("Deck's read: want a pending state, got done=%t: %v", done, err)
 	}
 	stock := c.env.Clusters[third].StockAccount
@@ -85,7 +83,7 @@ func (c *testCase) applyGated(workloads ...object) {
 
 func (c *testCase) apply(n int, manifest object) {
 	c.t.Helper()
-	task, _, err := c.env.REST().Run(c.ctx, testenv.Deploy(c.clusters[n].account, application, manifest))
+	task, _, err := c.newClient().Run(c.ctx, testenv.Deploy(c.clusters[n].account, application, manifest))
 	must.NoError(c.t, err)
 	if task.Status.Failed {
 		c.t.Fatalf("cannot deploy to %s: %v", c.clusters[n].account, task.History)
@@ -117,7 +115,7 @@ func prepareJobRead(c *testCase) pendingRead {
 // The task of a rollout runs until the pods in the last wave are ready.
 func prepareTaskRead(c *testCase) pendingRead {
 	c.openGate(c.earlierMembers()...)
-	id, err := c.env.REST().PostOps(c.ctx, testenv.Deploy(c.account, application, c.gated(c.deployment("web:1"))))
+	id, err := c.newClient().PostOps(c.ctx, testenv.Deploy(c.account, application, c.gated(c.deployment("web:1"))))
 	must.NoError(c.t, err)
 	c.awaitState(third, "Pods web:1 unready x2")
 	return func(rest *testenv.REST) (bool, error) {

@@ -110,7 +110,8 @@ func startClouddriverPods(t *testing.T) *clouddriverPods {
 func (p *clouddriverPods) routeTo(t *testing.T, n int) {
 	admin, err := p.env.Bridges[n].AdminClient()
 	must.NoError(t, err)
-	p.admin, p.clouddriver = admin, &testenv.REST{URL: p.env.Clouddrivers[n].URL}
+	p.admin, p.clouddriver = admin, p.newClient()
+	p.clouddriver.URL = p.env.Clouddrivers[n].URL
 	p.service.SetTargets(strings.TrimPrefix(p.clouddriver.URL, "http://"))
 	p.service.Reset()
 }
