@@ -32,7 +32,11 @@ func Take(t testing.TB, dsn string) (restore func()) {
 	must.NoError(t, db.QueryRowContext(t.Context(), query).Scan(&tables))
 	if isPostgres {
 		file := filepath.Join(t.TempDir(), "dump.sql")
-		dump := "DROP TABLE " + tables + ";\n" + testenv.DumpPostgres(t, dsn, "fairlead*")
+		// The dump has no owners, and the bridge's user could not access tables that belong to the administrator.
+		var owners string
+		must.NoError(t, db.QueryRowContext(t.Context(), `SELECT string_agg(format('ALTER TABLE %I.%I OWNER TO %I;',
+ schemaname, tablename, tableowner), '') FROM pg_tables WHERE tablename LIKE 'fairlead%'`).Scan(&owners))
+		dump := "DROP TABLE " + tables + ";\n" + testenv.DumpPostgres(t, dsn, "fairlead*") + owners
 		must.NoError(t, os.WriteFile(file, []byte(dump), 0o600))
 		return func() { testenv.RestorePostgres(t, dsn, file) }
 	}
