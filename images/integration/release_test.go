@@ -88,7 +88,8 @@ func TestRelease_FromCloneToRegistry(t *testing.T) {
 	t.Run("Images", func(t *testing.T) { checkImages(t, prefix) })
 	t.Run("Chart", func(t *testing.T) {
 		helm := toolPath(t, "helm")
-		wantContains(t, c.run(t, helm, "show", "chart", "dist/"+chart.FileName(released)), "\nversion: "+release.Version)
+		wantContains(t, c.run(t, helm, "show", "chart", "dist/"+chart.FileName(released)),
+			"\nversion: "+release.Version)
 		wantContains(t, c.run(t, helm, "template", "agent", release.ChartReference(prefix), "--version="+
 			release.Version, "--plain-http", "--values=images/integration/testdata/values.yaml"),
 			released.ImageReference(prefix, release.AgentImage))

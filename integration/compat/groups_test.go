@@ -110,7 +110,8 @@ func (u groupUpgrade) rollBackFirstRelease(t *testing.T, name string) {
 			u.run(t, "", "kubectl "+u.Clusters[0].Account+" -- -o json get "+kind+" "+name, code)
 		}
 	}
-	u.run(t, "", "group rollback first --yes", 1, "rollback incomplete", "may have existed before the rollout", nextStep)
+	u.run(t, "", "group rollback first --yes", 1, "rollback incomplete",
+		"may have existed before the rollout", nextStep)
 	expectResources(0)
 	u.awaitIncompleteRollbacks(t, 1)
 	u.run(t, "", "status", 0, `group "first": rollout`, nextStep)
@@ -144,8 +145,8 @@ func (u groupUpgrade) awaitIncompleteRollbacks(t *testing.T, count int) {
 // run runs the CLI, and checks its exit code and output.
 func (u groupUpgrade) run(t *testing.T, stdin, arguments string, code int, texts ...string) {
 	t.Helper()
-	command := exec.CommandContext(must.Context(t, 3*time.Minute), u.cli, append([]string{"--bridge", u.Bridges[0].Admin,
-		"--token-file", u.Bridges[0].AdminTokenFile}, strings.Fields(arguments)...)...)
+	command := exec.CommandContext(must.Context(t, 3*time.Minute), u.cli, append([]string{
+		"--bridge", u.Bridges[0].Admin, "--token-file", u.Bridges[0].AdminTokenFile}, strings.Fields(arguments)...)...)
 	command.Stdin = strings.NewReader(stdin)
 	out, err := command.CombinedOutput()
 	if err != nil && !errors.As(err, new(*exec.ExitError)) {

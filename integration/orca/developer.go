@@ -44,7 +44,8 @@ func AwaitAccess(ctx context.Context, clouddriver *testenv.REST, application str
 				return fmt.Errorf("%s is not among Clouddriver's accounts: %v", account, known)
 			}
 			// Clouddriver checks both permissions for a view of the Deck plugin, which needs no resource.
-			if err := clouddriver.Get(ctx, "/manifests/"+account+"/"+application+"/fairlead-accounts", nil); err != nil {
+			path := "/manifests/" + account + "/" + application + "/fairlead-accounts"
+			if err := clouddriver.Get(ctx, path, nil); err != nil {
 				return err
 			}
 		}

@@ -13,7 +13,8 @@ func TestIsOlder_OrdersReleasesAndDevelopmentBuilds(t *testing.T) {
 	}
 	for i, a := range ordered {
 		for j, b := range ordered {
-			if isOlder, isSame := versions.IsOlder(a, b), versions.IsSame(a, b); isOlder != (i < j) || isSame != (i == j) {
+			isOlder, isSame := versions.IsOlder(a, b), versions.IsSame(a, b)
+			if isOlder != (i < j) || isSame != (i == j) {
 				t.Errorf("%s and %s: got older %t and same %t", a, b, isOlder, isSame)
 			}
 		}

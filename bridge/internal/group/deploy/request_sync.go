@@ -42,5 +42,6 @@ func (d *Deployer) RunSync(ctx context.Context, s SyncRequest) (SyncOutcome, err
 		run = c.predictSync
 	}
 	res, err := run(ctx)
-	return SyncOutcome{State: res.state, ErrorMessage: res.errorMessage, FailedObjectByMember: c.failedObjectByMember}, err
+	return SyncOutcome{State: res.state, ErrorMessage: res.errorMessage,
+		FailedObjectByMember: c.failedObjectByMember}, err
 }

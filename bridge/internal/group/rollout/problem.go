@@ -36,7 +36,7 @@ func (m Member) HasSucceeded() bool { return m.Phase == Healthy || m.Phase == Ap
 
 // WasInterrupted reports whether a rollout has not succeeded for a reason other than its change, a timeout or an abort.
 func (s State) WasInterrupted() bool {
-	return !s.Outcome.Succeeded() &&
-		!slices.Contains([]reasoncode.Code{reasoncode.Aborted, reasoncode.Timeout, reasoncode.SoakTooLong}, s.ReasonCode) &&
+	final := []reasoncode.Code{reasoncode.Aborted, reasoncode.Timeout, reasoncode.SoakTooLong}
+	return !s.Outcome.Succeeded() && !slices.Contains(final, s.ReasonCode) &&
 		!slices.ContainsFunc(s.Members, func(m Member) bool { return m.Phase == Failed && !m.IsTransient() })
 }

@@ -198,7 +198,8 @@ func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]
 			isPending = isPending || r.IsPending()
 		}
 	}
-	if p := w.State.Policy; p != nil && !w.State.AllowsFailures(p.MaxFailures, slices.Collect(maps.Keys(restarted))...) {
+	if p := w.State.Policy; p != nil &&
+		!w.State.AllowsFailures(p.MaxFailures, slices.Collect(maps.Keys(restarted))...) {
 		maps.Copy(failures, restarted)
 	}
 	return failures, isPending

@@ -72,8 +72,8 @@ func (s *AutoSyncer) claimGaps(ctx context.Context, group string) (c claim, err 
 	return c, err
 }
 
-// endAbandonedClaim ends a claim whose bridge has not recorded a result. It allows a retry unless the journal shows that
-// the sync failed or was aborted.
+// endAbandonedClaim ends a claim whose bridge has not recorded a result. It allows a retry unless the journal shows
+// that the sync failed or was aborted.
 func (s *AutoSyncer) endAbandonedClaim(ctx context.Context, group string, c delivery.Claim) error {
 	r, err := s.Journal.FindRecord(ctx, c.RolloutID)
 	switch {

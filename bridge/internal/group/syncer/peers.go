@@ -137,7 +137,8 @@ func (c *peerCheck) admit(ctx context.Context, account string, items []*item) ro
 // readPeers confirms each object that at least one peer runs, and that no readable peer lacks or has changed.
 func (c *peerCheck) readPeers(ctx context.Context) (map[*compare.DeployedObject]rollout.Problem, error) {
 	actions := make([][]diff.Action, len(c.peers))
-	err := c.Comparer.CheckEach(ctx, c.spec, c.peers, func(i int) []*compare.DeployedObject { return c.objectsByPeer[i] },
+	err := c.Comparer.CheckEach(ctx, c.spec, c.peers,
+		func(i int) []*compare.DeployedObject { return c.objectsByPeer[i] },
 		func(i int, d compare.Difference) {
 			if d.Action == diff.Updated && len(d.Writes) > 0 &&
 				!slices.ContainsFunc(d.Writes, func(w diff.Write) bool { return !w.IsRestart }) {
