@@ -43,7 +43,7 @@ func TestExecute_RunsCommandAndRespondsLikeKubectl(t *testing.T) {
 	if x != (commandOutput{stdout: `{"kind":"ConfigMap"}`, stderr: "Warning: careful\n", exit: "code=<nil> killed=<nil>"}) {
 		t.Errorf("%+v", x)
 	}
-	if want := "prod true kind: ConfigMap true {ann 01X shop  admin:true false} true"; seen != want {
+	if want := "prod true kind: ConfigMap true {ann 01X shop  admin:true false false} true"; seen != want {
 		t.Errorf("the runner saw %q, want %q", seen, want)
 	}
 }

@@ -85,7 +85,7 @@ func TestRollout_ValidatesID(t *testing.T) {
 		if code != want || want != "" && len(groups.calls) > 0 {
 			t.Errorf("ID %q: got code %q and calls %v, want %q", id, code, groups.calls, want)
 		}
-		if got := strings.Join(groups.calls, ","); want == "" && got != id+" {ada 01X shop  admin:true false}" {
+		if got := strings.Join(groups.calls, ","); want == "" && got != id+" {ada 01X shop  admin:true false false}" {
 			t.Errorf("got the call %q, want the ID and the caller", got)
 		}
 	}

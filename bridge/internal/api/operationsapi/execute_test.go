@@ -35,6 +35,8 @@ func (fakeTokenStore) RevokeToken(context.Context, string) (bool, error) { retur
 // Tokens returns no tokens. A missing row also counts as a revocation.
 func (fakeTokenStore) Tokens(context.Context) ([]store.Token, error) { return nil, nil }
 
+func (fakeTokenStore) TokenKeys(context.Context) ([]store.TokenKey, error) { return nil, nil }
+
 // blockingRunner closes itself when Run starts, and then blocks until the context is done.
 type blockingRunner chan struct{}
 

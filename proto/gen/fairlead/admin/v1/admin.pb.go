@@ -207,7 +207,7 @@ type GetStatusResponse struct {
 	AgentsRegistry string `protobuf:"bytes,15,opt,name=agents_registry,json=agentsRegistry,proto3" json:"agents_registry,omitempty"`
 	// The Secret that agents pull their image with (agents.imagePullSecret); empty if it is not set.
 	AgentsImagePullSecret string `protobuf:"bytes,16,opt,name=agents_image_pull_secret,json=agentsImagePullSecret,proto3" json:"agents_image_pull_secret,omitempty"`
-	// The tag of the bridge's images, such as 0.5.0. The tag of a development build has its commit.
+	// The tag of the bridge's images. The tag of a development build has its commit.
 	Release string `protobuf:"bytes,17,opt,name=release,proto3" json:"release,omitempty"`
 	// The bridge's cache.mode: "sql" or "polling". Empty for bridges of 0.2.0 and earlier, which always use "sql".
 	CacheMode string `protobuf:"bytes,18,opt,name=cache_mode,json=cacheMode,proto3" json:"cache_mode,omitempty"`
