@@ -111,28 +111,50 @@ func TestRestore_DoesNotShareJoinToken(t *testing.T) {
 	copied.awaitOutput(refusal)
 	copied.stop()
 
-	// The original is offline during the second restore, so the copy enrolls first.
+	// The original is offline during the second restore, which closes the token.
 	original.stop()
-	must.NoError(t, p.env.Stop(ctx, "bridge", 0, false))
-	restore()
-	must.NoError(t, p.env.Start(ctx, "bridge", 0))
+	restoreWithoutBridge := func() {
+		must.NoError(t, p.env.Stop(ctx, "bridge", 0, false))
+		restore()
+		must.NoError(t, p.env.Start(ctx, "bridge", 0))
+	}
+	restoreWithoutBridge()
+	p.expectProblem("doctor", "a restore of the database was detected")
+	copied = start(copyDir)
+	copied.awaitOutput("admits no new agent")
+	copied.stop()
+
+	// The only agent that can reveal the third restore is suspended, so the copy enrolls first.
+	must.NoError(t, p.env.Pause("agent", 0))
+	restoreWithoutBridge()
 	copied = start(copyDir)
 	copied.awaitOutput("msg=attached")
+	must.NoError(t, p.env.Resume("agent", 0))
+	for _, command := range []string{"status", "doctor"} {
+		p.expectProblem(command, "may have lost an earlier enrollment; accepted: "+describeAgent(t, copyDir))
+	}
 	start(originalDir).awaitOutput("msg=attached")
 	copied.awaitOutput(refusal)
 	for _, command := range []string{"status", "doctor"} {
-		p.eventually(func() error {
-			out, _ := p.run(p.cli, "--bridge", bridge.Admin, "--token-file", bridge.AdminTokenFile, command)
-			out = strings.Join(strings.Fields(out), " ")
-			for _, want := range []string{"accepted: " + describeAgent(t, originalDir),
-				"refused: " + describeAgent(t, copyDir), "token revoke " + id} {
-				if !strings.Contains(out, want) {
-					return fmt.Errorf("%s does not show %s: %s", command, want, out)
-				}
-			}
-			return nil
-		})
+		p.expectProblem(command, "accepted: "+describeAgent(t, originalDir), "refused: "+describeAgent(t, copyDir),
+			"token revoke "+id)
 	}
+}
+
+// expectProblem waits until the output of a CLI command has all of the given texts.
+func (p *fixture) expectProblem(command string, texts ...string) {
+	p.t.Helper()
+	bridge := p.env.Bridges[0]
+	p.eventually(func() error {
+		out, _ := p.run(p.cli, "--bridge", bridge.Admin, "--token-file", bridge.AdminTokenFile, command)
+		out = strings.Join(strings.Fields(out), " ")
+		for _, want := range texts {
+			if !strings.Contains(out, want) {
+				return fmt.Errorf("%s does not show %s: %s", command, want, out)
+			}
+		}
+		return nil
+	})
 }
 
 // describeAgent returns how the bridge names the agent whose certificate is in dir.

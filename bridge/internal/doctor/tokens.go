@@ -24,7 +24,7 @@ const restoreReportPeriod = 24 * time.Hour
 // TokensStatus holds all tokens, or the error from listing them.
 type TokensStatus struct {
 	List []*adminv1.Token
-	// Shared lists the join tokens with which too many agents have enrolled.
+	// Shared lists the join tokens with which too many agents have enrolled, or may have.
 	Shared []identity.SharedToken
 	// LastRestore is when a restore of the database was last detected, or zero.
 	LastRestore time.Time
@@ -83,7 +83,7 @@ func checkTokens(_ context.Context, env *checkInput) (findings []Finding) {
 }
 
 // SharedTokenFindings returns a finding for each of the first shared tokens. It stays until the token is revoked,
-// because the refused agents had access to its accounts.
+// because the wrong agents may have had access to its accounts.
 func SharedTokenFindings(tokens []identity.SharedToken, now time.Time) (findings []Finding) {
 	describe := func(keys []store.TokenKey) string {
 		var agents []string
@@ -94,10 +94,14 @@ func SharedTokenFindings(tokens []identity.SharedToken, now time.Time) (findings
 		return summarizeNames(agents)
 	}
 	for _, t := range tokens[:min(len(tokens), maxListedNames)] {
-		findings = append(findings, Finding{Level: Fault, Code: reasoncode.Unauthorized,
-			Text: fmt.Sprintf("too many agents enrolled with the join token %s for %s after a database restore; "+
-				"accepted: %s; now refused: %s", t.ID, english.List(t.AccountPatterns, 1), describe(t.Accepted),
-				describe(t.Refused)),
+		token := "the join token " + t.ID + " for " + english.List(t.AccountPatterns, 1)
+		text := fmt.Sprintf("too many agents enrolled with %s after a database restore; accepted: %s; now refused: %s",
+			token, describe(t.Accepted), describe(t.Refused))
+		if len(t.Refused) == 0 {
+			text = fmt.Sprintf("%s was used before a database restore was detected, and the restore may have lost "+
+				"an earlier enrollment; accepted: %s", token, describe(t.Accepted))
+		}
+		findings = append(findings, Finding{Level: Fault, Code: reasoncode.Unauthorized, Text: text,
 			Fix: fmt.Sprintf(`run "%s" with the account's previous flags, apply the output to the correct cluster, `+
 				`and run "fairlead token revoke %s"; replace any Secret that was deployed to the account since the restore`,
 				identity.JoinCommand, t.ID)})

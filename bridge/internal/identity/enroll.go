@@ -252,6 +252,10 @@ func redemptionError(id string, r store.RedeemResult, uses int) error {
 		return &AuthError{enrollmentClosed: true, Reason: fmt.Sprintf(
 			"the enrollment token %s has reached its use limit of %d: another agent has already used it, "+
 				"or this agent has lost its stored key; %s", id, uses, rejoinAdvice)}
+	case store.RedeemRestored:
+		return &AuthError{enrollmentClosed: true, Reason: fmt.Sprintf(
+			"the enrollment token %s admits no new agent, because the database was restored after the token was created "+
+				"and another agent may have used it; %s", id, rejoinAdvice)}
 	}
 	return ErrUnauthenticated
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
@@ -24,6 +26,8 @@ type restoreFixture struct {
 	tokens         *identity.TokenManager
 	original, copy *identity.EnrollRequest
 	restore        func()
+	// lostMark is a mark from after the original's enrollment.
+	lostMark store.Mark
 }
 
 func newRestoreFixture(t *testing.T, d *storetest.DB) *restoreFixture {
@@ -40,6 +44,9 @@ func newRestoreFixture(t *testing.T, d *storetest.DB) *restoreFixture {
 	f.restore = backup.Take(t, d.DSN)
 	must.NoError(t, f.enroll(f.original))
 	f.expectRefused("the copy before the restore", f.enroll(f.copy))
+	previousBridge := d.Open(t)
+	must.NoError(t, previousBridge.AdvanceMark(t.Context(), "previous"))
+	f.lostMark, _ = previousBridge.CurrentMark()
 	return f
 }
 
@@ -136,4 +143,58 @@ func TestRestore_RunningBridgeRepeatsRevocation(t *testing.T) {
 	must.Eventually(t, 30*time.Second, "the token is revoked again", func() bool {
 		return f.db.CountRows(t, "fairlead_token", "revoked <> 0") == 1
 	})
+}
+
+// detectRestore returns a mark that the database has lost, as an agent does when it connects.
+func (f *restoreFixture) detectRestore() {
+	f.store.ReturnMark(f.lostMark)
+	at, err := f.store.LastRestore(f.t.Context())
+	if must.NoError(f.t, err); at == 0 {
+		f.t.Fatal("the restore was not detected")
+	}
+}
+
+func TestRestore_ClosesUnboundJoinToken(t *testing.T) {
+	f := newRestoreFixture(t, storetest.Start(t).NewDatabase(t))
+	f.restore()
+	f.detectRestore()
+	f.startBridge()
+	if err := f.enroll(f.copy); err == nil || !strings.Contains(err.Error(), "the database was restored") ||
+		!strings.Contains(err.Error(), "create a new token") {
+		t.Fatalf("the copy's enrollment: got %v, want a refusal because of the restore", err)
+	}
+	list, err := f.tokens.List(t.Context())
+	must.NoError(t, err)
+	if state := identity.StateOfToken(respond.Token(list[0]), time.Now()); state != identity.TokenExpired {
+		t.Errorf("the token is %s, want expired", state)
+	}
+	must.NoError(t, f.enroll(f.original))
+	f.expectOnlyOriginal()
+	must.NoError(t, f.enroll(new(newJoinRequest(t, f.tokens))))
+	if shared := f.tokens.SharedTokens(); len(shared) > 0 {
+		t.Errorf("got the shared tokens %+v, want none", shared)
+	}
+}
+
+func TestRestore_ReportsEnrollmentBeforeDetection(t *testing.T) {
+	f := newRestoreFixture(t, storetest.Start(t).NewDatabase(t))
+	f.restore()
+	f.startBridge()
+	must.NoError(t, f.enroll(f.copy))
+	must.NoError(t, f.enroll(new(newJoinRequest(t, f.tokens)))) // No backup has this token.
+	f.detectRestore()
+	var findings []doctor.Finding
+	must.Eventually(t, 20*time.Second, "the token is reported", func() bool {
+		findings = doctor.SharedTokenFindings(f.tokens.SharedTokens(), time.Now())
+		return len(findings) > 0
+	})
+	if len(findings) != 1 || !strings.Contains(findings[0].Text, `agent "copy"`) {
+		t.Errorf("got %+v, want one finding about the copy", findings)
+	}
+	id, err := f.connect(f.copy)
+	must.NoError(t, err)
+	must.NoError(t, f.tokens.Revoke(t.Context(), id.TokenID))
+	if shared := f.tokens.SharedTokens(); len(shared) > 0 {
+		t.Errorf("got the shared tokens %+v after the revocation, want none", shared)
+	}
 }

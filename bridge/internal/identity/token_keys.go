@@ -18,7 +18,8 @@ import (
 
 // This file keeps a limited-use token bound to its first keys when a restore has removed them from the database. An
 // agent's certificate proves when its key enrolled, so a bridge records the key again. Keys that enrolled later, beyond
-// the token's uses, are refused, regardless of which agent connects first.
+// the token's uses, are refused, regardless of which agent connects first. The first agent may never return, so a
+// detected restore also closes the token to new keys, and keys that enrolled before the detection are reported.
 
 const (
 	// enrolledAtParameter is the parameter of a certificate's URI that holds store.TokenKey.EnrolledAt.
@@ -141,11 +142,12 @@ func (t *TokenManager) refreshKeys(ctx context.Context) error {
 	return nil
 }
 
-// SharedToken is a token with which more keys have enrolled than it has uses.
+// SharedToken is a token with which more keys have enrolled than it has uses, or may have.
 type SharedToken struct {
 	ID              string
 	AccountPatterns []string
-	// Accepted are the keys that enrolled first, and Refused are the others.
+	// Accepted are the keys that enrolled first, and Refused are the others. If no key is refused, an accepted
+	// key is unverified.
 	Accepted, Refused []store.TokenKey
 }
 
@@ -154,8 +156,13 @@ func (t *TokenManager) SharedTokens() (list []SharedToken) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, keys := range t.keysByToken {
-		if token := t.byID[id]; token != nil && token.RevokedAt == 0 && len(keys) > token.MaxUses {
-			list = append(list, SharedToken{id, token.AccountPatterns, keys[:token.MaxUses], keys[token.MaxUses:]})
+		token := t.byID[id]
+		if token == nil || token.RevokedAt != 0 {
+			continue
+		}
+		accepted := min(len(keys), token.MaxUses)
+		if accepted < len(keys) || slices.ContainsFunc(keys, func(k store.TokenKey) bool { return k.IsUnverified }) {
+			list = append(list, SharedToken{id, token.AccountPatterns, keys[:accepted], keys[accepted:]})
 		}
 	}
 	slices.SortFunc(list, func(a, b SharedToken) int { return cmp.Compare(a.ID, b.ID) })

@@ -14,8 +14,9 @@ import (
 )
 
 // This file detects a restored database; package continuity explains the design. fairlead_continuity has one row for
-// each counter, and one for each detected restore. Dumps load tables in alphabetical order, so the table is restored
-// after fairlead_audit and before the desired state of groups.
+// each counter, and one for each detected restore. A restore's row has the lost mark, whose time is between the backup
+// and the restore. Dumps load tables in alphabetical order, so the table is restored after fairlead_audit, and
+// before the desired state of groups and the tokens.
 
 // markTTL is how long a mark can reveal a restore. Counters are kept twice as long, so that pruning never looks like a
 // restore.
@@ -202,9 +203,9 @@ func (s *Store) recordRestore(ctx context.Context, lost Mark) error {
 	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) (err error) {
 		// PostgreSQL's dumps add the primary key last. Naming it prevents duplicates, which would fail that step.
 		inserted, err = execRowsAffected(ctx, tx, `INSERT INTO fairlead_continuity (id, mark, restored)
- VALUES (?, 0, GREATEST(`+nowExpression+`, ?)) `+
+ VALUES (?, ?, GREATEST(`+nowExpression+`, ?)) `+
 			s.pick(`ON DUPLICATE KEY UPDATE id = id`, `ON CONFLICT ON CONSTRAINT fairlead_continuity_pkey DO NOTHING`),
-			fmt.Sprint("restore-after-", lost.LastRestore), lost.LastRestore+1)
+			fmt.Sprint("restore-after-", lost.LastRestore), lost.Value, lost.LastRestore+1)
 		if err != nil || inserted == 0 {
 			return err
 		}

@@ -21,8 +21,9 @@ type Token struct {
 	// keys have enrolled, and is tracked only if there is a limit.
 	MaxUses, UseCount int
 	// Role is the role of a user token. It is empty for an agent token.
-	Role       string
-	CreatedAt  int64
+	Role      string
+	CreatedAt int64
+	// ExpiresAt of a limited-use token with uses left is at most when the next restore was detected.
 	ExpiresAt  int64
 	LastUsedAt int64
 	RevokedAt  int64
@@ -34,7 +35,11 @@ type Token struct {
 	RemainingMillis int64
 }
 
-const tokenColumns = "id, hash, patterns, description, uses, (SELECT COUNT(*) FROM fairlead_token_use u WHERE u.token = t.id), role, created, expires, last_used, revoked, last_rejected, rejected_agent, CAST(expires AS SIGNED) - CAST(" + nowExpression + " AS SIGNED)"
+// nextRestoreExpression is when the first restore after the creation of token t was detected, or 0. That restore may
+// have lost enrollments, so the token's remaining uses are unknown. The expression uses the index restored_idx.
+const nextRestoreExpression = `(SELECT COALESCE(MIN(c.restored), 0) FROM fairlead_continuity c WHERE c.restored >= t.created)`
+
+const tokenColumns = "id, hash, patterns, description, uses, (SELECT COUNT(*) FROM fairlead_token_use u WHERE u.token = t.id), role, created, expires, last_used, revoked, last_rejected, rejected_agent, CAST(expires AS SIGNED) - CAST(" + nowExpression + " AS SIGNED), " + nextRestoreExpression
 
 // PutToken stores a new token that expires after ttl milliseconds, or never if ttl is 0.
 func (s *Store) PutToken(ctx context.Context, t Token, ttl int64) error {
@@ -82,6 +87,8 @@ const (
 	RedeemExpired
 	// RedeemExhausted means that other keys have consumed all uses of the token.
 	RedeemExhausted
+	// RedeemRestored means that the key is not yet enrolled, and a restore may have lost other keys of the token.
+	RedeemRestored
 )
 
 // RedeemToken consumes one of a token's uses to enroll an agent's public key. Repeating the call with the same key
@@ -101,10 +108,11 @@ func (s *Store) RedeemToken(ctx context.Context, id string, key [32]byte, agent 
 func (s *Store) redeemToken(ctx context.Context, tx *sql.Tx, id string, key [32]byte,
 	agent string) (RedeemResult, error) {
 	var maxUses int
-	var revoked int64
+	var revoked, restoredAt int64
 	var expired bool
-	err := tx.QueryRowContext(ctx, `SELECT uses, revoked, expires <> 0 AND expires <= `+nowExpression+
-		` FROM fairlead_token WHERE id = ? FOR UPDATE`, id).Scan(&maxUses, &revoked, &expired)
+	err := tx.QueryRowContext(ctx, `SELECT uses, revoked, expires <> 0 AND expires <= `+nowExpression+`, `+
+		nextRestoreExpression+` FROM fairlead_token t WHERE id = ? FOR UPDATE`, id).
+		Scan(&maxUses, &revoked, &expired, &restoredAt)
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
 		return RedeemNotFound, nil
@@ -123,6 +131,8 @@ func (s *Store) redeemToken(ctx context.Context, tx *sql.Tx, id string, key [32]
 		return RedeemExhausted, recordRejection(ctx, tx, id, agent)
 	case expired:
 		return RedeemExpired, recordRejection(ctx, tx, id, agent)
+	case restoredAt != 0:
+		return RedeemRestored, recordRejection(ctx, tx, id, agent)
 	}
 	_, err = tx.ExecContext(ctx,
 		`INSERT INTO fairlead_token_use (token, public_key, agent, first_used) VALUES (?, ?, ?, `+nowExpression+`)`, id, key[:],
@@ -155,10 +165,12 @@ func (s *Store) Tokens(ctx context.Context) ([]Token, error) {
 	return list, rows.Err()
 }
 
-// TokensDigest returns a value that changes whenever a token is created, revoked or deleted, or its keys change.
+// TokensDigest returns a value that changes whenever a token is created, revoked or deleted, its keys change, or a
+// restore is detected.
 func (s *Store) TokensDigest(ctx context.Context) (digest string, err error) {
 	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', COUNT(*), COALESCE(MAX(created), 0), COUNT(NULLIF(revoked, 0)), COALESCE(MAX(revoked), 0),
- (SELECT CONCAT_WS(' ', COUNT(*), COUNT(NULLIF(agent, '')), SUM(first_used)) FROM fairlead_token_use))
+ (SELECT CONCAT_WS(' ', COUNT(*), COUNT(NULLIF(agent, '')), SUM(first_used)) FROM fairlead_token_use),
+ (SELECT COALESCE(MAX(restored), 0) FROM fairlead_continuity))
  FROM fairlead_token`).Scan(&digest)
 	return digest, err
 }
@@ -189,10 +201,14 @@ func scanToken(row interface{ Scan(...any) error }) (Token, error) {
 	var t Token
 	var hash []byte
 	var patterns string
+	var restoredAt int64
 	if err := row.Scan(&t.ID, &hash, &patterns, &t.Description, &t.MaxUses, &t.UseCount, &t.Role, &t.CreatedAt,
 		&t.ExpiresAt, &t.LastUsedAt, &t.RevokedAt, &t.LastRejectedAt, &t.RejectedAgent,
-		&t.RemainingMillis); err != nil {
+		&t.RemainingMillis, &restoredAt); err != nil {
 		return Token{}, err
+	}
+	if t.UseCount < t.MaxUses && restoredAt != 0 && (t.ExpiresAt == 0 || restoredAt < t.ExpiresAt) {
+		t.ExpiresAt, t.RemainingMillis = restoredAt, 0
 	}
 	if copy(t.Hash[:], hash) != len(t.Hash) {
 		return Token{}, fmt.Errorf("token %s: invalid hash length of %d bytes", t.ID, len(hash))

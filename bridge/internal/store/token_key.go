@@ -18,6 +18,9 @@ type TokenKey struct {
 	Agent string
 	// EnrolledAt is in Unix milliseconds by the database's clock.
 	EnrolledAt int64
+	// IsUnverified is true if the key may have enrolled in a restored database before that restore was detected. The
+	// restore may have lost an earlier key of the token.
+	IsUnverified bool
 }
 
 // TokenKeys returns the keys of all tokens.
@@ -57,10 +60,14 @@ type sqlQuerier interface {
 }
 
 func queryTokenKeys(ctx context.Context, db sqlQuerier, condition string, args ...any) ([]TokenKey, error) {
-	rows, err := db.QueryContext(ctx, `SELECT token, public_key, agent, first_used FROM fairlead_token_use WHERE `+
-		condition+` ORDER BY first_used, public_key`, args...)
+	rows, err := db.QueryContext(ctx, `SELECT token, public_key, agent, first_used,
+ EXISTS (SELECT 1 FROM fairlead_continuity c, fairlead_token t
+  WHERE t.id = u.token AND c.restored > 0 AND t.created <= c.mark AND c.mark < u.first_used)
+ FROM fairlead_token_use u WHERE `+condition+` ORDER BY first_used, public_key`, args...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the keys of tokens: %w", err)
 	}
-	return scanList(rows, func(k *TokenKey) []any { return []any{&k.TokenID, &k.Hash, &k.Agent, &k.EnrolledAt} })
+	return scanList(rows, func(k *TokenKey) []any {
+		return []any{&k.TokenID, &k.Hash, &k.Agent, &k.EnrolledAt, &k.IsUnverified}
+	})
 }
