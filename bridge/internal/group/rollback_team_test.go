@@ -1,25 +1,58 @@
 package group
 
 import (
-	"fmt"
+	"errors"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestRollBack_DeniedForTeamKeepsDesiredState(t *testing.T) {
+func TestRollBack_DeniesTeamBeforeRecordingAnything(t *testing.T) {
+	for name, c := range map[string]struct {
+		limitedMembers int
+		opts           restore.RollbackOptions
+	}{
+		"every member":  {3, restore.RollbackOptions{}},
+		"one member":    {1, restore.RollbackOptions{}},
+		"dry run":       {3, restore.RollbackOptions{DryRun: true}},
+		"no wait":       {3, restore.RollbackOptions{NoWait: true}},
+		"allow partial": {1, restore.RollbackOptions{AllowPartial: true}},
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deployStage(applyCommand(manifestJSON("rbac.authorization.k8s.io/v1", "ClusterRole", ""))))
+			id := w.newestRollout(t).ID
+			for i := range c.limitedMembers {
+				w.restrict(i, &linkv1.Account{Namespaces: []string{"n"}})
+			}
+			ctx := call.WithCaller(t.Context(), call.Caller{User: "team", IsTeam: true})
+			restorer := w.groups().Restorer
+			go func() { _ = restorer.Run(t.Context()) }()
+			_, err := restorer.RollBack(ctx, allVisible, "shops", c.opts)
+			if !errors.Is(err, restore.ErrCannotRollBack) {
+				t.Fatalf("got %v, want a denial", err)
+			}
+			expectText(t, err.Error(), "shop-00", "limits team roles", "ask an operator")
+			record, err := restorer.Journal.FindRecord(t.Context(), journal.RollbackID(id))
+			if must.NoError(t, err); record != nil {
+				t.Errorf("the journal has the rollback %+v", record.Summary.Rollback)
+			}
+			w.expectIdleSync(t)
+		})
+	}
+}
+
+func TestRollBack_AllowsTeamWithinNamespaces(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deployStage(applyCommand(manifestJSON("rbac.authorization.k8s.io/v1", "ClusterRole", ""))))
-		for i := range w.accounts {
-			w.restrict(i, &linkv1.Account{Namespaces: []string{"n"}})
-		}
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("2")))
+		w.restrict(0, &linkv1.Account{Namespaces: []string{"n"}})
 		ctx := call.WithCaller(t.Context(), call.Caller{User: "team", IsTeam: true})
-		status, err := w.groups().Restorer.RollBack(ctx, allVisible, "shops", restore.RollbackOptions{})
+		_, err := w.groups().Restorer.RollBack(ctx, allVisible, "shops", restore.RollbackOptions{})
 		must.NoError(t, err)
-		expectText(t, fmt.Sprint(status.Rollback), "limits team roles")
-		w.expectIdleSync(t)
+		w.expect(t, webKey, "1 1 1", imageField)
 	})
 }

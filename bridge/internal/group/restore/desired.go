@@ -7,8 +7,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
-	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file restores the group's desired state after a complete rollback.
@@ -43,17 +41,8 @@ func (c laterDesiredChanges) addRollout(target, other *journal.Record) {
 	}
 }
 
-// withdrawRelease runs when a rollback ends incomplete. The change is withdrawn even if the rollback could write
-// nothing, unless the caller may not change it in any member.
-func (r *rollbackRun) withdrawRelease(ctx context.Context) error {
-	isAllowed := func(m rollback.MemberResult) bool { return m.ReasonCode != reasoncode.OutOfScope }
-	if !slices.ContainsFunc(r.report.Members, isAllowed) {
-		return nil
-	}
-	return r.markDesiredStateOutdated(ctx)
-}
-
-// markDesiredStateOutdated runs before the first write, so that no sync deploys the target's manifests again.
+// markDesiredStateOutdated runs before the first write, and when a rollback ends incomplete. The change is withdrawn
+// even if the rollback could write nothing, so no sync may deploy the target's manifests again.
 func (r *rollbackRun) markDesiredStateOutdated(ctx context.Context) error {
 	r.outdatedMu.Lock()
 	defer r.outdatedMu.Unlock()

@@ -15,8 +15,8 @@ import (
 
 // This file loads the previous states that a rollback restores.
 
-// loadPreviousStates verifies that the previous states are available, and claims the objects to restore. It keeps no
-// member's state, because all states together may not fit in memory.
+// loadPreviousStates verifies that the previous states are available and that a team may restore them, and claims the
+// objects to restore. It keeps no member's state, because all states together may not fit in memory.
 func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 	// The group's row is deleted first, so its presence proves that no row of a member has expired.
 	found, err := r.Journal.Previous.Load(ctx, r.target.Row.ID, "", &r.previousDesired)
@@ -32,11 +32,15 @@ func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 	if unavailable != "" && r.isManual {
 		return rejectRollback(r.target, unavailable)
 	}
-	var missing []rollout.Member
+	var missing, denied []rollout.Member
 	r.forEachPendingMember(func(m *rollback.MemberResult) {
 		changes, reason, loadErr := r.loadChanges(ctx, m.Name)
+		denial := r.teamDenial(ctx, m.Name, changes)
 		r.mu.Lock()
 		defer r.mu.Unlock()
+		if denial != "" {
+			denied = append(denied, rollout.Member{Name: m.Name, Problem: rollout.Problem{Reason: denial}})
+		}
 		if err = cmp.Or(err, loadErr); cmp.Or(unavailable, reason) != "" {
 			m.State, m.Reason = rollback.MemberNotRestored, cmp.Or(unavailable, reason)
 			m.LacksPreviousState, m.ReasonCode = true, reasoncode.PreviousStateMissing
@@ -52,8 +56,13 @@ func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 	if err != nil && !errors.Is(err, journal.ErrStateUnreadable) {
 		return err
 	}
+	byName := func(a, b rollout.Member) int { return cmp.Compare(a.Name, b.Name) }
+	if len(denied) > 0 {
+		first := slices.MinFunc(denied, byName)
+		return rejectRollback(r.target, first.Name+": "+first.Reason+"; ask an operator to roll it back")
+	}
 	if len(missing) > 0 && r.isManual && !r.AllowPartial {
-		slices.SortFunc(missing, func(a, b rollout.Member) int { return cmp.Compare(a.Name, b.Name) })
+		slices.SortFunc(missing, byName)
 		reason := rollout.SummarizeReasons(missing)[0] + "; " + r.report.MissingStateAdvice()
 		if r.report.HasRestorableMembers() {
 			reason += ", and add --allow-partial to roll back the other clusters"
@@ -61,6 +70,21 @@ func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 		return rejectRollback(r.target, reason)
 	}
 	return nil
+}
+
+// teamDenial returns why the team that requests the rollback may not undo the changes in a member, or "". A rollback
+// withdraws the release from the whole group, so one denied object denies the request.
+func (r *rollbackRun) teamDenial(ctx context.Context, member string, changes []rollback.Change) string {
+	if !r.isManual || !r.detail.Caller.IsTeam {
+		return ""
+	}
+	if _, found := r.Directory.Accounts.Find(ctx, member); !found {
+		return "" // The rollback reports the missing member, as it does for an operator.
+	}
+	if err := r.validateScope(ctx, member, changes...); err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 // loadChanges returns the objects that the rollout changed in a member, or the reason why they are not known.

@@ -186,11 +186,19 @@ func (r *memberRestorer) accessProblem(ctx context.Context, c rollback.Change) r
 	if _, found := r.Directory.Accounts.Find(ctx, name); !found {
 		return rollout.Problemf(reasoncode.MemberNotFound, "the account no longer exists")
 	}
-	step := plan.Step{Ref: c.Ref, IsTrafficPatch: c.Intent.IsTrafficPatch}
-	if err := r.Directory.ValidateScope(ctx, name, &plan.Plan{Steps: []plan.Step{step}}); err != nil {
+	if err := r.validateScope(ctx, name, c); err != nil {
 		return rollout.Problemf(reasoncode.OutOfScope, "%s", err)
 	}
 	return rollout.Problem{}
+}
+
+// validateScope returns an error unless the member's namespaces and kinds allow the caller to undo the changes.
+func (r *rollbackRun) validateScope(ctx context.Context, member string, changes ...rollback.Change) error {
+	var p plan.Plan
+	for _, c := range changes {
+		p.Steps = append(p.Steps, plan.Step{Ref: c.Ref, IsTrafficPatch: c.Intent.IsTrafficPatch})
+	}
+	return r.Directory.ValidateScope(ctx, member, &p)
 }
 
 // decideObject reads an object and decides what to do with it. It returns no action if the read fails.

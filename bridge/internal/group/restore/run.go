@@ -257,7 +257,7 @@ func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Repo
 		if err := r.restoreDesiredState(ctx); err != nil {
 			return nil, err
 		}
-	} else if err := r.withdrawRelease(ctx); err != nil {
+	} else if err := r.markDesiredStateOutdated(ctx); err != nil {
 		return nil, err
 	}
 	if err := r.reportOtherRollouts(ctx); err != nil {
