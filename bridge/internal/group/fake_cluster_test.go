@@ -37,6 +37,9 @@ type fakeCluster struct {
 	behavior string
 	// crashingSince, if set, is the start of the crash loop that the agent reports as a cause.
 	crashingSince time.Time
+	// startedAt, if set, is when a container without a readiness probe started, after restartCount restarts.
+	startedAt    time.Time
+	restartCount uint64
 	// version is the resourceVersion of all objects. updated is closed when it increases.
 	version int
 	updated chan struct{}
@@ -133,6 +136,13 @@ func (c *fakeCluster) diagnose(get *linkv1.Get) *linkv1.Outcome {
 			AgeMs: uint64(time.Since(c.crashingSince).Milliseconds())}}
 		if get.GetLogLines() > 0 {
 			outcome.Causes[0].LogLines = []string{crashLog}
+		}
+	}
+	if get.GetDiagnose() && !c.startedAt.IsZero() {
+		outcome.RestartCount = new(c.restartCount)
+		if left := 6*time.Second - time.Since(c.startedAt); left > 0 && c.behavior == "" {
+			outcome.Causes = []*linkv1.Cause{{Type: linkv1.Cause_TYPE_RECENTLY_STARTED, Transient: true,
+				Message: "must stay up", ResolvesInMs: uint64(left.Milliseconds()) + 1}}
 		}
 	}
 	return outcome

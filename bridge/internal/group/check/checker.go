@@ -44,7 +44,8 @@ type Checker struct {
 	OnEarlyFailure, OnSoakFailure func()
 
 	// steps contains one step for each object: the last step of the plan that changes the object.
-	steps []checkedStep
+	steps  []checkedStep
+	budget rollout.Budget
 }
 
 // checkedStep is a step whose object a health check reads.
@@ -85,7 +86,11 @@ func (o objectStatus) failsBefore(t time.Time) bool {
 // change.
 func (c *Checker) WaitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 	report func(rollout.Problem)) (result rollout.Result) {
-	defer func() { c.Detail.WasHealthy = c.Detail.WasHealthy || result.Code == rollout.Success }()
+	defer func() {
+		c.Detail.WasHealthy = c.Detail.WasHealthy || result.Code == rollout.Success
+		result.UptimeWasShortened = c.hasShortenedUptime()
+	}()
+	c.budget = a.Budget
 	if c.Detail.FirstCheckAt.IsZero() {
 		c.Detail.FirstCheckAt = time.Now()
 	}
@@ -281,6 +286,12 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 		cause.AgeMs = min(cause.GetAgeMs(), uint64(time.Since(c.Detail.FirstCheckAt).Milliseconds()))
 	}
 	status := c.Policy.For(c.MemberName).Assess(live, a.Outcome.GetCauses())
+	if status.TimeUntilHealthy > 0 {
+		status.TimeUntilHealthy = c.limitUptimeWait(&t, a.Outcome, status.TimeUntilHealthy)
+		if c.Detail.Objects[key] = t; status.TimeUntilHealthy <= 0 {
+			status = c.Policy.For(c.MemberName).Assess(live, nil)
+		}
+	}
 	// The status of a custom resource and the causes of a workload can quote any part of the manifest.
 	mayQuoteSecret := step.MayTouchSecret && (!t.Ref.IsWorkload() || len(a.Outcome.GetCauses()) > 0)
 	if mayQuoteSecret && status.Reason != "" {

@@ -112,6 +112,8 @@ type TrackedObject struct {
 	// RanToCompletion is true once a Job or a Pod has completed. Deleting the object after that is not a failure.
 	RanToCompletion bool         `json:"finished,omitempty"`
 	Soak            SoakedObject `json:"soak,omitzero"`
+	// UptimeDeadline, if set, is when a command stops waiting for containers without a readiness probe to stay up.
+	UptimeDeadline time.Time `json:"uptimeDeadline,omitzero"`
 	// UnobservedVersion is the resourceVersion after the change, if the object's controller had not yet seen that
 	// change. The first health check clears it.
 	UnobservedVersion string `json:"-"`

@@ -18,7 +18,7 @@ type Config struct {
 	// HealthTimeout is how long a member may take to become healthy. LastWaveHealthTimeout applies instead in the last
 	// wave. Zero disables the health check.
 	HealthTimeout, LastWaveHealthTimeout time.Duration
-	// Deadline is when the caller stops the rollout, or zero. A default soak is shortened to fit.
+	// Deadline is when the caller stops the rollout, or zero. Default waits are shortened to fit.
 	Deadline time.Time
 	// ReplanEachWave is true if each wave needs new plans, because the plans depend on the current state of the
 	// clusters. PlannedWave is the Replan.Wave for which the current plans were made.
@@ -60,8 +60,9 @@ type memberRuntime struct {
 	previousOwnerMayApply bool
 	// justApplied is true if this machine has applied the change and has not checked the member's health yet.
 	justApplied bool
-	healthyAt   time.Time
-	soak        memberSoak
+	// applyStartedAt is zero if a previous owner has applied the change.
+	applyStartedAt, healthyAt time.Time
+	soak                      memberSoak
 }
 
 // New returns the machine of a new rollout. Each member is Pending, or already Skipped or Failed.
@@ -201,6 +202,9 @@ func (m *Machine) RecordHealthResult(now time.Time, member string, r Result) {
 	case m.state.Outcome != Running:
 	case r.Code == Success:
 		m.memberRuntimes[i].healthyAt = now
+		if r.UptimeWasShortened {
+			m.addWarning(shortenedUptimeWarning)
+		}
 		m.setHealthy(i)
 	default:
 		m.failMember(i, r)
@@ -301,14 +305,14 @@ func (m *Machine) runWave(now time.Time) (actions []Action) {
 		switch w := &m.memberRuntimes[i]; {
 		case w.actionInFlight:
 		case member.Phase == Applying && mayApply && free > 0:
-			w.actionInFlight = true
+			w.actionInFlight, w.applyStartedAt = true, now
 			free--
 			actions = append(actions, Apply{Member: member.Name, Resumed: w.resumed})
 		case member.Phase == Progressing && m.healthTimeout(i) == 0:
 			m.setPhase(i, Applied, Problem{})
 		case member.Phase == Progressing:
 			actions = append(actions, HealthCheck{Member: member.Name, Timeout: m.healthTimeout(i),
-				VerifyAllObjects: !w.justApplied})
+				VerifyAllObjects: !w.justApplied, Budget: m.budget(w.applyStartedAt)})
 			w.actionInFlight, w.justApplied = true, false
 		}
 	}

@@ -1,9 +1,7 @@
 package rollout
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -85,23 +83,12 @@ func (m *Machine) soakWave(now time.Time) (actions []Action, complete bool) {
 // fitSoakToDeadline limits a soak that is about to start to half of the time that the later waves leave. It expects
 // each of their batches to take as long as this wave. The other half is for members that are slower.
 func (m *Machine) fitSoakToDeadline(now time.Time, wave *Wave) {
+	spare := m.budget(m.gate.waveStartedAt).spare(now)
 	wave.SoakIsFlexible = false
 	m.journal.version++
-	if m.cfg.Deadline.IsZero() {
-		return
-	}
-	spare := m.cfg.Deadline.Sub(now)
-	batchDuration := now.Sub(cmp.Or(m.gate.waveStartedAt, m.gate.createdAt))
-	for number := m.state.StartedWaveCount + 1; number <= len(m.state.Waves); number++ {
-		later, batches := m.state.Wave(number), 1
-		if later.MaxConcurrent > 0 {
-			batches += (m.state.countInWave(number, Pending) - 1) / later.MaxConcurrent
-		}
-		spare -= later.Soak + time.Duration(batches)*batchDuration
-	}
-	if soak := max(0, spare/2).Truncate(time.Second); soak < wave.Soak {
-		m.state.WaveWarnings = append(slices.Clip(m.state.WaveWarnings), fmt.Sprintf("the default soak was shortened "+
-			"from %s to %s to fit the command's timeout; use a longer --timeout for the full soak", wave.Soak, soak))
+	if soak := max(0, spare/2).Truncate(time.Second); !m.cfg.Deadline.IsZero() && soak < wave.Soak {
+		m.addWarning(fmt.Sprintf("the default soak was shortened from %s to %s to fit the command's timeout; "+
+			"use a longer --timeout for the full soak", wave.Soak, soak))
 		wave.Soak, wave.SoakLeft = soak, soak
 	}
 }
