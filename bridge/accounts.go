@@ -82,9 +82,9 @@ func (b *Bridge) scanOptions() scan.Options {
 	return opts
 }
 
-// rejectedAccounts returns the accounts that agents declare but the bridge rejects. It omits the accounts that a user
-// has handed back to Clouddriver's built-in provider, because their rejection is intended.
-func (b *Bridge) rejectedAccounts() []rejected.Account {
+// rejections returns the declarations of accounts that the bridges reject. It omits the accounts that a user has handed
+// back to Clouddriver's built-in provider, because their rejection is intended.
+func (b *Bridge) rejections() []rejected.Account {
 	released := b.accountRegistry.ReleasedAccounts()
 	return slices.DeleteFunc(b.rejectionTracker.List(), func(r rejected.Account) bool {
 		_, isReleased := released[r.Name]

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/metrics"
@@ -49,7 +50,7 @@ func (b *Bridge) registerMetrics() {
 		IsReady:          b.statusMonitor.IsReady,
 		IsDatabaseUp:     b.statusMonitor.IsDatabaseUp,
 		IsConfigInvalid:  b.configWatcher.IsInvalid,
-		RejectedAccounts: b.rejectedAccounts,
+		RejectedAccounts: func() []rejected.Account { return rejected.FirstPerAccount(b.rejections()) },
 		Registry:         b.accountRegistry,
 		DynamicAccounts:  b.dynamicAccounts,
 		Scanner:          b.accountScanner,

@@ -210,3 +210,38 @@ func TestTeamRole_CannotUseCredentialsOfOthers(t *testing.T) {
 		t.Errorf("the team's agent serves the operator's account: %v", verdict)
 	}
 }
+
+func TestTeamRole_SeesWhyItsOwnAgentWasRejected(t *testing.T) {
+	t.Parallel()
+	f := newTeamFixture(t)
+	f.addForeignGroups()
+	f.connect(&linkv1.Account{Name: "TEAM-A-TWIN"}, nil)
+	declare := func(agent string, issuer apiUser, pattern string, accounts ...string) {
+		hello := bridgetest.NewHello(agent)
+		hello.Accounts = nil
+		for _, name := range accounts {
+			hello.Accounts = append(hello.Accounts, &linkv1.Account{Name: name})
+		}
+		token := issuer.createToken(&adminv1.CreateTokenRequest{Accounts: []string{pattern}})
+		awaitVerdict(f.ConnectAgentWithToken(token.token, hello))
+	}
+	teamB := f.operator.createToken(&adminv1.CreateTokenRequest{Role: "team-manager", Accounts: []string{"team-b-*"}})
+	declare("private-1", teamB, "team-b-*", "team-a-stolen", "team-a-edge")
+	declare("private-2", f.operator, "team-b-*", "team-a-typo")
+	declare("own", f.team, "team-a-*", "team-a-edge", "team-a-twin", "team-b-1")
+	var body string
+	f.WaitFor("the rejections are listed", func() bool {
+		_, body = f.team.post("ListAccounts", "{}")
+		return strings.Count(body, "but rejected") == 4
+	})
+	for _, want := range []string{"a group that the team cannot manage", "only by case", "(hidden)"} {
+		if !strings.Contains(body, want) {
+			t.Errorf("the team does not see %q: %s", want, body)
+		}
+	}
+	for _, hidden := range []string{"foreign", "private", "team-b", "TEAM-A-TWIN"} {
+		if strings.Contains(body, hidden) {
+			t.Errorf("the team sees %q: %s", hidden, body)
+		}
+	}
+}

@@ -131,7 +131,7 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 	if reason := r.checkLimits(next.owner, existing == nil, next.declarationBytes-previousBytes); reason != "" {
 		return reason, nil
 	}
-	if reason, err := r.admitName(ctx, d, existing); reason != "" || err != nil {
+	if reason, err := r.admitName(ctx, scope, d, existing); reason != "" || err != nil {
 		return reason, err
 	}
 	if existing == nil {
@@ -153,7 +153,7 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 		return notAdmitted.Reason, nil
 	}
 	if errors.Is(err, store.ErrNameConflict) {
-		return caseConflictReason(name, r.findNameIgnoringCase(name)), nil
+		return caseConflictReason(scope, name, r.findNameIgnoringCase(name)), nil
 	}
 	if store.IsInvalidData(err) {
 		return fmt.Sprintf("cannot store the declaration of account %q: %v", name, err), nil
@@ -184,7 +184,8 @@ func (r *Registry) putWrittenEntry(name string, before, next *accountEntry) {
 
 // admitName returns the reason to reject a declaration because a group or a built-in account has its name, and ""
 // otherwise. existing is nil for a new account.
-func (r *Registry) admitName(ctx context.Context, d *linkv1.Account, existing *accountEntry) (string, error) {
+func (r *Registry) admitName(ctx context.Context, scope Scope, d *linkv1.Account,
+	existing *accountEntry) (string, error) {
 	if existing != nil {
 		return r.builtIn.Admit(ctx, d, existing.Declaration)
 	}
@@ -197,7 +198,7 @@ func (r *Registry) admitName(ctx context.Context, d *linkv1.Account, existing *a
 		return "", err
 	}
 	if len(others) > 0 {
-		return caseConflictReason(name, others[0]), nil
+		return caseConflictReason(scope, name, others[0]), nil
 	}
 	return r.builtIn.Admit(ctx, d, nil)
 }
@@ -215,8 +216,13 @@ func (r *Registry) CheckGroupNameConflict(ctx context.Context, name string) (rea
 	return fmt.Sprintf("name: %q is already used by group %q; choose another name", name, group), nil
 }
 
-func caseConflictReason(name, other string) string {
-	return fmt.Sprintf("name: %q differs from account %q only by case or accents, which Clouddriver's tables ignore; choose another name", name, other)
+// caseConflictReason returns the reason to reject a name. A team learns the other name only if its agent may serve it.
+func caseConflictReason(scope Scope, name, other string) string {
+	account := fmt.Sprintf("account %q", other)
+	if len(scope.TeamPatterns()) > 0 && scope.DenialReason(other) != "" {
+		account = "another account"
+	}
+	return fmt.Sprintf("name: %q differs from %s only by case or accents, which Clouddriver's tables ignore; choose another name", name, account)
 }
 
 // findNameIgnoringCase returns the name of the account that matches name case-insensitively, or the folded name if

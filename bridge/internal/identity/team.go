@@ -2,6 +2,7 @@ package identity
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/fairlead/fairlead/internal/glob"
 )
@@ -18,6 +19,17 @@ func (i Identity) TeamPatterns() []string {
 
 // ActsForTeam reports whether the limits of team roles apply. See TeamPatterns.
 func (i Identity) ActsForTeam() bool { return len(i.TeamPatterns()) > 0 }
+
+// TeamTokenPatterns returns the account patterns of the token with the given Identity.Subject, or nil unless a team
+// issued that token. It reads only the cache.
+func (t *TokenManager) TeamTokenPatterns(subject string) []string {
+	id, isToken := strings.CutPrefix(subject, tokenSubjectPrefix)
+	token, _ := t.copyCachedToken(func() *cachedToken { return t.byID[id] })
+	if !isToken || len(token.IssuerPatterns) == 0 {
+		return nil
+	}
+	return token.AccountPatterns
+}
 
 // managesOnlyAsTeam reports whether a team-manager rule grants a pattern that no account-manager rule covers.
 func managesOnlyAsTeam(rules []*TokenRule) bool {

@@ -121,11 +121,14 @@ type Identity struct {
 	matchedRules []*TokenRule
 }
 
+// tokenSubjectPrefix precedes the token ID in the subject of an identity that a token backs.
+const tokenSubjectPrefix = "token "
+
 // Subject returns a stable, unique key for the identity, of at most 240 bytes. It is the same for a token and all
 // certificates issued for that token, and does not change when credentials are renewed.
 func (i Identity) Subject() string {
 	if i.TokenID != "" {
-		return "token " + i.TokenID
+		return tokenSubjectPrefix + i.TokenID
 	}
 	// Append a hash of the qualifiers, because Name is not unique. The agents of all clusters can be named
 	// "system:serviceaccount:fairlead:fairlead-agent".

@@ -36,7 +36,9 @@ const (
 // Account is an account that an agent declared and a bridge rejected.
 type Account struct {
 	Name, Agent, Bridge, Reason string
-	Since                       time.Time
+	// Identity is the subject of the agent's identity.
+	Identity string
+	Since    time.Time
 }
 
 func (a Account) String() string {
@@ -229,26 +231,29 @@ func (a *Tracker) IsRejected(identity, account string) bool {
 	return slices.ContainsFunc(a.allRejections, matches)
 }
 
-// List returns each account that any bridge rejects, with its oldest rejection, sorted by name.
+// List returns the rejections of all bridges, sorted by name and then by age, oldest first.
 func (a *Tracker) List() []Account {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	first := map[string]store.Rejection{}
+	list := make([]Account, 0, len(a.allRejections))
 	for _, r := range a.allRejections {
-		if other, ok := first[r.Account]; !ok || r.RejectedAt < other.RejectedAt {
-			first[r.Account] = r
-		}
-	}
-	list := make([]Account, 0, len(first))
-	for _, r := range first {
 		list = append(list, Account{
-			Name:   r.Account,
-			Agent:  r.Agent,
-			Bridge: r.Bridge,
-			Reason: r.Reason,
-			Since:  time.UnixMilli(r.RejectedAt),
+			Name:     r.Account,
+			Agent:    r.Agent,
+			Bridge:   r.Bridge,
+			Reason:   r.Reason,
+			Identity: r.Identity,
+			Since:    time.UnixMilli(r.RejectedAt),
 		})
 	}
-	slices.SortFunc(list, func(a, b Account) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(list, func(a, b Account) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), a.Since.Compare(b.Since))
+	})
 	return list
+}
+
+// FirstPerAccount returns the first rejection of each account in list, sorted by name. It modifies list.
+func FirstPerAccount(list []Account) []Account {
+	slices.SortStableFunc(list, func(a, b Account) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.CompactFunc(list, func(a, b Account) bool { return a.Name == b.Name })
 }

@@ -57,6 +57,8 @@ type AccountsHandler struct {
 	DynamicAccounts DynamicAccounts
 	// Rejections returns the accounts that agents declared and a bridge rejected.
 	Rejections func() []rejected.Account
+	// TeamTokenPatterns returns the account patterns of an identity's token if a team issued that token, or nil.
+	TeamTokenPatterns func(subject string) []string
 	// KindSyncStatus returns the kinds of an account that are synced with the cluster, and the kinds that are still
 	// pending. It covers only accounts that this bridge caches.
 	KindSyncStatus func(account string) (live, pending []string)
@@ -189,16 +191,20 @@ func (l *AccountsHandler) withRejectedAccounts(ctx context.Context, list []*admi
 	return list
 }
 
-// listRejections returns the rejected accounts. A team role gets neither the agent, which can be another team's, nor
-// the reason, which can list the accounts of the agent's token.
+// listRejections returns one rejection for each rejected account. A team role gets the agent and the reason only for a
+// token that it could have issued itself. Any other agent can be another team's, and its reason can list its accounts.
 func (l *AccountsHandler) listRejections(ctx context.Context) []rejected.Account {
-	list := slices.Clone(l.Rejections())
-	if admin.VisibilityFromContext(ctx).IsLimited() {
-		for i := range list {
-			list[i].Agent, list[i].Reason = "(hidden)", "see the agent's log for the reason, or ask an operator"
+	var shown, hidden []rejected.Account
+	visibility := admin.VisibilityFromContext(ctx)
+	for _, r := range l.Rejections() {
+		if !visibility.IsLimited() || visibility.IncludesAll(l.TeamTokenPatterns(r.Identity)) {
+			shown = append(shown, r)
+			continue
 		}
+		r.Agent, r.Reason = "(hidden)", "see the agent's log for the reason, or ask an operator"
+		hidden = append(hidden, r)
 	}
-	return list
+	return rejected.FirstPerAccount(append(shown, hidden...))
 }
 
 func (l *AccountsHandler) toProto(a accounts.Account) *adminv1.Account {
