@@ -6,11 +6,19 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/truncate"
 )
+
+// managerActorPrefix starts the actor column of a freeze that a manager role has set. Releases up to 0.4.0 only display
+// that column.
+const managerActorPrefix = "manager/"
 
 // Freeze is a row of fairlead_freeze: a temporary block on changes to the accounts that match Pattern.
 type Freeze struct {
 	Pattern, Reason, Actor string
+	// IsSetByManager is false if an operator, or a bridge of 0.4.0 or earlier, has set the freeze.
+	IsSetByManager bool
 	// ExpiresAt is when the freeze expires, and CreatedAt is when it was set. Both are in Unix milliseconds.
 	ExpiresAt, CreatedAt int64
 	// TimeRemaining is the time until the freeze expires, by the database's clock.
@@ -25,6 +33,7 @@ func (s *Store) Freezes(ctx context.Context) ([]Freeze, error) {
 		var f Freeze
 		var remaining int64
 		err := rows.Scan(&f.Pattern, &f.Reason, &f.Actor, &f.ExpiresAt, &f.CreatedAt, &remaining)
+		f.Actor, f.IsSetByManager = strings.CutPrefix(f.Actor, managerActorPrefix)
 		f.TimeRemaining = time.Duration(remaining) * time.Millisecond
 		list = append(list, f)
 		return err
@@ -43,7 +52,10 @@ func (s *Store) PutFreezes(ctx context.Context, list []Freeze) error {
 	list = upsertable(s, list, func(f Freeze) []string { return []string{f.Pattern} })
 	args := make([]any, 0, 4*len(list))
 	for _, f := range list {
-		args = append(args, f.Pattern, f.ExpiresAt, f.Reason, f.Actor)
+		if f.IsSetByManager {
+			f.Actor = managerActorPrefix + f.Actor
+		}
+		args = append(args, f.Pattern, f.ExpiresAt, f.Reason, truncate.Text(f.Actor, 255))
 	}
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_freeze (pattern, until, reason, actor, since) VALUES `+
 		strings.Repeat(`, (?, ?, ?, ?, `+nowExpression+`)`, len(list))[2:]+

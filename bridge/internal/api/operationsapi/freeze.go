@@ -16,10 +16,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/apierror"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/reasoncode"
-	"github.com/fairlead/fairlead/internal/truncate"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -55,6 +55,18 @@ func (f *FreezeHandler) authorizeGroups(ctx context.Context, patterns []string) 
 	for _, pattern := range patterns {
 		if err := f.AuthorizeGroup(ctx, pattern); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// authorizeReplacement returns an error if a manager tries to lift or replace a freeze that an operator has set.
+func authorizeReplacement(caller admin.Caller, active []store.Freeze, patterns []string) error {
+	for _, freeze := range active {
+		if caller.Role != identity.RoleOperator && slices.Contains(patterns, freeze.Pattern) &&
+			!freeze.IsSetByManager && freeze.Actor != caller.Actor() {
+			return caller.PermissionError(fmt.Sprintf("pattern %q: lifting or changing the freeze by %s requires the "+
+				"operator role", freeze.Pattern, freeze.Actor))
 		}
 	}
 	return nil
@@ -117,13 +129,22 @@ func (f *FreezeHandler) FreezeAccounts(ctx context.Context,
 	if err := f.authorizeGroups(ctx, r.Msg.GetPatterns()); err != nil {
 		return nil, err
 	}
+	active, err := f.Freezes.List(ctx)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	caller := admin.CallerFromContext(ctx)
+	if err := authorizeReplacement(caller, active, r.Msg.GetPatterns()); err != nil {
+		return nil, err
+	}
 	var list []store.Freeze
 	for _, pattern := range r.Msg.GetPatterns() {
 		list = append(list, store.Freeze{
-			Pattern:   pattern,
-			ExpiresAt: until.AsTime().UnixMilli(),
-			Reason:    reason,
-			Actor:     truncate.Text(admin.CallerFromContext(ctx).Actor(), 255),
+			Pattern:        pattern,
+			ExpiresAt:      until.AsTime().UnixMilli(),
+			Reason:         reason,
+			Actor:          caller.Actor(),
+			IsSetByManager: caller.Role != identity.RoleOperator,
 		})
 	}
 	if err := f.Freezes.Put(ctx, list); err != nil {
@@ -145,6 +166,9 @@ func (f *FreezeHandler) UnfreezeAccounts(ctx context.Context,
 	list, err := f.Freezes.List(ctx)
 	if err != nil {
 		return nil, respond.Unavailable(err)
+	}
+	if err := authorizeReplacement(admin.CallerFromContext(ctx), list, patterns); err != nil {
+		return nil, err
 	}
 	for _, pattern := range patterns {
 		if !slices.ContainsFunc(list, func(existing store.Freeze) bool { return existing.Pattern == pattern }) {
