@@ -115,6 +115,12 @@ func TestTeamRole_KubectlStaysInNamespaces(t *testing.T) {
 			}
 		}
 	}
+	for _, target := range []string{"team-a-1", "team-a-all"} {
+		_, body := f.operator.post("ListAudit", `{"target":"`+target+`"}`)
+		if !strings.Contains(body, "PermissionDenied") || strings.Contains(body, "exit code") {
+			t.Errorf("the audit log does not show the commands as denied: %.600s", body)
+		}
+	}
 	requests.Range(func(user, _ any) bool {
 		t.Errorf("a denied command of %q reached the agent", user)
 		return true

@@ -114,7 +114,7 @@ func (g *Groups) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	case spec == nil:
 		return namespaces.Guard{Next: g.pool.Runner, Accounts: g.Directory.Accounts}.Run(ctx, account, op, opts, output)
 	case rejection != nil:
-		return rejection, nil
+		return nil, rejection
 	case opts.IsMutation:
 		return g.deployer.RunCommand(ctx, spec, members, op, opts.Resumption, output)
 	}

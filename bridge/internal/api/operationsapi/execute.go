@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/bridge/internal/operations/namespaces"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -69,7 +70,12 @@ func (o *OperationsHandler) Execute(ctx context.Context, r *connect.Request[admi
 		err = tokenErr
 	}
 	stdout, stderr, exit := kubectl.Render(op, outcome, err)
-	o.Audit.Record(ctx, c, exitError(exit))
+	result := exitError(exit)
+	if errors.Is(err, namespaces.ErrDenied) { // The reason is omitted, because it can quote the input.
+		result = connect.NewError(connect.CodePermissionDenied,
+			errors.New("not run: the command is not limited to the account's namespaces"))
+	}
+	o.Audit.Record(ctx, c, result)
 	if out.err != nil {
 		return out.err // Sending the output failed, so the client has disconnected.
 	}

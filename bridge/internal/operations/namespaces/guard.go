@@ -2,12 +2,16 @@ package namespaces
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
+
+// ErrDenied means that a command leaves the namespaces to which its caller is limited.
+var ErrDenied = errors.New("the command was not run")
 
 // Guard is a call.Runner for single accounts that rejects the commands that RejectCommand rejects.
 type Guard struct {
@@ -18,16 +22,16 @@ type Guard struct {
 // Run implements call.Runner.
 func (g Guard) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error) {
-	if rejection := RejectCommand(ctx, g.Accounts, []string{account}, op, opts.IsMutation); rejection != nil {
-		return rejection, nil
+	if err := RejectCommand(ctx, g.Accounts, []string{account}, op, opts.IsMutation); err != nil {
+		return nil, err
 	}
 	return g.Next.Run(ctx, account, op, opts, output)
 }
 
-// RejectCommand returns a failed outcome if the caller has a team role and a command leaves the namespaces of any named
+// RejectCommand returns ErrDenied if the caller has a team role and a command leaves the namespaces of any named
 // account. Otherwise it returns nil.
 func RejectCommand(ctx context.Context, accounts call.Accounts, names []string, op *linkv1.Operation,
-	isMutation bool) *linkv1.Outcome {
+	isMutation bool) error {
 	if !call.CallerOf(ctx).IsTeam {
 		return nil
 	}
@@ -37,8 +41,7 @@ func RejectCommand(ctx context.Context, accounts call.Accounts, names []string, 
 			err = checkCommand(account, op, isMutation)
 		}
 		if err != nil {
-			return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
-				Cause: linkv1.Failure_CAUSE_CLIENT, Message: "the command was not run: " + err.Error()}}}
+			return fmt.Errorf("%w: %w", ErrDenied, err)
 		}
 	}
 	return nil
