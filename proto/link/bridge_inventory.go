@@ -206,7 +206,7 @@ func (b *Bridge) finishWrite(acc *bridgeAccount, r WriteResult) {
 
 func detachReason(action string, fenced bool, err error) string {
 	if fenced {
-		return action + " rejected: the account was paused or attached elsewhere, or the database was restored to an earlier state"
+		return action + " rejected: the account was removed, paused or attached elsewhere, or its epoch is no longer current"
 	}
 	return fmt.Sprintf("%s failed: %v", action, err)
 }

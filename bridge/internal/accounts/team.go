@@ -15,7 +15,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file limits what a team can do with accounts, by itself or through an agent whose token it issued. A team is
+// This file limits what a team can do with accounts, directly or through an agent whose token it issued. A team is
 // given as the account patterns of its team-manager role.
 
 // teamOwnerPrefix starts the owner of an account that only a team's agents have declared.
