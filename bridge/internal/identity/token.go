@@ -3,10 +3,7 @@ package identity
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
-	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,9 +15,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/glob"
-	"github.com/fairlead/fairlead/internal/limits"
-	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
@@ -73,98 +67,6 @@ type TokenStore interface {
 	RestoreTokenKey(ctx context.Context, key store.TokenKey) error
 }
 
-// Identity is an authenticated agent, plugin or user.
-type Identity struct {
-	// Name describes the credential in logs and the audit log, such as "token 12ab34cd56ef" or "certificate CN=agent".
-	Name string
-	// DisplayName adds a readable name to the subject of an identity provider's user. Users can change that name, so it
-	// must not affect permissions or impersonation. See Actor.
-	DisplayName string
-	// Qualifiers distinguish identities that have the same Name, for example by issuer. They are not for display.
-	Qualifiers []string
-	// TokenID is the ID of the token that backs the identity, if any.
-	TokenID  string
-	Patterns []string
-	// RulesConfigKey is the configuration key whose rules granted the account Patterns, such as "agents.certificates".
-	// It
-	// is empty if the patterns come from a token.
-	RulesConfigKey string
-	// Role is the role of a user. It is empty for agents.
-	Role Role
-	// HasTeamLimits is true for an account-manager whose role only adds up from a team-manager rule and other rules.
-	HasTeamLimits bool
-	// IssuerPatterns is TokenSpec.IssuerPatterns of an agent's token.
-	IssuerPatterns []string
-	// ReadAccess is what a team role can see in addition to the accounts that match Patterns.
-	ReadAccess ReadAccess
-	// RoleHint explains why a rule that might grant more permissions could not be applied. It is usually empty.
-	RoleHint string
-	// Invalidated is closed when the token is revoked or expires. Sessions that use the token must then end.
-	// Invalidated is nil for
-	// credentials without a token.
-	Invalidated <-chan struct{}
-	// ExpiresAt is when the credential expires and the client must authenticate again. The zero time means never. A
-	// session
-	// may be drained at that time instead of being closed immediately.
-	ExpiresAt time.Time
-	// Revalidate verifies the credential. It returns an error if the credential has become invalid before its expiry,
-	// for example through revocation. Sessions that use the credential must then end. After ErrAccountsAdded, they
-	// may be drained instead.
-	//
-	// Call Revalidate periodically from a single goroutine. It is nil for credentials that need no revalidation.
-	Revalidate func() error
-	// CheckKey returns an error if the agent's key may no longer use its token, and keeps the key recorded under the
-	// agent's name. Call it like Revalidate. It is nil unless the built-in CA issued the agent's certificate.
-	CheckKey func(agentName string) error
-
-	// matchedRules are the rules that accepted an OIDC token.
-	matchedRules []*TokenRule
-}
-
-// tokenSubjectPrefix precedes the token ID in the subject of an identity that a token backs.
-const tokenSubjectPrefix = "token "
-
-// Subject returns a stable, unique key for the identity, of at most 240 bytes. It is the same for a token and all
-// certificates issued for that token, and does not change when credentials are renewed.
-func (i Identity) Subject() string {
-	if i.TokenID != "" {
-		return tokenSubjectPrefix + i.TokenID
-	}
-	// Append a hash of the qualifiers, because Name is not unique. The agents of all clusters can be named
-	// "system:serviceaccount:fairlead:fairlead-agent".
-	hash := sha256.Sum256([]byte(strings.Join(i.Qualifiers, "\n")))
-	return i.Name + " " + hex.EncodeToString(hash[:12])
-}
-
-// Actor returns the name under which the identity's actions are recorded and shown.
-func (i Identity) Actor() string { return cmp.Or(i.DisplayName, i.Name) }
-
-// ID returns the name of the identity for logs.
-func (i Identity) ID() string { return i.Name }
-
-// AccountPatterns returns the patterns of the accounts that the identity may serve.
-func (i Identity) AccountPatterns() []string { return i.Patterns }
-
-// Allows reports whether the identity may serve an account.
-func (i Identity) Allows(account string) bool {
-	return glob.MatchAny(i.Patterns, account)
-}
-
-// DenialReason explains why the identity may not serve an account, and how to fix that. It returns "" if the account is
-// allowed.
-func (i Identity) DenialReason(account string) string {
-	patterns := truncate.Bytes(strings.Join(i.Patterns, ","), 300)
-	switch {
-	case i.Allows(account):
-		return ""
-	case i.RulesConfigKey != "":
-		return fmt.Sprintf("%s is not authorized for account %q: the bridge's %s rules allow only %s; add the account to a rule", i.Name, account, i.RulesConfigKey, patterns)
-	}
-	return fmt.Sprintf("the enrollment token %s is not authorized for account %q (it allows %s); "+
-		`create a new token with "fairlead token create --accounts %s" and save it in the agent's clouddriver.auth.tokenFile`,
-		i.TokenID, account, patterns, shell.Quote(patterns+","+account))
-}
-
 // TokenManager creates, caches and verifies tokens. Cached tokens remain valid while the database is unavailable.
 type TokenManager struct {
 	store         TokenStore
@@ -204,98 +106,6 @@ func NewTokenManager(s TokenStore, log *slog.Logger) *TokenManager {
 		keysByToken:     map[string][]store.TokenKey{},
 		unrecordedKeys:  map[string]store.TokenKey{},
 	}
-}
-
-// TokenSpec describes a token to create.
-type TokenSpec struct {
-	Patterns []string
-	// TTL is the token's lifetime. Zero means that it never expires.
-	TTL         time.Duration
-	Description string
-	// MaxUses limits how many agents may enroll with the token. Zero means no limit. If there is a limit, each agent
-	// must persist its certificate, and TTL applies only to an agent's first enrollment.
-	MaxUses int
-	// Role, if set, makes the token an admin API token for a user instead of an enrollment token.
-	Role Role
-	// IssuerPatterns are the TeamPatterns of the user who creates an enrollment token. Its agents share that user's
-	// limits.
-	IssuerPatterns []string
-}
-
-// Validate returns an error if the spec is invalid.
-func (spec TokenSpec) Validate() error {
-	if err := spec.Role.validateAccounts(spec.Patterns); err != nil {
-		return err
-	}
-	switch {
-	case spec.Role != "" && spec.MaxUses != 0:
-		return errors.New("uses: applies only to enrollment tokens")
-	case spec.MaxUses < 0 || spec.MaxUses > maxTokenUses:
-		return fmt.Errorf("uses: the value %d must be between 1 and %d; omit it for unlimited uses", spec.MaxUses,
-			maxTokenUses)
-	case spec.TTL < 0:
-		return fmt.Errorf("ttl: invalid value %s: must not be negative; omit it for a token that never expires", spec.TTL)
-	case len(spec.Description) > maxDescriptionBytes:
-		return fmt.Errorf("description: too long (%d bytes, maximum %d)", len(spec.Description),
-			maxDescriptionBytes)
-	}
-	return nil
-}
-
-const (
-	// maxTokenUses limits the number of keys that are enrolled with one token.
-	maxTokenUses = limits.TokenUses
-	// maxDescriptionBytes is the size of the description column.
-	maxDescriptionBytes = 255
-)
-
-// Create creates an enrollment token with unlimited uses for the accounts that match patterns. A zero ttl means that it
-// never expires.
-func (t *TokenManager) Create(ctx context.Context, patterns []string, ttl time.Duration, description string) (id,
-	secret string, err error) {
-	return t.CreateFromSpec(ctx, TokenSpec{Patterns: patterns, TTL: ttl, Description: description})
-}
-
-// CreateFromSpec creates a token. The secret is returned once and is never stored.
-func (t *TokenManager) CreateFromSpec(ctx context.Context, spec TokenSpec) (id, secret string, err error) {
-	if err := spec.Validate(); err != nil {
-		return "", "", err
-	}
-	return t.generateAndStore(ctx, spec)
-}
-
-func (t *TokenManager) generateAndStore(ctx context.Context, spec TokenSpec) (id, secret string, err error) {
-	var random [32]byte
-	var idBytes [6]byte
-	if _, err := rand.Read(random[:]); err != nil {
-		return "", "", err
-	}
-	if _, err := rand.Read(idBytes[:]); err != nil {
-		return "", "", err
-	}
-	prefix := userTokenPrefix
-	if spec.Role == "" {
-		prefix = TokenPrefix
-	} else if spec.Role.IsLimited() {
-		prefix = teamTokenPrefix
-	}
-	id, secret = hex.EncodeToString(idBytes[:]), prefix+base64.RawURLEncoding.EncodeToString(random[:])
-	row := store.Token{
-		ID:              id,
-		Hash:            sha256.Sum256([]byte(secret)),
-		AccountPatterns: spec.Patterns,
-		IssuerPatterns:  spec.IssuerPatterns,
-		Description:     spec.Description,
-		MaxUses:         spec.MaxUses,
-		Role:            string(spec.Role),
-	}
-	if row.AccountPatterns == nil {
-		row.AccountPatterns = []string{}
-	}
-	if err := t.store.PutToken(ctx, row, spec.TTL.Milliseconds()); err != nil {
-		return "", "", err
-	}
-	return id, secret, nil
 }
 
 // List returns all tokens, oldest first.
