@@ -3,6 +3,7 @@ package group
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -62,7 +63,9 @@ func (w *fixture) readStatus(t *testing.T, holdTimeout time.Duration) statusRead
 
 func annotated(manifest, name, value string) string {
 	o := fromJSON(manifest)
-	o.NestedObject("metadata")["annotations"] = map[string]any{name: value}
+	annotations := map[string]any{}
+	maps.Copy(annotations, o.NestedObject("metadata", "annotations"))
+	annotations[name], o.NestedObject("metadata")["annotations"] = value, annotations
 	return toJSON(o)
 }
 

@@ -294,6 +294,9 @@ func (c contract) testDesiredObject(ctx context.Context) {
 	expectAfter(c.AddOutdatedGroupObject(ctx, o), &three, 0)
 	expectAfter(c.ScaleGroupObject(ctx, "shops", "web", nil), nil, 0)
 	expectAfter(c.RestoreGroupObject(ctx, o), nil, 7)
+	for _, want := range []bool{true, false} {
+		c.expect(want)(c.ReplaceSecret(ctx, store.GroupObjectSecretPrefix+"shops/web", o.EncryptedManifest, []byte("x")))
+	}
 	must.NoError(c.t, errors.Join(c.DeleteGroupObject(ctx, "shops", "web"),
 		c.MarkGroupObjectStale(ctx, "shops", "web"), c.ScaleGroupObject(ctx, "shops", "web", &three)))
 	c.expect([]store.GroupObject{})(c.GroupObjects(ctx, "shops", 9))

@@ -57,6 +57,7 @@ type contractStore interface {
 	PutGroupObject(ctx context.Context, o store.GroupObject) error
 	AddOutdatedGroupObject(ctx context.Context, o store.GroupObject) error
 	RestoreGroupObject(ctx context.Context, o store.GroupObject) error
+	ReplaceSecret(ctx context.Context, name string, previous, encrypted []byte) (bool, error)
 	ScaleGroupObject(ctx context.Context, group, object string, replicas *int32) error
 	MarkGroupObjectStale(ctx context.Context, group, object string) error
 	DeleteGroupObject(ctx context.Context, group, object string) error

@@ -20,6 +20,8 @@ const (
 	received
 	// targeted means that a deploy or a sync has sent the manifest to the member, or would have.
 	targeted
+	// unverified means that a member that is behind may have the manifest, but has not passed its checks.
+	unverified
 )
 
 // Entry describes one object in all members.
@@ -43,6 +45,8 @@ type Entry struct {
 type Hold struct {
 	Code      reasoncode.Code `json:"code"`
 	RolloutID string          `json:"rollout,omitempty"`
+	// Jobs identifies a verification stage if that is all that the member has yet to pass. Code can then be empty.
+	Jobs string `json:"jobs,omitempty"`
 }
 
 type heldSlots struct {
@@ -95,7 +99,7 @@ func (e *Entry) markCurrent(slot int) {
 }
 
 func (e *Entry) markBehind(slot int, h Hold) {
-	e.set(slot, hasManifest, false)
+	e.set(slot, hasManifest|unverified, false)
 	e.set(slot, lacksManifest, true)
 	e.setHold(slot, h)
 }
@@ -115,9 +119,9 @@ func (e *Entry) hold(slot int) Hold {
 	return Hold{}
 }
 
-// setHold replaces the hold of a member. A hold without a code only removes it.
+// setHold replaces the hold of a member. The zero Hold only removes it.
 func (e *Entry) setHold(slot int, h Hold) {
-	isPlaced := h.Code == ""
+	isPlaced := h == Hold{}
 	for i := range e.Holds {
 		held := &e.Holds[i]
 		held.Slots = slices.DeleteFunc(held.Slots, func(other int) bool { return other == slot })

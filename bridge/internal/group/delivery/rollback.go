@@ -58,7 +58,7 @@ func (r *Record) Restore(s Snapshot, key string, restored map[string]bool, keeps
 			e.set(slot, missedScale, undone.has(slot, missedScale))
 		}
 		// A member that got the change from a sync still has it.
-		if !restored[m.Name] && undone.has(slot, hasManifest) &&
+		if !restored[m.Name] && undone.has(slot, hasManifest|unverified) &&
 			(undone.DeployedAt != e.DeployedAt || undone.isCurrent(slot)) {
 			e.markBehind(slot, Hold{Code: reasoncode.RollbackIncomplete})
 			e.set(slot, received, true)

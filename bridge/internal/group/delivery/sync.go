@@ -62,8 +62,9 @@ type SyncResult struct {
 	IsCurrent, Differs bool
 	// MayExist is true if the sync found the object or may have created it.
 	MayExist bool
-	// IsUnverified is true if the sync may have written the object, and its verification Jobs have not passed.
-	IsUnverified bool
+	// MayBeApplied is true if the sync may have written the object, and its checks have not passed. IsUnverified is
+	// true if those checks include verification Jobs.
+	MayBeApplied, IsUnverified bool
 	// WrittenAt is when the sync ended, in Unix milliseconds, if it has updated the object.
 	WrittenAt int64
 	// Hold is set if the sync failed or skipped the object.
@@ -89,6 +90,9 @@ func (r *Record) RecordSync(result SyncResult) {
 	case !e.isCurrent(slot) || result.IsUnverified: // Otherwise, the difference is drift.
 		e.set(slot, hasManifest, e.has(slot, hasManifest) && !result.IsUnverified)
 		e.set(slot, lacksManifest, result.Differs || result.IsUnverified || e.has(slot, lacksManifest))
+		if result.MayBeApplied && e.hold(slot) != (Hold{Code: reasoncode.RolledBack, RolloutID: result.Hold.RolloutID}) {
+			e.set(slot, unverified, true)
+		}
 		if result.MayExist && !e.has(slot, received) {
 			e.set(slot, received, true)
 			e.setWrittenAt(slot, 0)

@@ -201,8 +201,8 @@ func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) err
 		s.detail.ObjectsMarkedOutdated = true
 		s.mu.Unlock()
 	}
-	if !state.Outcome.Succeeded() {
-		return nil
+	if err := update.RecordVerificationStage(ctx, s.id, state); err != nil || !state.Outcome.Succeeded() {
+		return err
 	}
 	// Write a heartbeat first, so that a newer rollout keeps waiting for this rollout. If a newer rollout has already
 	// requested a stop, store nothing, because its desired state takes precedence.

@@ -19,16 +19,7 @@ import (
 // Decode decodes a row. If only its template is invalid, it returns both the object and an error.
 func (s *State) Decode(ctx context.Context, spec *groupspec.Spec,
 	row store.GroupObject) (*Object, error) {
-	content, err := s.Encrypter.Decrypt(encryptionContext(row.Group, row.Object),
-		row.EncryptedManifest)
-	if err != nil {
-		return nil, err
-	}
-	op := &linkv1.Operation{}
-	if err := proto.Unmarshal(content, op); err != nil {
-		return nil, err
-	}
-	r, err := decodeRelease(op)
+	op, r, err := s.decryptRow(row)
 	if err != nil {
 		return nil, err
 	}
@@ -49,6 +40,29 @@ func (s *State) Decode(ctx context.Context, spec *groupspec.Spec,
 	return o, err
 }
 
+// decryptRow returns the operation of a row as it is stored, and its release.
+func (s *State) decryptRow(row store.GroupObject) (*linkv1.Operation, release, error) {
+	content, err := s.Encrypter.Decrypt(encryptionContext(row.Group, row.Object), row.EncryptedManifest)
+	if err != nil {
+		return nil, release{}, err
+	}
+	op := &linkv1.Operation{}
+	if err := proto.Unmarshal(content, op); err != nil {
+		return nil, release{}, err
+	}
+	r, err := decodeRelease(op)
+	return op, r, err
+}
+
+// encryptOperation returns an operation as it is stored. It is encrypted, because it may contain a Secret.
+func (s *State) encryptOperation(name string, op *linkv1.Operation) ([]byte, error) {
+	content, err := proto.Marshal(op)
+	if err != nil {
+		return nil, err
+	}
+	return s.Encrypter.Encrypt(name, content)
+}
+
 // Object is one object of the desired state.
 type Object struct {
 	Key  string
@@ -61,9 +75,8 @@ type Object struct {
 	// DeployedAt is when the manifest was stored, by the database's clock.
 	DeployedAt time.Time
 
-	release release
-	// values replaces the group's current values if it is set.
-	values *substitution.Definitions
+	release            release
+	usesDeployedValues bool
 }
 
 // HasEarlierValues reports whether a live object was applied from the object's template, but with other values than
@@ -86,22 +99,22 @@ func (s *State) StepFor(ctx context.Context, spec *groupspec.Spec, o *Object,
 	if o.template == nil {
 		return o.Step, nil
 	}
-	p, err := s.render(ctx, spec, o, o.template, account)
+	p, err := s.render(ctx, spec, o.template, o.valuesOf(o.release.stage), account)
 	if err != nil {
 		return plan.Step{}, err
 	}
 	return p.Steps[0], nil
 }
 
-func (s *State) render(ctx context.Context, spec *groupspec.Spec, o *Object, template *substitution.Template,
-	name string) (*plan.Plan, error) {
+func (s *State) render(ctx context.Context, spec *groupspec.Spec, template *substitution.Template,
+	values *substitution.Definitions, name string) (*plan.Plan, error) {
 	if !spec.Substitute {
 		return nil, errors.New(`the manifest has placeholders, but the group no longer sets "substitute: true"; ` +
 			"enable substitution or deploy the resource again")
 	}
-	if o.values == nil {
+	if values == nil {
 		return template.Render(s.Directory.LookupFor(ctx, spec, name))
 	}
 	account, _ := s.Directory.Accounts.Find(ctx, name)
-	return template.Render(o.values.Lookup(name, account.Labels))
+	return template.Render(values.Lookup(name, account.Labels))
 }

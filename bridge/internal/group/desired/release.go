@@ -2,6 +2,7 @@ package desired
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,15 +25,29 @@ import (
 // release replace that caller, so none sends the values of other members to an agent.
 const releaseField = 1000
 
+const applicationAnnotation = "moniker.spinnaker.io/application"
+
 // release is what a sync needs to repeat a deploy, in addition to the manifest.
 type release struct {
+	stage
+
 	RolloutID string `json:"rollout"`
+	// Later has the verification stages that have tested the deploy.
+	Later []stage `json:"later,omitempty"`
+}
+
+// stage has the verification Jobs and the values of one rollout.
+type stage struct {
+	// Name identifies a verification stage by its Jobs. It is empty for the deploy.
+	Name string `json:"name,omitempty"`
 	// Jobs has the encoded operations that create the verification Jobs.
 	Jobs            [][]byte `json:"jobs,omitempty"`
 	HasPlaceholders bool     `json:"placeholders,omitempty"`
 	// Values is nil if the group's values or the members' labels changed during the rollout.
 	Values *substitution.Definitions `json:"values,omitempty"`
 }
+
+func (r release) stages() []stage { return append([]stage{r.stage}, r.Later...) }
 
 func (r release) attachTo(op *linkv1.Operation) error {
 	content, err := json.Marshal(r)
@@ -73,7 +88,8 @@ func (u *Update) newReleaseBuilder(ctx context.Context, rolloutID string, state 
 		if !m.HasSucceeded() {
 			account, _ := u.state.Directory.Accounts.Find(ctx, m.Name)
 			b.missedLabels[m.Name] = account.Labels
-		} else if p := u.Plans[m.Name].Unsubstituted(); p != nil {
+		}
+		if p := u.Plans[m.Name].Unsubstituted(); p != nil && (m.HasSucceeded() || b.jobs == nil) {
 			b.jobs = p.Verifications
 		}
 	}
@@ -87,10 +103,16 @@ func (u *Update) newReleaseBuilder(ctx context.Context, rolloutID string, state 
 
 // releaseOf returns the release of a step without any values of a member.
 func (b releaseBuilder) releaseOf(step plan.Step) (release, error) {
-	r, p := release{RolloutID: b.rolloutID}, &plan.Plan{Steps: []plan.Step{step}}
+	p := &plan.Plan{Steps: []plan.Step{step}}
 	if step.Ref.IsController() || !b.hasWorkloads {
 		p.Verifications = b.jobs
 	}
+	s, err := b.stageOf(p)
+	return release{stage: s, RolloutID: b.rolloutID}, err
+}
+
+// stageOf returns the Jobs of a plan, and the values that the plan uses.
+func (b releaseBuilder) stageOf(p *plan.Plan) (r stage, err error) {
 	for _, job := range p.Verifications {
 		op, err := job.VerificationCommand()
 		if err != nil {
@@ -115,52 +137,80 @@ func (b releaseBuilder) releaseOf(step plan.Step) (release, error) {
 // neither values nor verification Jobs.
 func (o *Object) RolloutID() string { return o.release.RolloutID }
 
-// HasJobs reports whether the object's deploy had verification Jobs.
-func (o *Object) HasJobs() bool { return len(o.release.Jobs) > 0 }
+// Application returns the object's Spinnaker application, or "" if it was deployed without Spinnaker.
+func (o *Object) Application() string { return o.Step.Manifest.Annotation(applicationAnnotation) }
+
+// HasJobs reports whether the object's release has verification Jobs.
+func (o *Object) HasJobs() bool { return len(o.release.Jobs)+len(o.release.Later) > 0 }
 
 // Mentions reports whether the object's manifest or one of its verification Jobs contains a name.
 func (o *Object) Mentions(name string) bool {
-	return slices.ContainsFunc(append([][]byte{plan.Manifests(o.Step.Op)}, o.release.Jobs...), func(b []byte) bool {
-		return bytes.Contains(b, []byte(`"`+name+`"`))
-	})
+	contents := [][]byte{plan.Manifests(o.Step.Op)}
+	for _, s := range o.release.stages() {
+		contents = append(contents, s.Jobs...)
+	}
+	return slices.ContainsFunc(contents, func(b []byte) bool { return bytes.Contains(b, []byte(`"`+name+`"`)) })
 }
 
-// HasKnownValues reports whether the values of the object's deploy were recorded, or it used none.
+// HasKnownValues reports whether the values of the object's release were recorded, or it used none.
 func (o *Object) HasKnownValues() bool {
-	return o.release.Values != nil || o.template == nil && !o.release.HasPlaceholders
+	return (o.release.Values != nil || o.template == nil) &&
+		!slices.ContainsFunc(o.release.stages(), func(s stage) bool { return s.HasPlaceholders && s.Values == nil })
 }
 
 // UseDeployedValues makes StepFor and JobsFor use the known values of the deploy instead of the group's current values.
-func (o *Object) UseDeployedValues() { o.values = o.release.Values }
+func (o *Object) UseDeployedValues() { o.usesDeployedValues = true }
 
 // FindNewOverride returns a value that an override now sets differently for a member than in the deploy, or "".
-func (s *State) FindNewOverride(ctx context.Context, spec *groupspec.Spec, o *Object, member string) string {
-	if o.release.Values == nil {
-		return ""
-	}
+func (s *State) FindNewOverride(ctx context.Context, spec *groupspec.Spec, o *Object, member string) (name string) {
 	account, _ := s.Directory.Accounts.Find(ctx, member)
-	return o.release.Values.FindNewOverride(spec, member, account.Labels)
+	for _, st := range o.release.stages() {
+		if st.Values != nil {
+			name = cmp.Or(name, st.Values.FindNewOverride(spec, member, account.Labels))
+		}
+	}
+	return name
 }
 
-// JobsFor returns the steps that create the verification Jobs of an object in a member.
-func (s *State) JobsFor(ctx context.Context, spec *groupspec.Spec, o *Object, member string) ([]plan.Step, error) {
-	commands := make([]*linkv1.Operation, len(o.release.Jobs))
-	for i, content := range o.release.Jobs {
+// JobsFor returns the steps that create the verification Jobs of an object in a member. A Job replaces those of the
+// same name in earlier stages.
+func (s *State) JobsFor(ctx context.Context, spec *groupspec.Spec, o *Object,
+	member string) (jobs []plan.Step, err error) {
+	for _, st := range o.release.stages() {
+		p, err := st.decodeJobs()
+		var template *substitution.Template
+		if err == nil && st.HasPlaceholders {
+			template, err = substitution.Parse(p, spec)
+		}
+		if err == nil && template != nil {
+			p, err = s.render(ctx, spec, template, o.valuesOf(st), member)
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, job := range p.Verifications {
+			jobs = slices.DeleteFunc(jobs, func(j plan.Step) bool { return j.VerificationRef() == job.VerificationRef() })
+		}
+		jobs = append(jobs, p.Verifications...)
+	}
+	return jobs, nil
+}
+
+func (s stage) decodeJobs() (*plan.Plan, error) {
+	commands := make([]*linkv1.Operation, len(s.Jobs))
+	for i, content := range s.Jobs {
 		commands[i] = &linkv1.Operation{}
 		if err := proto.Unmarshal(content, commands[i]); err != nil {
 			return nil, errors.New("invalid stored verification Job")
 		}
 	}
-	p, err := plan.New(commands, "", nil)
-	var template *substitution.Template
-	if err == nil && o.release.HasPlaceholders {
-		template, err = substitution.Parse(p, spec)
+	return plan.New(commands, "", nil)
+}
+
+// valuesOf returns the settings that replace the group's current values in a stage, or nil.
+func (o *Object) valuesOf(s stage) *substitution.Definitions {
+	if o.usesDeployedValues {
+		return s.Values
 	}
-	if err == nil && template != nil {
-		p, err = s.render(ctx, spec, o, template, member)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return p.Verifications, nil
+	return nil
 }

@@ -32,6 +32,7 @@ type Store interface {
 	PruneGroupObjects(ctx context.Context, age time.Duration, limit int, activeGroups ...string) error
 	FindGroupObjects(ctx context.Context, group string, keys []string) ([]store.GroupObject, error)
 	RestoreGroupObject(ctx context.Context, o store.GroupObject) error
+	ReplaceSecret(ctx context.Context, name string, previous, encrypted []byte) (replaced bool, err error)
 
 	GroupDeliveryRevisions(ctx context.Context) (map[string]string, error)
 	FindGroupDelivery(ctx context.Context, group string) (store.GroupDelivery, error)

@@ -146,12 +146,8 @@ func (u *Update) storeManifest(ctx context.Context, state rollout.State, release
 	return u.state.PutGroupObject(ctx, row)
 }
 
-// newDesiredRow returns the row that stores an operation. The operation is encrypted, because it may contain a Secret.
+// newDesiredRow returns the row that stores an operation.
 func (u *Update) newDesiredRow(key string, op *linkv1.Operation) (store.GroupObject, error) {
-	row := store.GroupObject{Group: u.Spec.Name, Object: key, User: u.user}
-	content, err := proto.Marshal(op)
-	if err == nil {
-		row.EncryptedManifest, err = u.state.Encrypter.Encrypt(encryptionContext(row.Group, key), content)
-	}
-	return row, err
+	encrypted, err := u.state.encryptOperation(encryptionContext(u.Spec.Name, key), op)
+	return store.GroupObject{Group: u.Spec.Name, Object: key, User: u.user, EncryptedManifest: encrypted}, err
 }

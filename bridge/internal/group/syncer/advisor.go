@@ -97,7 +97,11 @@ func (a advisor) explain(r *delivery.Record, account call.Account, gaps []delive
 	}
 	subject := map[delivery.GapKind]string{delivery.Missed: "missed ", delivery.MissedPatch: "missed a patch of ",
 		delivery.MissedDelete: "missed the deletion of ", delivery.Unknown: "no record of which clusters received ",
-	}[first.Kind] + english.AndMore(formatKey(first.Key), len(gaps)-1)
+	}[first.Kind]
+	if first.Kind == delivery.Missed && first.Hold.Jobs != "" {
+		subject = "has not passed the verification of "
+	}
+	subject += english.AndMore(formatKey(first.Key), len(gaps)-1)
 	if lag.Reason != "" {
 		subject += "; " + lag.Reason
 	}
@@ -112,17 +116,23 @@ func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap deli
 	case gap.Kind == delivery.MissedDelete:
 		return Lag{Code: reasoncode.NotDeleted,
 			Fix: "repeat the Delete stage, or delete the resource in the cluster and " + a.runSync}
-	case gap.Kind == delivery.MissedPatch || gap.IsOutdated:
-		return Lag{Code: reasoncode.Outdated, Reason: "a sync cannot repeat the resource's last change",
-			Fix: `see "fairlead group show ` + shell.Quote(a.spec.Name) + `"; unless a rollout is running, ` +
-				"deploy again or roll back the failed one"}
 	case gap.Kind == delivery.Unknown:
 		return Lag{Code: reasoncode.Unknown, Fix: "deploy again, or " + a.runSync}
+	case gap.Kind == delivery.MissedPatch || gap.IsOutdated:
+		reason := "a sync cannot repeat the resource's last change"
+		if delivery.IsFailedVerification(gap.Hold.Code) {
+			reason = fmt.Sprintf("the last attempt did not succeed (%s), and %s", gap.Hold.Code, reason)
+		}
+		return Lag{Code: reasoncode.Outdated, Reason: reason,
+			Fix: `see "fairlead group show ` + shell.Quote(a.spec.Name) + `"; unless a rollout is running, ` +
+				"deploy again or roll back the failed one"}
 	case gap.HasOtherVersion:
 		return Lag{Code: reasoncode.VersionConflict, Reason: "a sync would not disable the version that runs there",
 			Fix: "run the pipeline again"}
 	case gap.Hold.Code != "":
 		return a.explainHold(gap.Hold, r.Claim)
+	case r.HasFailedEverywhere(gap.Key):
+		return a.explainHold(delivery.Hold{Code: reasoncode.VerificationFailed}, r.Claim)
 	case !a.spec.SyncOnConnect || gap.DeployerID == "":
 		return Lag{Code: reasoncode.Behind, Fix: a.runSync}
 	case r.PredatesRestore(gap.Version, a.restoredAt):
@@ -166,6 +176,11 @@ func (a advisor) explainHold(h delivery.Hold, claim delivery.Claim) Lag {
 		lag.Reason = fmt.Sprintf("the last attempt did not succeed (%s)", h.Code)
 		lag.Fix = fmt.Sprintf(`see "fairlead group show %s --rollout %s", fix the cause, and %s`, group, h.RolloutID,
 			a.runSync)
+	case h.Code == reasoncode.VerificationFailed:
+		lag.Reason = "the release failed its verification in other members"
+		lag.Fix = `see "fairlead group show ` + group + `", then roll back, or fix the cause and ` + a.runSync
+	case h.Code == reasoncode.VersionConflict:
+		lag.Reason, lag.Fix = "a version of that name has other content there", "deploy again to create a new version"
 	case h.Code == reasoncode.ValuesNotDeployed:
 		lag.Reason, lag.Fix = "its values are not known to have been deployed", "to use the current values, "+a.runSync
 	case h.Code == reasoncode.NoMemberAvailable:

@@ -60,7 +60,7 @@ func (p *planner) memberResults(req deploy.SyncRequest, account string, items []
 			result.MayExist = it.Action == diff.Updated || it.Action == diff.Unchanged
 			if result.Hold.Code = it.problem.ReasonCode; planned.FindManifestStep(o.Key).Op != nil {
 				result.Hold.RolloutID, result.MayExist = req.ID, result.MayExist || m.Changed
-				result.IsUnverified = m.Changed && o.HasJobs()
+				result.MayBeApplied, result.IsUnverified = m.Changed, m.Changed && o.HasJobs()
 			}
 		}
 		if isPostponed(result.Hold, m, outcome) {

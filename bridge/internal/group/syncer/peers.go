@@ -46,7 +46,7 @@ type peerResult struct {
 // applicationOf identifies the objects that are synced either together or not at all. An object that was deployed
 // without Spinnaker has no application, and belongs with the other objects of its deploy.
 func applicationOf(o *compare.DeployedObject) string {
-	return cmp.Or(o.Step.Manifest.Annotation("moniker.spinnaker.io/application"), o.RolloutID())
+	return cmp.Or(o.Application(), o.RolloutID())
 }
 
 // applyPeerCheck skips the items that must not be copied, and returns the function that repeats the check.
@@ -164,11 +164,19 @@ func (c *peerCheck) readPeers(ctx context.Context) (map[*compare.DeployedObject]
 	problems := map[*compare.DeployedObject]rollout.Problem{}
 	for _, objects := range c.missed {
 		for _, o := range objects {
-			problems[o] = cmp.Or(findUncheckable(o),
+			problems[o] = cmp.Or(findUncheckable(o), c.findFailedVerification(o),
 				describePeers(o, differing[o], isConfirmed[o], c.record.PredatesRestore(o.Version(), restoredAt)))
 		}
 	}
 	return problems, err
+}
+
+func (c *peerCheck) findFailedVerification(o *compare.DeployedObject) rollout.Problem {
+	if !c.record.HasFailedEverywhere(o.Key) {
+		return rollout.Problem{}
+	}
+	return rollout.Problemf(reasoncode.VerificationFailed, "no member has passed the verification of %s",
+		formatKey(o.Key))
 }
 
 func describePeers(o *compare.DeployedObject, differing []string, isConfirmed, predatesRestore bool) rollout.Problem {

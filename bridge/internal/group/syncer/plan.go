@@ -197,7 +197,7 @@ func (p *planner) skipNewer(items []*item, gaps map[string]delivery.Gap) {
 
 // release identifies the objects that were deployed together. Without the journal, only their application is known.
 func (it *item) release() string {
-	return it.releaseID + "/" + it.Step.Manifest.Annotation("moniker.spinnaker.io/application")
+	return it.releaseID + "/" + it.Object.Application()
 }
 
 // planMember returns the plan for the items of one member. A member that was not checked completely is not changed.

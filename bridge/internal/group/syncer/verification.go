@@ -19,11 +19,12 @@ import (
 func (p *planner) needsChecks(account string, o *compare.DeployedObject) bool {
 	gap, hasGap := p.gaps[account][o.Key]
 	return hasGap && gap.Kind == delivery.Missed &&
-		(o.Step.Ref.IsWorkload() || o.HasJobs() || o.RolloutID() == "" && isFailedVerification(gap.Hold))
+		(o.Step.Ref.IsWorkload() || o.HasJobs() || lacksFailedJobs(o, gap.Hold))
 }
 
-func isFailedVerification(h delivery.Hold) bool {
-	return h.Code == reasoncode.VerificationFailed || h.Code == reasoncode.VerificationTimeout
+// lacksFailedJobs reports whether a member has failed verification Jobs that an older bridge did not store.
+func lacksFailedJobs(o *compare.DeployedObject, h delivery.Hold) bool {
+	return o.RolloutID() == "" && h.Jobs == "" && delivery.IsFailedVerification(h.Code)
 }
 
 // findUnknownJobs returns a problem if an item needs the verification Jobs of a deploy that did not store them. A user
@@ -31,7 +32,7 @@ func isFailedVerification(h delivery.Hold) bool {
 func (p *planner) findUnknownJobs(it *item) rollout.Problem {
 	const reason = "an older bridge ran the deploy and did not store its verification Jobs; deploy again"
 	switch hold := p.gaps[it.account][it.Object.Key].Hold; {
-	case it.Object.RolloutID() == "" && isFailedVerification(hold):
+	case lacksFailedJobs(it.Object, hold):
 		return rollout.Problemf(hold.Code, "its verification failed, and "+reason)
 	case it.hasUnknownJobs && p.claim != nil:
 		return rollout.Problemf(reasoncode.NotVerified, reason)

@@ -1,0 +1,107 @@
+package desired
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file adds a verification stage, which has Jobs and deploys nothing, to the last deploy of its application.
+
+// maxVerificationStages limits the stages of one release, in case each run gives its Jobs new names.
+const maxVerificationStages = 10
+
+// RecordVerificationStage stores the Jobs and the result of a verification stage that has ended. It ignores any other
+// rollout, and a stage that was stopped before a Job failed. It is idempotent.
+func (u *Update) RecordVerificationStage(ctx context.Context, rolloutID string, state rollout.State) error {
+	hasFailed := state.Outcome == rollout.Stopped && slices.ContainsFunc(state.Members, func(m rollout.Member) bool {
+		return delivery.IsFailedVerification(m.ReasonCode)
+	})
+	if !state.Outcome.Succeeded() && !hasFailed || !u.HasVerification() ||
+		u.HasStep(func(_ string, s plan.Step) bool { return s.Manifest != nil && !s.Ref.IsJobOrPod() }) {
+		return nil
+	}
+	b := u.newReleaseBuilder(ctx, rolloutID, state, nil)
+	if len(b.jobs) == 0 {
+		return nil
+	}
+	added, err := b.stageOf(&plan.Plan{Verifications: b.jobs})
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, job := range b.jobs {
+		names = append(names, job.VerificationRef().Key())
+	}
+	added.Name = strings.Join(names, ",")
+	rows, err := u.findLastDeploy(ctx, b.jobs[0].Manifest.Annotation(applicationAnnotation))
+	for i := 0; i < len(rows) && err == nil; i++ {
+		err = u.state.addStage(ctx, rows[i], added)
+	}
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	v := delivery.Verification{Rollout: delivery.Rollout{ID: rolloutID, Members: state.Members}, Jobs: added.Name,
+		Succeeded: !hasFailed}
+	return u.state.UpdateDeliveries(ctx, u.Spec.Name, func(r *delivery.Record) {
+		for _, row := range rows {
+			r.RecordVerification(v, row.Object)
+		}
+	})
+}
+
+// findLastDeploy returns the rows that would have the Jobs if they had been part of an application's last deploy.
+func (u *Update) findLastDeploy(ctx context.Context, application string) ([]store.GroupObject, error) {
+	rows, err := u.state.GroupObjects(ctx, u.Spec.Name, store.MaxGroupObjects)
+	var last *Object
+	var all, workloads []store.GroupObject
+	for _, row := range slices.Backward(rows) {
+		o, _ := u.state.Decode(ctx, u.Spec, row) // A sync reports a row that cannot be decoded.
+		if o == nil || o.Step.Ref.IsJobOrPod() || o.Application() != application ||
+			last != nil && o.RolloutID() != last.RolloutID() {
+			continue
+		}
+		if last, all = o, append(all, row); o.Step.Ref.IsController() {
+			workloads = append(workloads, row)
+		}
+	}
+	if len(workloads) > 0 {
+		return workloads, err
+	}
+	return all, err
+}
+
+// addStage adds a stage to the release of a row, and replaces an earlier run of that stage. It leaves a row that a
+// newer deploy has replaced.
+func (s *State) addStage(ctx context.Context, row store.GroupObject, added stage) error {
+	name := encryptionContext(row.Group, row.Object)
+	for ctx.Err() == nil {
+		op, r, err := s.decryptRow(row)
+		if err != nil {
+			return err
+		}
+		r.Later = append(slices.DeleteFunc(r.Later, func(s stage) bool { return s.Name == added.Name }), added)
+		r.Later = r.Later[max(0, len(r.Later)-maxVerificationStages):]
+		attachErr := r.attachTo(op)
+		encrypted, err := s.encryptOperation(name, op)
+		if err = errors.Join(attachErr, err); err != nil || slices.Equal(encrypted, row.EncryptedManifest) {
+			return err
+		}
+		if isReplaced, err := s.ReplaceSecret(ctx, name, row.EncryptedManifest, encrypted); isReplaced || err != nil {
+			return err
+		}
+		rows, err := s.FindGroupObjects(ctx, row.Group, []string{row.Object})
+		if err != nil || len(rows) == 0 || rows[0].AppliedAt != row.AppliedAt {
+			return err
+		}
+		row = rows[0]
+	}
+	return fmt.Errorf("cannot store the verification Jobs of %s: %w", row.Object, ctx.Err())
+}

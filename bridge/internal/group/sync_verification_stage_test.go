@@ -1,0 +1,131 @@
+package group
+
+import (
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+)
+
+// jobStage returns a stage that only runs a verification Job.
+func jobStage(name, image string) *stage {
+	return deployStage(applyCommand(verificationJob(name, image)))
+}
+
+func TestVerificationStage_FailureKeepsReleaseFromOtherMembers(t *testing.T) {
+	for _, failing := range []string{"shop-00", "shop-01"} {
+		runWithFixture(t, failing, func(t *testing.T, w *fixture) {
+			w.deployWithout(t, "shop-02", applyCommand(configMap("a", "1")), applyWeb("1"))
+			w.setConnected("shop-02", false)
+			w.failJobsIn(failing)
+			expectText(t, w.rollOut(t, jobStage("smoke", "1")), "verification job smoke-")
+			w.setConnected("shop-02", true)
+			w.addMember()
+			w.syncAutomatically(t, time.Hour)
+			if len(w.changed) > 0 {
+				t.Errorf("changed %v, want no part of the release to be copied", w.changed)
+			}
+			want := map[string]string{"shop-00": "VerificationFailed NotVerified", "shop-01": "NotVerified VerificationFailed"}
+			w.expectBehind(t, want[failing]+" VerificationFailed VerificationFailed", "has not passed the verification of")
+			expectText(t, w.sync(t).Error, "verification job smoke-")
+			w.intercept = nil
+			w.sync(t)
+			w.expectBehind(t, "- - - -")
+		})
+	}
+}
+
+func TestVerificationStage_FailureLastsUntilSameJobsPass(t *testing.T) {
+	deployAndFail := func(t *testing.T, w *fixture) {
+		t.Helper()
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.deployWithout(t, "shop-02", applyWeb("2"))
+		expectText(t, w.rollOut(t, jobStage("smoke", failingImage)), "verification job smoke-")
+	}
+	const failed = "VerificationFailed NotVerified VerificationFailed"
+	runWithFixture(t, "another Job passes", func(t *testing.T, w *fixture) {
+		deployAndFail(t, w)
+		w.mustRollOut(t, jobStage("load", "1"))
+		w.syncAutomatically(t, time.Hour)
+		w.expectBehind(t, failed)
+	})
+	runWithFixture(t, "one of two failed Jobs passes", func(t *testing.T, w *fixture) {
+		deployAndFail(t, w)
+		expectText(t, w.rollOut(t, jobStage("load", failingImage)), "verification job load-")
+		w.mustRollOut(t, jobStage("load", "1"))
+		w.expectBehind(t, failed)
+	})
+	runWithFixture(t, "the same Job passes", func(t *testing.T, w *fixture) {
+		deployAndFail(t, w)
+		w.rollOutWithout(t, "shop-02", jobStage("smoke", "1"))
+		w.syncAutomatically(t, time.Hour)
+		w.expect(t, webKey, "2 2 2", imageField)
+		w.expectBehind(t, "- - -")
+	})
+	runWithFixture(t, "a patch follows", func(t *testing.T, w *fixture) {
+		deployAndFail(t, w)
+		w.mustRollOut(t, newStage("Patch", appendArg()))
+		w.expectBehind(t, "Outdated Outdated Outdated", "VerificationFailed")
+	})
+	runWithFixture(t, "the deploy is rolled back", func(t *testing.T, w *fixture) {
+		deployAndFail(t, w)
+		w.rollBack(t, restore.RollbackOptions{})
+		w.addMember()
+		w.syncAutomatically(t, time.Hour)
+		w.expect(t, webKey, "1 1 1 1", imageField)
+		w.expectBehind(t, "- - - -")
+	})
+}
+
+func TestVerificationStage_RunsInMemberThatMissedIt(t *testing.T) {
+	runWithFixture(t, "with the deploy", func(t *testing.T, w *fixture) {
+		w.rollOutWithout(t, "shop-02", verifiedStage("1"))
+		w.rollOutWithout(t, "shop-02", jobStage("load", "1"))
+		w.syncAutomatically(t, time.Hour)
+		const load = "create job/n/load, delete job/n/load"
+		w.expectJobWrites(t, verifiedWrites+", "+load, verifiedWrites+", "+load,
+			"create "+webKey+", create job/n/smoke, create job/n/load, delete job/n/smoke, delete job/n/load")
+		w.expectBehind(t, "- - -")
+	})
+	runWithFixture(t, "with the values of that stage", func(t *testing.T, w *fixture) {
+		w.failVerificationIn("shop-02")
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.rollOutWithout(t, "shop-02", jobStage("smoke", tagPlaceholder))
+		w.expectBehind(t, "- - Behind")
+		w.specs[0].Overrides = nil
+		w.syncAutomatically(t, time.Hour)
+		w.expectBehind(t, "- - VerificationFailed")
+		w.expectSync(t, "- - ok")
+	})
+}
+
+func TestVerificationStage_BelongsToLastDeployOfItsApplication(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		of := func(application, manifest string) *stage {
+			return deployStage(applyCommand(annotated(manifest, "moniker.spinnaker.io/application", application)))
+		}
+		w.mustRollOut(t, of("web", workload("Deployment", "worker", "1")))
+		w.mustRollOut(t, of("web", workload("Deployment", "web", "1")))
+		w.mustRollOut(t, of("api", workload("Deployment", "api", "1")))
+		expectText(t, w.rollOut(t, of("web", verificationJob("smoke", failingImage))), "verification job smoke-")
+		w.addMember()
+		w.syncAutomatically(t, time.Hour)
+		w.expect(t, "deployment/n/api", "1 1 1 1", imageField)
+		w.expect(t, "deployment/n/worker", "1 1 1 -", imageField)
+		w.expectBehind(t, "VerificationFailed NotVerified NotVerified VerificationFailed",
+			"verification of deployment/n/web;")
+	})
+}
+
+func TestBehind_KeepsRolledBackReleaseOfFailedSync(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		s := verifiedStage("1")
+		w.rollOutWithout(t, "shop-02", s)
+		w.failJobsIn("shop-02")
+		w.expectSync(t, "- - VerificationFailed")
+		w.rollBack(t, restore.RollbackOptions{RolloutID: s.id})
+		w.expect(t, webKey, "1 1 2", imageField)
+		w.expectBehind(t, "- - RollbackIncomplete")
+	})
+}
