@@ -68,7 +68,21 @@ func joiningCases() map[string]joiningCase {
 			f.deploy("1", "")
 			f.changeOthers("", "delete deployment web")
 		}},
-		"replaced": {status: disagreement, image: "web:2", change: func(f joiningFixture) {
+		"extended": {status: disagreement, change: func(f joiningFixture) {
+			f.deploy("1", "")
+			f.changeOthers("", `patch deployment web -p `+
+				`{"spec":{"template":{"spec":{"containers":[{"name":"app","env":[{"name":"FIX","value":"1"}]}]}}}}`)
+		}},
+		"restarted": {status: "!behind", image: "web:1", change: func(f joiningFixture) {
+			f.deploy("1", "")
+			f.changeOthers("", "rollout restart deployment/web")
+		}},
+		"tested-later": {status: "failed its verification in other members", change: func(f joiningFixture) {
+			f.define(f.name, `"values":{"check":"crash"}`)
+			f.deploy("1", "")
+			f.change(verificationJob, f.apply, 1)
+		}},
+		"replaced": {status: "!behind", image: "web:2", change: func(f joiningFixture) {
 			f.deploy("1", "")
 			f.define(f.name+"-other", `"values":{}`)
 			f.expect(f.t, rollbackWorkload("Deployment", "2", "", ""),
@@ -106,6 +120,11 @@ func TestSyncOnConnect_CopiesOnlyVerifiedReleaseOfOtherMembers(t *testing.T) {
 		f := fixtureFor(name)
 		f.awaitStatus(c.status)
 		f.expectField("deployments", ".items[*].spec.template.spec.containers[0].image", c.image)
+	}
+
+	for _, name := range []string{"deleted", "extended"} {
+		fixtureFor(name).sync("", 1, "no other member runs it", "cannot be synced completely: demo")
+		fixtureFor(name).expectField("deployments", ".items[*].metadata.name", "")
 	}
 
 	f := fixtureFor("verified")

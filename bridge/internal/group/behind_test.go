@@ -132,10 +132,14 @@ func TestBehind_CountsMissedScalePatchAndDelete(t *testing.T) {
 		w.rollOutWithout(t, "shop-01", newStage("Delete", inNamespace("delete deployment/web")))
 		w.addMember()
 		time.Sleep(24 * time.Hour)
-		w.sync(t)
+		w.expectSync(t, "- NotDeleted - -", "repeat the Delete stage")
 		w.expectBehind(t, "- NotDeleted - -")
+		report, err := w.groups().Comparer.Drift(t.Context(), allVisible, "shops", nil)
+		if must.NoError(t, err); !report.HasChanges || report.Incomplete {
+			t.Errorf("got %+v, want the resource that was not deleted", report)
+		}
 		w.kubectl("shop-01", inNamespace("delete deployment/web"))
-		w.sync(t)
+		w.expectSync(t, "- - - -")
 		w.expectBehind(t, "- - - -")
 	})
 }

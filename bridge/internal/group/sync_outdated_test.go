@@ -67,3 +67,18 @@ func TestSync_FailsForOutdatedResourceOnlyIfClustersDiffer(t *testing.T) {
 		})
 	}
 }
+
+func TestSync_ResolvesUnknownMembersOfPatchedResource(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.mustRollOut(t, newStage("Patch", appendArg()))
+		clear(w.deliveries)
+		w.expectBehind(t, "Unknown Unknown Unknown")
+		_, err := w.groups().Syncer.Sync(t.Context(), allVisible,
+			syncer.Request{Group: "shops", Accounts: []string{"shop-00"}})
+		must.NoError(t, err)
+		w.expectBehind(t, "Unknown Unknown Unknown")
+		w.sync(t)
+		w.expectBehind(t, "- - -")
+	})
+}

@@ -47,6 +47,9 @@ func TestSyncOnConnect_CopiesOnlyWhatOtherMembersRun(t *testing.T) {
 		{"hotfix in one member", "1 fix -", "MembersDisagree", func(_ *testing.T, w *fixture) {
 			w.kubectl("shop-01", applyWeb("fix"))
 		}},
+		{"hotfix that adds a field", "1 1 -", "MembersDisagree", func(_ *testing.T, w *fixture) {
+			w.addField("shop-01", "kubectl-patch")
+		}},
 		{"deploy through another group", "2 2 -", "MembersDisagree", func(t *testing.T, w *fixture) {
 			w.rollOutToOtherGroup(t, deployStage(applyWeb("2")), "shop-00", "shop-01")
 		}},
@@ -112,10 +115,11 @@ func TestSyncOnConnect_PrefersLaterDeployOfOverlappingGroup(t *testing.T) {
 		w.specs[1].SyncOnConnect = false
 		w.syncAutomatically(t, time.Minute)
 		w.expect(t, webKey, "1 2 -", imageField)
-		w.expectBehind(t, "- - Superseded")
+		w.expectBehind(t, "- - Superseded", "another group")
 		w.specs[1].SyncOnConnect = true
 		w.syncAutomatically(t, time.Minute)
 		w.expect(t, webKey, "1 2 2", imageField)
+		w.expectBehind(t, "- - -")
 	})
 }
 
@@ -242,5 +246,93 @@ func TestSyncOnConnect_UsesDeployedValues(t *testing.T) {
 		w.expectBehind(t, "- - - ValuesNotDeployed")
 		w.sync(t)
 		w.expect(t, webKey, "s l s own", imageField)
+	})
+}
+
+// addField adds an environment variable to web, with the managed fields that the fake cluster does not track.
+func (w *fixture) addField(member, manager string) {
+	w.edit(member, func(c *fakeCluster) {
+		c.objects[webKey].NestedObject("spec", "template")["env"] = "fix"
+		c.objects[webKey].NestedObject("metadata")["managedFields"] = []any{map[string]any{
+			"manager": manager, "operation": "Update", "time": time.Now().Format(time.RFC3339),
+			"fieldsV1": fromJSON(`{"f:spec":{"f:template":{"f:env":{}}}}`),
+		}}
+	})
+}
+
+func TestSync_SkipsReleaseThatNoOtherMemberRuns(t *testing.T) {
+	for name, c := range map[string]struct {
+		want, result string
+		change       func(w *fixture, member string)
+	}{
+		"hotfix": {"fix fix -", "MembersDisagree", func(w *fixture, member string) {
+			w.kubectl(member, applyWeb("fix"))
+		}},
+		"added field": {"1 1 -", "MembersDisagree", func(w *fixture, member string) { w.addField(member, "kubectl-set") }},
+		"delete": {"- - -", "MembersDisagree", func(w *fixture, member string) {
+			w.kubectl(member, inNamespace("delete deployment/web"))
+		}},
+		"scale to zero": {"1 1 -", "MembersDisagree", func(w *fixture, member string) {
+			w.kubectl(member, inNamespace("scale deployment/web --replicas=0"))
+		}},
+		"scale": {"1 1 1", "", func(w *fixture, member string) {
+			w.kubectl(member, inNamespace("scale deployment/web --replicas=7"))
+		}},
+		"new values":           {"1 1 2", "", func(w *fixture, _ string) { w.setValues("2", "2") }},
+		"hotfix in one member": {"fix 1 1", "", func(w *fixture, _ string) { w.kubectl("shop-00", applyWeb("fix")) }},
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.setValues("1", "1")
+			w.deployWithout(t, "shop-02", applyCommand(configMap("a", "1")), applyWeb(tagPlaceholder))
+			time.Sleep(time.Minute)
+			c.change(w, "shop-00")
+			c.change(w, "shop-01")
+			request := syncer.Request{Group: "shops", Accounts: []string{"shop-02"}}
+			result, err := w.groups().Syncer.Sync(t.Context(), allVisible, request)
+			must.NoError(t, err)
+			w.expect(t, webKey, c.want, imageField)
+			for _, o := range result.Accounts[0].OutOfSyncObjects {
+				if string(o.ProblemCode) != c.result {
+					t.Errorf("got %+v, want the code %q", o, c.result)
+				}
+			}
+			request.Overwrite = true
+			_, err = w.groups().Syncer.Sync(t.Context(), allVisible, request)
+			must.NoError(t, err)
+			w.expectBehind(t, "- - -")
+		})
+	}
+}
+
+func TestSync_CopiesReleaseThatItRepairsInOtherMembers(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.deployWithout(t, "shop-02", applyWeb("1"))
+		w.kubectl("shop-00", inNamespace("delete deployment/web"))
+		w.kubectl("shop-01", inNamespace("delete deployment/web"))
+		w.expectSync(t, "ok ok ok")
+	})
+}
+
+func TestSyncOnConnect_IgnoresFieldThatWasAddedBeforeDeploy(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.leaveBehind(t)
+		w.addField("shop-00", "kubectl-set")
+		w.edit("shop-00", func(c *fakeCluster) {
+			c.objects[webKey].NestedObject("metadata").ListField("managedFields")[0]["time"] =
+				time.Now().Add(-time.Hour).Format(time.RFC3339)
+		})
+		w.syncAutomatically(t, time.Hour)
+		w.expectBehind(t, "- - -")
+	})
+}
+
+func TestSync_RequiresDeployForVersionWithOtherContent(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyCommand(versioned(configMap("a", "1"), "v000"))))
+		w.addMember()
+		w.kubectl("shop-03", applyCommand(versioned(configMap("a", "other"), "v000")))
+		w.syncAutomatically(t, time.Hour)
+		w.expectBehind(t, "- - - VersionConflict", "deploy again")
+		w.expectSync(t, "- - - VersionConflict", "deploy again")
 	})
 }

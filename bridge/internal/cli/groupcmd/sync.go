@@ -32,9 +32,10 @@ interrupted or loses its connection, the rollout stops, and is not rolled back. 
 progress, run "fairlead group status GROUP --watch" in another terminal.
 
 A sync creates missing resources and updates those that are older than the group's last deploy. It
-skips manual edits and deploys that are or may be newer, unless you pass --overwrite. It always
-skips resources whose stored state is outdated, for example after a patch or a stopped rollout. The
-output names the cause and the next step.
+skips manual edits, deploys that are or may be newer, and a release that no other member runs
+anymore, unless you pass --overwrite. It never repeats a delete, and always skips resources whose
+stored state is outdated, for example after a patch or a stopped rollout. The output names the cause
+and the next step.
 
 The exit code is 0 only if the selected clusters are in sync afterward, or would be for --dry-run.
 A patched resource is in sync if it is the same in all of them.`,
@@ -52,7 +53,7 @@ A patched resource is in sync if it is the same in all of them.`,
 			}
 			err = o.Print(c.OutOrStdout(), response, func(w io.Writer) { printSyncResult(w, response, request) })
 			if err = errors.Join(err, syncError(response, request)); err == nil && !request.GetDryRun() {
-				warnBehind(o, c, request.GetGroup()) // No sync repeats a missed delete.
+				warnBehind(o, c, request.GetGroup()) // Other members can still be behind.
 			}
 			return err
 		},
@@ -74,15 +75,16 @@ func syncError(r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) 
 		}
 		return errors.New("sync failed: " + strings.Join(lines, "\n  "))
 	}
-	failed, hasProblem := 0, func(l *adminv1.SyncGroupResponse_Lacking) bool { return l.GetProblem() != "" }
+	var failed []string
+	hasProblem := func(l *adminv1.SyncGroupResponse_Lacking) bool { return l.GetProblem() != "" }
 	for _, a := range r.GetAccounts() {
 		if slices.ContainsFunc(a.GetLacked(), hasProblem) {
-			failed++
+			failed = append(failed, a.GetName())
 		}
 	}
-	if failed > 0 {
-		return fmt.Errorf("%s of group %s cannot be synced completely", english.Pluralize(failed, "cluster"),
-			request.GetGroup())
+	if len(failed) > 0 {
+		return fmt.Errorf("%s of group %s cannot be synced completely: %s", english.Pluralize(len(failed), "cluster"),
+			request.GetGroup(), output.OneLine(english.List(failed, 5)))
 	}
 	return nil
 }

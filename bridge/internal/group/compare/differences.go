@@ -22,13 +22,19 @@ type Difference struct {
 	// Manifest replaces the step's manifest if the object must keep other replicas. It is nil otherwise.
 	Manifest plan.Object
 
+	// HasAdditions is true if someone has added a field to the object since the deploy, which is not drift.
+	HasAdditions bool
+
 	// The other fields are set only if the action is diff.Updated.
 
 	LiveRef     plan.Ref
 	Fingerprint plan.Fingerprint
 	Writes      []diff.Write
 	// HasEarlierValues is true if the object was applied from the stored template with other values.
-	HasEarlierValues bool
+	// MayHaveDeployedValues is true if those may be the values of the deploy.
+	HasEarlierValues, MayHaveDeployedValues bool
+	// IsOtherVersion is true if the object is versioned and was deployed from another manifest.
+	IsOtherVersion bool
 	// Unrepaired has the differences that remain after the step, according to its dry run.
 	Unrepaired []diff.Change
 }

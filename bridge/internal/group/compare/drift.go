@@ -41,6 +41,8 @@ type DeployedObject struct {
 	Problem string
 	// MayBeCurrent is true if the only known problem is a successful change without a manifest, such as a patch.
 	MayBeCurrent bool
+	// isDeleted is true if the object must not exist.
+	isDeleted bool
 }
 
 // Drift returns the differences between a group's last deployed state and the live objects in the given members. If
@@ -66,7 +68,11 @@ func (cr *Comparer) Drift(ctx context.Context, visible registry.Visibility, name
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
-	if len(objects) == 0 {
+	missedDeletes, err := cr.findMissedDeletes(ctx, spec)
+	if err != nil {
+		return nil, fmt.Errorf("group %q: %w", name, err)
+	}
+	if len(objects)+len(missedDeletes) == 0 {
 		return nil, fmt.Errorf("group %q: %w", name, ErrNothingDeployed)
 	}
 	// Sort by namespace, so that consecutive objects share the list of autoscalers.
@@ -74,7 +80,7 @@ func (cr *Comparer) Drift(ctx context.Context, visible registry.Visibility, name
 		return strings.Compare(a.Step.Ref.Namespace, b.Step.Ref.Namespace)
 	})
 	return run.compare(ctx, driftCommand, func(c *memberComparison) {
-		for _, o := range objects {
+		for _, o := range slices.Concat(objects, missedDeletes[c.member]) {
 			if c.results = append(c.results,
 				resourceResult{o.Step.Ref, c.checkObject(spec, o).Result}); c.problem.ReasonCode != "" {
 				return
@@ -164,6 +170,9 @@ func (c *memberComparison) checkObject(spec *groupspec.Spec, o *DeployedObject) 
 	if o.Problem != "" {
 		return unknown(reasoncode.Outdated, o.Problem)
 	}
+	if o.isDeleted {
+		return Difference{Object: o, Result: c.checkDeleted(o)}
+	}
 	step, err := c.comparer.DesiredState.StepFor(c.ctx, spec, o.Object, c.member)
 	if err != nil {
 		return unknown(reasoncode.SubstitutionFailed, err.Error())
@@ -182,6 +191,8 @@ func (c *memberComparison) checkObject(spec *groupspec.Spec, o *DeployedObject) 
 		d.Action, d.Note, d.IsTerminating = diff.Missing, "being deleted", true
 	default:
 		d.Result = c.checkFields(&d, live)
+		d.MayHaveDeployedValues = d.HasEarlierValues &&
+			c.comparer.DesiredState.MayHaveDeployedValues(c.ctx, spec, o.Object, c.member, live)
 	}
 	return d
 }
@@ -193,6 +204,7 @@ func (c *memberComparison) checkFields(d *Difference, live plan.Object) diff.Res
 	if !a.OK() {
 		return c.recordFailure(a, false)
 	}
+	d.HasAdditions = origins.HasAdditions(manifest, d.Object.DeployedAt)
 	if !diff.MayHaveDrifted(manifest, live) && !origins.MayHaveDroppedFields(manifest) {
 		return diff.Result{Action: diff.Unchanged}
 	}
@@ -224,6 +236,7 @@ func (c *memberComparison) checkFields(d *Difference, live plan.Object) diff.Res
 		return diff.Result{Action: diff.Unchanged}
 	}
 	d.LiveRef, d.Fingerprint, d.Writes = live.Ref(), live.Fingerprint(), origins.Writes(drift)
+	d.IsOtherVersion = diff.IsOtherVersion(live, step.Manifest)
 	if expected != nil && !diff.HasStrategy(manifest, "recreate") {
 		d.Unrepaired = diff.Drift(manifest, expected, expected).Changes(diff.Public)
 	}

@@ -35,6 +35,8 @@ type Record struct {
 	// trackedKeys has the sorted keys of all objects and entries, and newerVersions is the result of findNewerVersions.
 	trackedKeys   []string
 	newerVersions map[string]newerVersion
+	// newestKeys has the key of the newest deployed version of each versioned object, by versionedName.
+	newestKeys map[string]string
 }
 
 // Cluster identifies a member. An account whose name now belongs to another cluster is a new member.
@@ -90,7 +92,12 @@ func (r *Record) Init(objects map[string]Object) {
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(objects)), maps.Keys(r.Entries))
 	slices.Sort(keys)
 	r.trackedKeys = slices.Compact(keys)
-	r.newerVersions = r.findNewerVersions()
+	r.newerVersions, r.newestKeys = r.findNewerVersions(), map[string]string{}
+	for key, newer := range r.newerVersions {
+		if e := r.validEntry(key); newer != deployedVersion && !e.isAbsent() {
+			r.newestKeys[versionedName(key, e)] = key
+		}
+	}
 }
 
 // findSlot returns the slot of a member, or -1.
@@ -105,6 +112,18 @@ func (r *Record) findSlot(c Cluster) int {
 // IsCurrent reports whether a member has received the stored version of an object, and has passed its checks.
 func (r *Record) IsCurrent(c Cluster, key string) bool {
 	return r.validEntry(key).isCurrent(r.findSlot(c))
+}
+
+// HasMember reports whether a cluster is or was a member.
+func (r *Record) HasMember(c Cluster) bool { return r.findSlot(c) >= 0 }
+
+// ReceivedVersion returns the stored version of an object if a member is current, or else the zero Version. The newest
+// version of a versioned object stands for all of them.
+func (r *Record) ReceivedVersion(c Cluster, key string) Version {
+	if key = cmp.Or(r.newestKeys[versionedName(key, r.Entries[key])], key); !r.IsCurrent(c, key) {
+		return Version{}
+	}
+	return r.Entries[key].Version
 }
 
 // PredatesRestore reports whether a version may come from a backup that was restored at the given time, which can be 0.

@@ -90,7 +90,8 @@ func (r *Record) RecordSync(result SyncResult) {
 	case !e.isCurrent(slot) || result.IsUnverified: // Otherwise, the difference is drift.
 		e.set(slot, hasManifest, e.has(slot, hasManifest) && !result.IsUnverified)
 		e.set(slot, lacksManifest, result.Differs || result.IsUnverified || e.has(slot, lacksManifest))
-		if result.MayBeApplied && e.hold(slot) != (Hold{Code: reasoncode.RolledBack, RolloutID: result.Hold.RolloutID}) {
+		rolledBack := Hold{Code: reasoncode.RolledBack, RolloutID: result.Hold.RolloutID}
+		if result.MayBeApplied && e.hold(slot) != rolledBack {
 			e.set(slot, unverified, true)
 		}
 		if result.MayExist && !e.has(slot, received) {
@@ -107,5 +108,17 @@ func (r *Record) RecordSync(result SyncResult) {
 func (r *Record) RecordAbsence(member, key string) {
 	if slot, found := r.slots[member]; found && r.Entries[key].has(slot, stranded) {
 		r.Entries[key].set(slot, stranded|hasManifest, false)
+	}
+}
+
+// RecordSharedChange records that an outdated object is the same in all members. That makes a member current if the
+// object's deploy was not recorded.
+func (r *Record) RecordSharedChange(member, key string, v Version) {
+	slot, found := r.slots[member]
+	if !found || r.objects[key] != (Object{Version: v, IsOutdated: true}) {
+		return
+	}
+	if e := r.adopt(key); e.DeployerID == "" && !e.isAbsent() && !e.has(slot, lacksManifest|missedScale|stranded) {
+		e.markCurrent(slot)
 	}
 }

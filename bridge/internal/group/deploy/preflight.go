@@ -129,7 +129,7 @@ func (pf *preflight) recordBaseline(ctx context.Context, account string, step pl
 	if !a.OK() {
 		return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret))), false
 	}
-	if hasVersionCollision(step, live) {
+	if diff.IsOtherVersion(live, step.Manifest) {
 		return pf.stepFailure(account, step, versionCollisionProblem(step)), false
 	}
 	t := journal.TrackedObject{Ref: step.Ref, FingerprintBefore: new(a.Decoder.Fingerprint(live))}
@@ -143,11 +143,6 @@ func (pf *preflight) recordBaseline(ctx context.Context, account string, step pl
 		}
 	}
 	return rollout.Result{Code: rollout.Success}, true
-}
-
-// hasVersionCollision reports whether a step would overwrite an existing version with different content.
-func hasVersionCollision(step plan.Step, live plan.Object) bool {
-	return live != nil && step.Manifest.IsVersioned() && !diff.HasContent(live, step.Manifest)
 }
 
 func versionCollisionProblem(step plan.Step) rollout.Problem {

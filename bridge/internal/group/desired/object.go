@@ -93,6 +93,16 @@ func (o *Object) HasEarlierValues(live, current plan.Object) bool {
 	return manifest != nil && diff.HasContent(live, manifest) && !diff.Compare(manifest, current).IsEmpty()
 }
 
+// MayHaveDeployedValues reports whether a live object that has earlier values may have those of the object's deploy.
+func (s *State) MayHaveDeployedValues(ctx context.Context, spec *groupspec.Spec, o *Object, account string,
+	live plan.Object) bool {
+	if o.release.Values == nil {
+		return true
+	}
+	p, err := s.render(ctx, spec, o.template, o.release.Values, account)
+	return err == nil && diff.HasContent(live, p.Steps[0].Manifest)
+}
+
 // StepFor returns the step that applies a desired object to a member, with the member's values.
 func (s *State) StepFor(ctx context.Context, spec *groupspec.Spec, o *Object,
 	account string) (plan.Step, error) {

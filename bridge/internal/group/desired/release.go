@@ -189,7 +189,8 @@ func (s *State) JobsFor(ctx context.Context, spec *groupspec.Spec, o *Object,
 			return nil, err
 		}
 		for _, job := range p.Verifications {
-			jobs = slices.DeleteFunc(jobs, func(j plan.Step) bool { return j.VerificationRef() == job.VerificationRef() })
+			ref := job.VerificationRef()
+			jobs = slices.DeleteFunc(jobs, func(earlier plan.Step) bool { return earlier.VerificationRef() == ref })
 		}
 		jobs = append(jobs, p.Verifications...)
 	}

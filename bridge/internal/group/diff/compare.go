@@ -58,6 +58,11 @@ func HasContent(live, manifest plan.Object) bool {
 	return CompareWithManifest(live, manifest.ComparableContent()).IsEmpty()
 }
 
+// IsOtherVersion reports whether a versioned manifest would overwrite different content. live can be nil.
+func IsOtherVersion(live, manifest plan.Object) bool {
+	return live != nil && manifest.IsVersioned() && !HasContent(live, manifest)
+}
+
 // walker finds the differences between two decoded JSON values.
 type walker struct {
 	// partial is true if the second value is a manifest, so that only the fields that it sets are compared.

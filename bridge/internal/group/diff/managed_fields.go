@@ -23,6 +23,11 @@ func parseManagedFields(o plan.Object) (entries managedFields) {
 // "kubectl scale" and "kubectl rollout undo" are all recorded as "kubectl".
 type fieldOwner struct{ manager, operation, subresource string }
 
+func ownerOfEntry(entry plan.Object) fieldOwner {
+	return fieldOwner{manager: entry.StringField("manager"), operation: entry.StringField("operation"),
+		subresource: entry.StringField("subresource")}
+}
+
 // ownerOf returns the owner of an existing value, or the zero fieldOwner if that is unknown. Of several owners, it
 // returns the one with the most specific entry, and then the one that wrote last.
 func (m managedFields) ownerOf(p path) (owner fieldOwner) {
@@ -30,9 +35,7 @@ func (m managedFields) ownerOf(p path) (owner fieldOwner) {
 	for _, entry := range m {
 		depth, time := ownedDepth(entry.NestedObject("fieldsV1"), p), entry.StringField("time")
 		if depth > bestDepth || depth > 0 && depth == bestDepth && time > bestTime {
-			bestDepth, bestTime = depth, time
-			owner = fieldOwner{manager: entry.StringField("manager"), operation: entry.StringField("operation"),
-				subresource: entry.StringField("subresource")}
+			bestDepth, bestTime, owner = depth, time, ownerOfEntry(entry)
 		}
 	}
 	return owner

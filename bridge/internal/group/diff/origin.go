@@ -3,6 +3,7 @@ package diff
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
@@ -82,6 +83,30 @@ func (o Origins) droppedFields(manifest, expected plan.Object) []field {
 	manifest = withEncodedStringData(manifest)
 	return slices.DeleteFunc(Compare(expected, o.live).fields, func(f field) bool {
 		return f.after == nil || f.path.valueIn(manifest) != nil || !o.wasDeployed(f.path)
+	})
+}
+
+// HasAdditions reports whether a field that a manifest does not set was written after a time, by kubectl or a patch.
+// In the spec of a workload, any writer counts. Controllers fill in other objects.
+func (o Origins) HasAdditions(manifest plan.Object, after time.Time) bool {
+	var later managedFields
+	for _, entry := range o.all {
+		isSame := func(other plan.Object) bool { return ownerOfEntry(other) == ownerOfEntry(entry) }
+		if entry.StringField("subresource") == "" && !slices.ContainsFunc(o.deploys, isSame) &&
+			!(managedFields{entry}).lastWriteTime().Before(after.Truncate(time.Second)) {
+			later = append(later, entry)
+		}
+	}
+	if len(later) == 0 {
+		return false
+	}
+	fields := Compare(withEncodedStringData(manifest), o.live.WithoutRestartTriggers()).fields
+	return slices.ContainsFunc(fields, func(f field) bool {
+		return f.before == nil && !isRoutine(f.path) &&
+			slices.ContainsFunc(later.entriesFor(f.path), func(entry plan.Object) bool {
+				return strings.HasPrefix(entry.StringField("manager"), "kubectl") ||
+					f.path.hasPrefix("spec") && o.live.Ref().IsController()
+			})
 	})
 }
 

@@ -40,6 +40,14 @@ func versionHash(o Object) string {
 	return hashJSON(withoutRestartTriggers(map[string]any(withoutReplicas(o.NestedObject("spec")))))
 }
 
+// WithoutRestartTriggers returns a copy of an object without the fields that a restart or a reloader adds to its spec.
+func (o Object) WithoutRestartTriggers() Object {
+	if o = maps.Clone(o); o["spec"] != nil {
+		o["spec"] = withoutRestartTriggers(o["spec"])
+	}
+	return o
+}
+
 // withoutRestartTriggers returns nil for a map or a list that holds only triggers, because the API server omits it
 // when it is empty.
 func withoutRestartTriggers(value any) any {

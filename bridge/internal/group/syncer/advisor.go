@@ -114,8 +114,7 @@ func (a advisor) explain(r *delivery.Record, account call.Account, gaps []delive
 func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap delivery.Gap) Lag {
 	switch {
 	case gap.Kind == delivery.MissedDelete:
-		return Lag{Code: reasoncode.NotDeleted,
-			Fix: "repeat the Delete stage, or delete the resource in the cluster and " + a.runSync}
+		return Lag{Code: reasoncode.NotDeleted, Fix: missedDeleteAdvice + a.runSync}
 	case gap.Kind == delivery.Unknown:
 		return Lag{Code: reasoncode.Unknown, Fix: "deploy again, or " + a.runSync}
 	case gap.Kind == delivery.MissedPatch || gap.IsOutdated:

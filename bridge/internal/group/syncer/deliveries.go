@@ -2,14 +2,11 @@ package syncer
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/deploy"
-	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -17,23 +14,26 @@ import (
 // This file records the result of a sync, so that its members are no longer behind, or are held with the reason.
 
 func (p *planner) recordDeliveries(ctx context.Context, req deploy.SyncRequest, items [][]*item,
-	outcome deploy.SyncOutcome) error {
-	absentKeys, results := make([][]string, len(items)), make([][]delivery.SyncResult, len(items))
-	member.ForEach(req.Members, func(i int, account string) {
-		absentKeys[i], results[i] = p.findAbsentObjects(ctx, account), p.memberResults(req, account, items[i], outcome)
-	})
+	unrepeatable []unrepeatableChanges, outcome deploy.SyncOutcome) error {
+	var results []delivery.SyncResult
+	for i, account := range req.Members {
+		results = append(results, p.memberResults(req, account, items[i], outcome)...)
+	}
 	// A sync of the whole group that a user has started confirms a restored desired state.
 	acceptsRestore := p.claim == nil && len(req.Members) == len(p.members) && outcome.ErrorMessage == ""
 	return p.Comparer.DesiredState.UpdateDeliveries(context.WithoutCancel(ctx), p.spec.Name, func(r *delivery.Record) {
 		if acceptsRestore {
 			r.AcceptedRestore = max(r.AcceptedRestore, p.restoredAt)
 		}
-		for _, result := range slices.Concat(results...) {
+		for _, result := range results {
 			r.RecordSync(result)
 		}
 		for i, account := range req.Members {
-			for _, key := range absentKeys[i] {
+			for _, key := range unrepeatable[i].absentKeys {
 				r.RecordAbsence(account, key)
+			}
+			for _, o := range unrepeatable[i].shared {
+				r.RecordSharedChange(account, o.Key, o.Version())
 			}
 		}
 	})
@@ -83,22 +83,4 @@ func isPostponed(h delivery.Hold, m rollout.Member, outcome deploy.SyncOutcome) 
 	default: // Another member's dry run says nothing about this member, but a failed canary or an abort does.
 		return outcome.WasInterrupted() || outcome.OutcomeCode() == reasoncode.PreflightFailed
 	}
-}
-
-// findAbsentObjects returns the keys of the objects whose patch or delete an account missed, and that it no longer
-// has. An object that cannot be read counts as present.
-func (p *planner) findAbsentObjects(ctx context.Context, account string) (keys []string) {
-	client := p.Comparer.Pool.PreviewClient(p.spec.Name)
-	for key, gap := range p.gaps[account] {
-		if gap.Kind != delivery.MissedPatch && gap.Kind != delivery.MissedDelete {
-			continue
-		}
-		switch live, result := client.GetObject(ctx, account, member.NewGet(desired.RefOf(key))); {
-		case result.Err != nil:
-			return keys
-		case result.OK() && live == nil:
-			keys = append(keys, key)
-		}
-	}
-	return keys
 }

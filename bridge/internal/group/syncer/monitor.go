@@ -87,15 +87,20 @@ func (m *Monitor) Check(ctx context.Context, visible registry.Visibility) (map[s
 			m.records.Delete(name)
 		}
 	}
+	// A hidden group can also bring a member up to date.
+	records := map[string]*cachedRecord{}
 	for _, spec := range specs {
-		if revisions[spec.Name] == "" || visible.IsLimited() && !isVisible[spec.Name] {
+		if revisions[spec.Name] == "" {
 			continue
 		}
-		record, err := m.loadRecord(ctx, spec.Name, revisions[spec.Name])
-		if err != nil {
+		if records[spec.Name], err = m.loadRecord(ctx, spec.Name, revisions[spec.Name]); err != nil {
 			return nil, err
 		}
-		statuses[spec.Name] = m.newAdvisor(&spec, restoredAt).checkGroup(record, registry.MembersOf(&spec, all))
+	}
+	for _, spec := range specs {
+		if records[spec.Name] != nil && (!visible.IsLimited() || isVisible[spec.Name]) {
+			statuses[spec.Name] = m.newAdvisor(&spec, restoredAt).checkGroup(records, registry.MembersOf(&spec, all))
+		}
 	}
 	return statuses, nil
 }
@@ -115,7 +120,8 @@ func (m *Monitor) loadRecord(ctx context.Context, group, revision string) (*cach
 	return cached, nil
 }
 
-func (a advisor) checkGroup(record *cachedRecord, members []call.Account) GroupStatus {
+func (a advisor) checkGroup(records map[string]*cachedRecord, members []call.Account) GroupStatus {
+	record := records[a.spec.Name]
 	status := GroupStatus{claim: record.Claim}
 	wasCurrent, current := *record.current.Load(), make(map[delivery.Cluster]bool, len(members))
 	for _, account := range members {
@@ -124,7 +130,8 @@ func (a advisor) checkGroup(record *cachedRecord, members []call.Account) GroupS
 		if !wasCurrent[cluster] {
 			gaps = record.Gaps(cluster, nil)
 		}
-		if current[cluster] = len(gaps) == 0; current[cluster] {
+		current[cluster] = len(gaps) == 0
+		if gaps = withoutReplaced(gaps, cluster, record, records); len(gaps) == 0 {
 			continue
 		}
 		lag, isDue := a.explain(record.Record, account, gaps)

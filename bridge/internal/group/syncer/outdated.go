@@ -11,17 +11,54 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file decides whether an object that a sync skips as outdated leaves a member out of sync. After a patch through
-// the group, all members differ from the stored manifest in the same way, and none needs a sync.
+// This file decides whether a change that no sync repeats, such as a patch or a delete, leaves a member out of sync.
+// After a patch through the group, all members differ from the stored manifest in the same way, and none needs a sync.
 
-// findOutdatedKeys returns, for each account, the key of the first outdated object that the account is not known to
-// share with the others, or "".
-func (p *planner) findOutdatedKeys(ctx context.Context, accounts []string,
-	outdated []*compare.DeployedObject) ([]string, error) {
+// unrepeatableChanges describes such changes in one member.
+type unrepeatableChanges struct {
+	outOfSync []OutOfSyncObject
+	// absentKeys lists the objects whose patch or delete the member missed, and that it no longer has.
+	absentKeys []string
+	// shared lists the outdated objects that are the same in all members of the group.
+	shared []*compare.DeployedObject
+}
+
+// checkUnrepeatable returns a result for each account.
+func (p *planner) checkUnrepeatable(ctx context.Context, accounts []string) ([]unrepeatableChanges, error) {
+	results := make([]unrepeatableChanges, len(accounts))
+	if p.claim == nil && len(p.outdated) > 0 {
+		if err := p.checkOutdated(ctx, accounts, results); err != nil {
+			return nil, err
+		}
+	}
+	return results, p.Comparer.CheckEach(ctx, p.spec, accounts, func(i int) (objects []*compare.DeployedObject) {
+		for _, key := range slices.Sorted(maps.Keys(p.gaps[accounts[i]])) {
+			if kind := p.gaps[accounts[i]][key].Kind; kind == delivery.MissedPatch || kind == delivery.MissedDelete {
+				objects = append(objects, compare.NewDeletedObject(key))
+			}
+		}
+		return objects
+	}, func(i int, d compare.Difference) {
+		switch r, key := &results[i], d.Object.Key; {
+		case d.Action == diff.Unchanged:
+			r.absentKeys = append(r.absentKeys, key)
+		case p.gaps[accounts[i]][key].Kind == delivery.MissedDelete:
+			r.outOfSync = append(r.outOfSync, OutOfSyncObject{Key: key, Differs: d.Action == diff.Updated,
+				ProblemCode: reasoncode.NotDeleted,
+				Problem:     "missed its deletion; " + missedDeleteAdvice + "sync again"})
+		}
+	})
+}
+
+const missedDeleteAdvice = "repeat the Delete stage, or delete the resource in the cluster and "
+
+// checkOutdated adds the first outdated object that an account is not known to share with the others to its result.
+func (p *planner) checkOutdated(ctx context.Context, accounts []string, results []unrepeatableChanges) error {
 	var patched []*compare.DeployedObject
-	for _, o := range outdated {
+	for _, o := range p.outdated {
 		if o.MayBeCurrent {
 			patched = append(patched, &compare.DeployedObject{Object: o.Object})
 		}
@@ -38,21 +75,26 @@ func (p *planner) findOutdatedKeys(ctx context.Context, accounts []string,
 				variants[i][d.Object.Key] = newVariant(d.Changes, p.valueReplacer(ctx, accounts[i]))
 			}
 		})
-	keys := make([]string, len(accounts))
-	for _, o := range slices.Backward(outdated) {
-		literals, templates := map[digest]bool{}, map[digest]bool{}
+	for _, o := range p.outdated {
+		literals, templates, count := map[digest]bool{}, map[digest]bool{}, 0
 		for i := range accounts {
 			if v, found := variants[i][o.Key]; found {
-				literals[v.literal], templates[v.template] = true, true
+				literals[v.literal], templates[v.template], count = true, true, count+1
 			}
 		}
 		for i := range accounts {
-			if _, found := variants[i][o.Key]; !found || len(literals) > 1 && len(templates) > 1 {
-				keys[i] = o.Key
+			switch _, found := variants[i][o.Key]; {
+			case !found || len(literals) > 1 && len(templates) > 1:
+				if len(results[i].outOfSync) == 0 {
+					results[i].outOfSync = []OutOfSyncObject{{Key: o.Key, ProblemCode: reasoncode.Outdated,
+						Problem: "skipped: its stored state is outdated"}}
+				}
+			case count == len(p.members):
+				results[i].shared = append(results[i].shared, o)
 			}
 		}
 	}
-	return keys, err
+	return err
 }
 
 type digest = [sha256.Size]byte

@@ -2,8 +2,10 @@ package syncer
 
 import (
 	"context"
+	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
+	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
@@ -14,7 +16,29 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file orders the automatic syncs of groups that share a member. The later deploy wins, not the faster sync.
+// This file orders the deploys of groups that share a member. The later deploy wins, not the faster sync.
+
+// withoutReplaced removes the gaps in a group's record for which the member has received a later deploy of another
+// group. The member is then no more behind than one that received both deploys.
+func withoutReplaced(gaps []delivery.Gap, c delivery.Cluster, own *cachedRecord,
+	records map[string]*cachedRecord) []delivery.Gap {
+	if len(gaps) == 0 {
+		return nil
+	}
+	for _, other := range records {
+		if other == own || !other.HasMember(c) {
+			continue
+		}
+		gaps = slices.DeleteFunc(gaps, func(gap delivery.Gap) bool {
+			// The time of a scale, a patch or a delete is not recorded.
+			return gap.Kind == delivery.Missed && !gap.IsScaled && !gap.IsOutdated &&
+				slices.ContainsFunc(desired.EquivalentKeys(gap.Key), func(key string) bool {
+					return other.ReceivedVersion(c, key).DeployedAt > gap.DeployedAt
+				})
+		})
+	}
+	return gaps
+}
 
 // findLaterDeploys returns the missed objects of which another group of the member has deployed another version since.
 func (c *peerCheck) findLaterDeploys(ctx context.Context,

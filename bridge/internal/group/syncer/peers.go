@@ -4,226 +4,78 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync/atomic"
-	"time"
-
-	"golang.org/x/sync/singleflight"
+	"sync"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
-	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file has the rule for automatic syncs: they copy only what the group's other members verifiably run now.
+// This file finds out whether the peers of an object still run it. They are the connected members that have received
+// it. A peer that cannot be read is ignored.
 
-// peerCheckTTL is how long the result of a check allows a member to be changed.
-const peerCheckTTL = 10 * time.Second
-
-// peerCheck compares what the members of an automatic sync have missed with the live objects of their peers. The peers
-// of an object are the members that have received it.
-type peerCheck struct {
+// peerSurvey compares objects with the live objects of their peers.
+type peerSurvey struct {
 	*planner
 
-	// missed has the objects that each member has missed, of the applications that the sync covers there.
-	missed map[string][]*compare.DeployedObject
-	// peers lists the connected members that have received an object, and objectsByPeer has those objects.
-	peers         []string
-	objectsByPeer [][]*compare.DeployedObject
+	// runs reports whether a peer that was read still runs the object.
+	runs func(peer string, d compare.Difference) bool
+	// needsOnePeer stops reading an object once a peer runs it.
+	needsOnePeer bool
 
-	refresh singleflight.Group
-	latest  atomic.Pointer[peerResult]
+	mu          sync.Mutex
+	isConfirmed map[*compare.DeployedObject]bool
+	// differing lists the peers that have changed or deleted an object.
+	differing map[*compare.DeployedObject][]string
 }
 
-type peerResult struct {
-	// problems has an entry for each object that the peers do not confirm.
-	problems  map[*compare.DeployedObject]rollout.Problem
-	expiresAt time.Time
-}
-
-// applicationOf identifies the objects that are synced either together or not at all. An object that was deployed
-// without Spinnaker has no application, and belongs with the other objects of its deploy.
-func applicationOf(o *compare.DeployedObject) string {
-	return cmp.Or(o.Application(), o.RolloutID())
-}
-
-// applyPeerCheck skips the items that must not be copied, and returns the function that repeats the check.
-func (p *planner) applyPeerCheck(ctx context.Context, accounts []string,
-	items [][]*item) (admit func(context.Context, string) rollout.Problem, err error) {
-	c := p.newPeerCheck()
-	for i := 0; i < len(accounts) && err == nil; i++ {
-		err = c.skipUnconfirmed(ctx, accounts[i], items[i])
+func (s *peerSurvey) read(ctx context.Context, objects []*compare.DeployedObject) error {
+	s.isConfirmed, s.differing = map[*compare.DeployedObject]bool{}, map[*compare.DeployedObject][]string{}
+	names := make([]string, len(s.clusters))
+	for i, cluster := range s.clusters {
+		names[i] = cluster.Name
 	}
-	return func(ctx context.Context, account string) rollout.Problem {
-		return c.admit(ctx, account, items[slices.Index(accounts, account)])
-	}, err
-}
-
-func (p *planner) newPeerCheck() *peerCheck {
-	objects := slices.Concat(p.objects, p.outdated)
-	c, isMissed := &peerCheck{planner: p, missed: map[string][]*compare.DeployedObject{}}, map[string]bool{}
-	for account := range p.claim.gaps {
-		isCovered := map[string]bool{}
-		for _, o := range p.objectsOf(account) {
-			isCovered[applicationOf(o)] = true
+	return s.Comparer.CheckEach(ctx, s.spec, names, func(i int) []*compare.DeployedObject {
+		if len(s.Comparer.Pool.AgentProcessIDs(names[i])) == 0 {
+			return nil
 		}
-		for _, o := range objects {
-			if _, hasGap := p.gaps[account][o.Key]; hasGap && isCovered[applicationOf(o)] {
-				c.missed[account], isMissed[o.Key] = append(c.missed[account], o), true
-			}
-		}
-	}
-	for _, cluster := range p.clusters {
-		received := slices.DeleteFunc(slices.Clone(objects), func(o *compare.DeployedObject) bool {
-			return !isMissed[o.Key] || findUncheckable(o).ReasonCode != "" || !p.record.IsCurrent(cluster, o.Key)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return slices.DeleteFunc(slices.Clone(objects), func(o *compare.DeployedObject) bool {
+			return s.needsOnePeer && s.isConfirmed[o] || !s.record.IsCurrent(s.clusters[i], o.Key)
 		})
-		if len(received) > 0 && len(p.Comparer.Pool.AgentProcessIDs(cluster.Name)) > 0 {
-			c.peers, c.objectsByPeer = append(c.peers, cluster.Name), append(c.objectsByPeer, received)
+	}, func(i int, d compare.Difference) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		switch {
+		case d.Action == diff.Unknown:
+		case s.runs(names[i], d):
+			s.isConfirmed[d.Object] = true
+		default:
+			s.differing[d.Object] = append(s.differing[d.Object], names[i])
 		}
-	}
-	return c
-}
-
-// findUncheckable returns why the desired state does not show what the peers should run.
-func findUncheckable(o *compare.DeployedObject) rollout.Problem {
-	switch {
-	case o.Problem != "":
-		return rollout.Problemf(reasoncode.Outdated, "the stored state of %s is outdated", formatKey(o.Key))
-	case !o.HasKnownValues():
-		return rollout.Problemf(reasoncode.ValuesNotDeployed, "the values of the deploy of %s were not recorded",
-			formatKey(o.Key))
-	}
-	return rollout.Problem{}
-}
-
-// findProblems returns why a member must not get an application, by application.
-func (c *peerCheck) findProblems(ctx context.Context, account string) (map[string]rollout.Problem, error) {
-	_, err, _ := c.refresh.Do("", func() (any, error) {
-		if last := c.latest.Load(); last != nil && time.Now().Before(last.expiresAt) {
-			return nil, nil
-		}
-		problems, err := c.readPeers(ctx)
-		if err == nil {
-			c.latest.Store(&peerResult{problems: problems, expiresAt: time.Now().Add(peerCheckTTL)})
-		}
-		return nil, err
 	})
-	if err != nil {
-		return nil, err
-	}
-	problems, result := map[string]rollout.Problem{}, c.latest.Load()
-	for _, o := range c.missed[account] {
-		problems[applicationOf(o)] = cmp.Or(problems[applicationOf(o)], result.problems[o])
-	}
-	return problems, nil
 }
 
-// admit implements deploy.SyncRequest.Admit, because a release can be withdrawn while an earlier wave soaks.
-func (c *peerCheck) admit(ctx context.Context, account string, items []*item) rollout.Problem {
-	problems, err := c.findProblems(ctx, account)
-	if err != nil {
-		return rollout.Problemf(reasoncode.NoMemberAvailable, "the other members cannot be checked: %s", err)
-	}
-	for _, it := range items {
-		if problem := problems[applicationOf(it.Object)]; it.problem.ReasonCode == "" && problem.ReasonCode != "" {
-			return problem
-		}
-	}
-	return rollout.Problem{}
-}
-
-// readPeers confirms each object that at least one peer runs, and that no readable peer lacks or has changed.
-func (c *peerCheck) readPeers(ctx context.Context) (map[*compare.DeployedObject]rollout.Problem, error) {
-	actions := make([][]diff.Action, len(c.peers))
-	err := c.Comparer.CheckEach(ctx, c.spec, c.peers,
-		func(i int) []*compare.DeployedObject { return c.objectsByPeer[i] },
-		func(i int, d compare.Difference) {
-			if d.Action == diff.Updated && len(d.Writes) > 0 &&
-				!slices.ContainsFunc(d.Writes, func(w diff.Write) bool { return !w.IsRestart }) {
-				d.Action = diff.Unchanged
-			}
-			actions[i] = append(actions[i], d.Action)
-		})
-	if err != nil {
-		return nil, err
-	}
-	isConfirmed, differing := map[*compare.DeployedObject]bool{}, map[*compare.DeployedObject][]string{}
-	for i, peer := range c.peers {
-		for n, action := range actions[i] {
-			if o := c.objectsByPeer[i][n]; action == diff.Unchanged {
-				isConfirmed[o] = true
-			} else if action != diff.Unknown {
-				differing[o] = append(differing[o], peer)
-			}
-		}
-	}
-	// Read this last, because the agent of a peer may have revealed the restore.
-	restoredAt, err := c.Comparer.DesiredState.RestoredAt(ctx)
-	problems := map[*compare.DeployedObject]rollout.Problem{}
-	for _, objects := range c.missed {
-		for _, o := range objects {
-			problems[o] = cmp.Or(findUncheckable(o), c.findFailedVerification(o),
-				describePeers(o, differing[o], isConfirmed[o], c.record.PredatesRestore(o.Version(), restoredAt)))
-		}
-	}
-	return problems, err
-}
-
-func (c *peerCheck) findFailedVerification(o *compare.DeployedObject) rollout.Problem {
-	if !c.record.HasFailedEverywhere(o.Key) {
+// findDisagreement returns a problem if a peer has changed or deleted an object.
+func (s *peerSurvey) findDisagreement(o *compare.DeployedObject) rollout.Problem {
+	peers := s.differing[o]
+	if len(peers) == 0 {
 		return rollout.Problem{}
 	}
-	return rollout.Problemf(reasoncode.VerificationFailed, "no member has passed the verification of %s",
-		formatKey(o.Key))
+	return rollout.Problemf(reasoncode.MembersDisagree, "%s was changed or deleted in %s", formatKey(o.Key),
+		english.AndMore(slices.Min(peers), len(peers)-1))
 }
 
-func describePeers(o *compare.DeployedObject, differing []string, isConfirmed, predatesRestore bool) rollout.Problem {
-	switch name := formatKey(o.Key); {
-	case predatesRestore:
-		return rollout.Problemf(reasoncode.DatabaseRestored, "the database was restored after the deploy of %s", name)
-	case len(differing) > 0:
-		return rollout.Problemf(reasoncode.MembersDisagree, "%s was changed or deleted in %s", name,
-			english.AndMore(differing[0], len(differing)-1))
-	case !isConfirmed:
-		return rollout.Problemf(reasoncode.NoMemberAvailable, "no other member that runs %s can be read", name)
-	}
-	return rollout.Problem{}
+// hasOnlyWrites reports whether a live object has its manifest and nothing more, apart from the writes that isHarmless
+// accepts.
+func hasOnlyWrites(d compare.Difference, isHarmless func(diff.Write) bool) bool {
+	return !d.HasAdditions && (d.Action == diff.Unchanged || d.Action == diff.Updated && len(d.Writes) > 0 &&
+		!slices.ContainsFunc(d.Writes, func(w diff.Write) bool { return !isHarmless(w) }))
 }
 
-// skipUnconfirmed skips the items of one member whose application has an object that must not be copied.
-func (c *peerCheck) skipUnconfirmed(ctx context.Context, account string, items []*item) error {
-	problems, err := c.findProblems(ctx, account)
-	if err != nil {
-		return err
-	}
-	superseded, err := c.findLaterDeploys(ctx, account)
-	if err != nil {
-		return err
-	}
-	for _, o := range c.missed[account] {
-		name := applicationOf(o)
-		problems[name] = cmp.Or(problems[name], superseded[o], c.findMemberObstacle(ctx, account, o))
-	}
-	for _, it := range items {
-		if problem := problems[applicationOf(it.Object)]; it.problem.ReasonCode == "" && problem.ReasonCode != "" {
-			it.problem, c.claim.skipReason = problem, cmp.Or(c.claim.skipReason, problem.Reason)
-		}
-	}
-	return nil
-}
-
-// findMemberObstacle returns why a member must not get an object that its peers run.
-func (c *peerCheck) findMemberObstacle(ctx context.Context, account string,
-	o *compare.DeployedObject) rollout.Problem {
-	gap := c.gaps[account][o.Key]
-	if _, isClaimed := c.claim.gaps[account][o.Key]; !isClaimed && gap.Kind == delivery.Missed && gap.Hold.Code != "" {
-		return rollout.Problemf(reasoncode.Blocked, "%s of the same application is not synced", formatKey(o.Key))
-	}
-	// An override for a new member can be added only after the deploy, and the default may be wrong for that member.
-	if name := c.Comparer.DesiredState.FindNewOverride(ctx, c.spec, o.Object, account); name != "" && !gap.WasTargeted {
-		return rollout.Problemf(reasoncode.ValuesNotDeployed, "its override of the value %q has not been deployed", name)
-	}
-	return rollout.Problem{}
-}
+// applicationOf identifies the objects that are copied either together or not at all. An object that was deployed
+// without Spinnaker has no application, and belongs with the other objects of its deploy.
+func applicationOf(o *compare.DeployedObject) string { return cmp.Or(o.Application(), o.RolloutID()) }

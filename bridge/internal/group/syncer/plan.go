@@ -20,6 +20,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
+const overwriteAdvice = `deploy the version that you want, or run "fairlead group sync" with --overwrite`
+
 // planner decides what one sync applies.
 type planner struct {
 	*Syncer
@@ -137,6 +139,7 @@ func (p *planner) findItems(ctx context.Context, accounts []string) ([][]*item, 
 		for _, it := range items[i] {
 			it.problem = cmp.Or(it.problem, p.findUnknownJobs(it))
 		}
+		skipUsersOfOtherVersions(items[i])
 		if !p.overwrite {
 			p.skipNewer(items[i], p.gaps[account])
 		}
@@ -154,6 +157,9 @@ func findObstacle(d compare.Difference) rollout.Problem {
 	case d.HasEarlierValues && d.Step.Manifest.IsVersioned(): // Running pods may use the version.
 		return rollout.Problemf(reasoncode.VersionConflict,
 			"the values have changed since this version was deployed; deploy again to create a new version")
+	case d.IsOtherVersion:
+		return rollout.Problemf(reasoncode.VersionConflict,
+			"this version already exists with different content; deploy again to create a new version")
 	case len(d.Unrepaired) > 0 && len(d.Unrepaired) >= len(d.Writes):
 		return unrepairedProblem(d.Unrepaired[0].Field)
 	}
@@ -165,10 +171,22 @@ func unrepairedProblem(field string) rollout.Problem {
 		"an apply does not repair %s; edit the resource in the cluster, or delete it there and sync again", field)
 }
 
+// skipUsersOfOtherVersions skips the items of one member that would use a version with the wrong content.
+func skipUsersOfOtherVersions(items []*item) {
+	for _, version := range items {
+		for i := 0; version.IsOtherVersion && i < len(items); i++ {
+			if it, ref := items[i], version.Step.Ref; it.Step.Ref.Namespace == ref.Namespace &&
+				it.Object.Mentions(ref.Name) {
+				it.problem = cmp.Or(it.problem, rollout.Problemf(reasoncode.Blocked,
+					"skipped: it uses %s; deploy again", formatKey(version.Object.Key)))
+			}
+		}
+	}
+}
+
 // skipNewer skips the items of one member that may be newer than the desired state. It also skips the updates of the
 // same release, because the newer object may depend on their current versions.
 func (p *planner) skipNewer(items []*item, gaps map[string]delivery.Gap) {
-	const advice = `deploy the version that you want, or run "fairlead group sync" with --overwrite`
 	skipped := map[string]string{}
 	for _, it := range items {
 		if it.problem.ReasonCode != "" || it.Action == diff.Unchanged {
@@ -184,13 +202,14 @@ func (p *planner) skipNewer(items []*item, gaps map[string]delivery.Gap) {
 			code, reason = it.findManualChange(gap)
 		}
 		if code != "" {
-			it.problem, skipped[it.release()] = rollout.Problemf(code, "skipped: %s; %s", reason, advice), it.Object.Key
+			it.problem = rollout.Problemf(code, "skipped: %s; %s", reason, overwriteAdvice)
+			skipped[it.release()] = it.Object.Key
 		}
 	}
 	for _, it := range items {
 		if key := skipped[it.release()]; key != "" && it.problem.ReasonCode == "" && it.Action == diff.Updated {
 			it.problem = rollout.Problemf(reasoncode.Blocked, "skipped with %s of the same release; %s", formatKey(key),
-				advice)
+				overwriteAdvice)
 		}
 	}
 }

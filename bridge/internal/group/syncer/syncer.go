@@ -64,7 +64,7 @@ type Result struct {
 type AccountResult struct {
 	Account string
 	// OutOfSyncObjects lists the objects that differed from the desired state or were not checked. It has the
-	// first outdated object in which the account may differ from the others.
+	// first outdated object in which the account may differ from the others, and the objects whose delete it missed.
 	OutOfSyncObjects []OutOfSyncObject
 }
 
@@ -109,11 +109,14 @@ func (sy *Syncer) sync(ctx context.Context, visible registry.Visibility, r Reque
 	if err != nil {
 		return Result{}, err
 	}
-	outdatedKeys := make([]string, len(items))
 	if r.claim != nil {
 		req.Admit, err = p.applyPeerCheck(ctx, req.Members, items)
-	} else if len(p.outdated) > 0 {
-		outdatedKeys, err = p.findOutdatedKeys(ctx, req.Members, p.outdated)
+	} else if !r.Overwrite {
+		err = p.skipWithdrawn(ctx, items)
+	}
+	var unrepeatable []unrepeatableChanges
+	if err == nil {
+		unrepeatable, err = p.checkUnrepeatable(ctx, req.Members)
 	}
 	for i := 0; i < len(items) && err == nil; i++ {
 		req.Plans[req.Members[i]], err = p.planMember(ctx, items[i], req.ID)
@@ -132,11 +135,11 @@ func (sy *Syncer) sync(ctx context.Context, visible registry.Visibility, r Reque
 		err = sy.checkApplied(ctx, req, items)
 	}
 	if !r.DryRun && err == nil {
-		if err = p.recordDeliveries(ctx, req, items, outcome); err == nil && r.claim != nil {
+		if err = p.recordDeliveries(ctx, req, items, unrepeatable, outcome); err == nil && r.claim != nil {
 			r.claim.isRecorded = true
 		}
 	}
-	return p.newResult(req.Members, items, outdatedKeys, outcome), cmp.Or(err, ctx.Err())
+	return p.newResult(req.Members, items, unrepeatable, outcome), cmp.Or(err, ctx.Err())
 }
 
 // setProblems sets the problem of each item that the rollout did not repair. It uses the redacted reasons, because the
@@ -192,7 +195,7 @@ func (sy *Syncer) checkApplied(ctx context.Context, req deploy.SyncRequest, item
 	})
 }
 
-func (p *planner) newResult(accounts []string, items [][]*item, outdatedKeys []string,
+func (p *planner) newResult(accounts []string, items [][]*item, unrepeatable []unrepeatableChanges,
 	outcome deploy.SyncOutcome) Result {
 	r := Result{ObjectCount: len(p.objects) + len(p.outdated), OutdatedCauses: map[string]string{}}
 	if r.Error = outcome.ErrorMessage; r.Error != "" {
@@ -208,10 +211,7 @@ func (p *planner) newResult(accounts []string, items [][]*item, outdatedKeys []s
 				Differs: it.Action == diff.Updated, Unverified: it.Action == diff.Unchanged, Problem: it.problem.Reason,
 				ProblemCode: it.problem.ReasonCode})
 		}
-		if outdatedKeys[i] != "" {
-			objects = append(objects, OutOfSyncObject{Key: outdatedKeys[i], ProblemCode: reasoncode.Outdated,
-				Problem: "skipped: its stored state is outdated"})
-		}
+		objects = append(objects, unrepeatable[i].outOfSync...)
 		r.Accounts = append(r.Accounts, AccountResult{Account: account, OutOfSyncObjects: objects})
 	}
 	return r

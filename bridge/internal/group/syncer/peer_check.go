@@ -1,0 +1,184 @@
+package syncer
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/compare"
+	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
+
+// This file has the rule for automatic syncs: they copy only what the group's other members verifiably run now.
+
+// peerCheckTTL is how long the result of a check allows a member to be changed.
+const peerCheckTTL = 10 * time.Second
+
+// peerCheck decides which applications an automatic sync may copy to its members.
+type peerCheck struct {
+	*planner
+
+	// missed has the objects that each member has missed, of the applications that the sync covers there.
+	// missedAnywhere has the objects of all members.
+	missed         map[string][]*compare.DeployedObject
+	missedAnywhere []*compare.DeployedObject
+
+	refresh singleflight.Group
+	latest  atomic.Pointer[peerResult]
+}
+
+type peerResult struct {
+	// problems has an entry for each object that the peers do not confirm.
+	problems  map[*compare.DeployedObject]rollout.Problem
+	expiresAt time.Time
+}
+
+// applyPeerCheck skips the items that must not be copied, and returns the function that repeats the check.
+func (p *planner) applyPeerCheck(ctx context.Context, accounts []string,
+	items [][]*item) (admit func(context.Context, string) rollout.Problem, err error) {
+	c := p.newPeerCheck()
+	for i := 0; i < len(accounts) && err == nil; i++ {
+		err = c.skipUnconfirmed(ctx, accounts[i], items[i])
+	}
+	return func(ctx context.Context, account string) rollout.Problem {
+		return c.admit(ctx, account, items[slices.Index(accounts, account)])
+	}, err
+}
+
+func (p *planner) newPeerCheck() *peerCheck {
+	objects := slices.Concat(p.objects, p.outdated)
+	c, isMissed := &peerCheck{planner: p, missed: map[string][]*compare.DeployedObject{}}, map[string]bool{}
+	for account := range p.claim.gaps {
+		isCovered := map[string]bool{}
+		for _, o := range p.objectsOf(account) {
+			isCovered[applicationOf(o)] = true
+		}
+		for _, o := range objects {
+			if _, hasGap := p.gaps[account][o.Key]; hasGap && isCovered[applicationOf(o)] {
+				c.missed[account], isMissed[o.Key] = append(c.missed[account], o), true
+			}
+		}
+	}
+	c.missedAnywhere = slices.DeleteFunc(objects, func(o *compare.DeployedObject) bool { return !isMissed[o.Key] })
+	return c
+}
+
+// findUncheckable returns why the desired state does not show what the peers should run.
+func findUncheckable(o *compare.DeployedObject) rollout.Problem {
+	switch {
+	case o.Problem != "":
+		return rollout.Problemf(reasoncode.Outdated, "the stored state of %s is outdated", formatKey(o.Key))
+	case !o.HasKnownValues():
+		return rollout.Problemf(reasoncode.ValuesNotDeployed, "the values of the deploy of %s were not recorded",
+			formatKey(o.Key))
+	}
+	return rollout.Problem{}
+}
+
+// findProblems returns why a member must not get an application, by application.
+func (c *peerCheck) findProblems(ctx context.Context, account string) (map[string]rollout.Problem, error) {
+	_, err, _ := c.refresh.Do("", func() (any, error) {
+		if last := c.latest.Load(); last != nil && time.Now().Before(last.expiresAt) {
+			return nil, nil
+		}
+		problems, err := c.readPeers(ctx)
+		if err == nil {
+			c.latest.Store(&peerResult{problems: problems, expiresAt: time.Now().Add(peerCheckTTL)})
+		}
+		return nil, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	problems, result := map[string]rollout.Problem{}, c.latest.Load()
+	for _, o := range c.missed[account] {
+		problems[applicationOf(o)] = cmp.Or(problems[applicationOf(o)], result.problems[o])
+	}
+	return problems, nil
+}
+
+// admit implements deploy.SyncRequest.Admit, because a release can be withdrawn while an earlier wave soaks.
+func (c *peerCheck) admit(ctx context.Context, account string, items []*item) rollout.Problem {
+	problems, err := c.findProblems(ctx, account)
+	if err != nil {
+		return rollout.Problemf(reasoncode.NoMemberAvailable, "the other members cannot be checked: %s", err)
+	}
+	for _, it := range items {
+		if problem := problems[applicationOf(it.Object)]; it.problem.ReasonCode == "" && problem.ReasonCode != "" {
+			return problem
+		}
+	}
+	return rollout.Problem{}
+}
+
+// readPeers confirms each object that at least one peer runs, and that no readable peer lacks or has changed.
+func (c *peerCheck) readPeers(ctx context.Context) (map[*compare.DeployedObject]rollout.Problem, error) {
+	survey := peerSurvey{planner: c.planner, runs: func(_ string, d compare.Difference) bool {
+		return hasOnlyWrites(d, func(w diff.Write) bool { return w.IsRestart })
+	}}
+	if err := survey.read(ctx, slices.DeleteFunc(slices.Clone(c.missedAnywhere), func(o *compare.DeployedObject) bool {
+		return findUncheckable(o).ReasonCode != ""
+	})); err != nil {
+		return nil, err
+	}
+	// Read this last, because the agent of a peer may have revealed the restore.
+	restoredAt, err := c.Comparer.DesiredState.RestoredAt(ctx)
+	problems := map[*compare.DeployedObject]rollout.Problem{}
+	for _, o := range c.missedAnywhere {
+		problem := survey.findDisagreement(o)
+		switch name := formatKey(o.Key); {
+		case c.record.HasFailedEverywhere(o.Key):
+			problem = rollout.Problemf(reasoncode.VerificationFailed, "no member has passed the checks of %s", name)
+		case c.record.PredatesRestore(o.Version(), restoredAt):
+			problem = rollout.Problemf(reasoncode.DatabaseRestored, "the database was restored after the deploy of %s",
+				name)
+		case problem.ReasonCode == "" && !survey.isConfirmed[o]:
+			problem = rollout.Problemf(reasoncode.NoMemberAvailable, "no other member that runs %s can be read", name)
+		}
+		problems[o] = cmp.Or(findUncheckable(o), problem)
+	}
+	return problems, err
+}
+
+// skipUnconfirmed skips the items of one member whose application has an object that must not be copied.
+func (c *peerCheck) skipUnconfirmed(ctx context.Context, account string, items []*item) error {
+	problems, err := c.findProblems(ctx, account)
+	if err != nil {
+		return err
+	}
+	superseded, err := c.findLaterDeploys(ctx, account)
+	if err != nil {
+		return err
+	}
+	for _, o := range c.missed[account] {
+		name := applicationOf(o)
+		problems[name] = cmp.Or(problems[name], superseded[o], c.findMemberObstacle(ctx, account, o))
+	}
+	for _, it := range items {
+		if problem := problems[applicationOf(it.Object)]; it.problem.ReasonCode == "" && problem.ReasonCode != "" {
+			it.problem, c.claim.skipReason = problem, cmp.Or(c.claim.skipReason, problem.Reason)
+		}
+	}
+	return nil
+}
+
+// findMemberObstacle returns why a member must not get an object that its peers run.
+func (c *peerCheck) findMemberObstacle(ctx context.Context, account string,
+	o *compare.DeployedObject) rollout.Problem {
+	gap := c.gaps[account][o.Key]
+	if _, isClaimed := c.claim.gaps[account][o.Key]; !isClaimed && gap.Kind == delivery.Missed && gap.Hold.Code != "" {
+		return rollout.Problemf(reasoncode.Blocked, "%s of the same application is not synced", formatKey(o.Key))
+	}
+	// An override for a new member can be added only after the deploy, and the default may be wrong for that member.
+	if name := c.Comparer.DesiredState.FindNewOverride(ctx, c.spec, o.Object, account); name != "" && !gap.WasTargeted {
+		return rollout.Problemf(reasoncode.ValuesNotDeployed, "its override of the value %q has not been deployed", name)
+	}
+	return rollout.Problem{}
+}
