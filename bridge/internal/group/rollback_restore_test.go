@@ -3,6 +3,8 @@ package group
 import (
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 )
 
 func TestAutoRollback_KeepsRolloutThatRanDuringRestoredBackup(t *testing.T) {
@@ -16,5 +18,31 @@ func TestAutoRollback_KeepsRolloutThatRanDuringRestoredBackup(t *testing.T) {
 		w.restoredAt = time.Now().UnixMilli()
 		w.runRollbacks(t, time.Hour)
 		w.expect(t, webKey, "2 2 2", imageField)
+	})
+}
+
+func TestWaitingRollback_NeedsUserAfterRestore(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		s := deployStage(applyWeb("2"))
+		w.mustRollOut(t, s)
+		w.setOutage("shop-02", agentDisconnected)
+		w.rollBack(t, restore.RollbackOptions{})
+		restoreBackup := w.backUpDatabase()
+		w.setOutage("shop-02", noOutage)
+		w.runRollbacks(t, time.Minute)
+		w.mustRollOut(t, deployStage(applyWeb("2")))
+		restoreBackup()
+		w.restoredAt = time.Now().UnixMilli()
+		w.runRollbacks(t, time.Hour)
+		w.expect(t, webKey, "2 2 2", imageField)
+		w.expectIncomplete(t, 0, 1)
+		expectText(t, w.storedRollback(s.id).Message(), "the database was restored")
+
+		w.setOutage("shop-02", agentDisconnected)
+		w.rollBack(t, restore.RollbackOptions{RolloutID: s.id})
+		w.setOutage("shop-02", noOutage)
+		w.runRollbacks(t, time.Minute)
+		w.expectIncomplete(t, 0, 0)
 	})
 }

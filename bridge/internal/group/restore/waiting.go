@@ -109,7 +109,12 @@ func (rs *Restorer) review(ctx context.Context, id string) error {
 	if err := r.findLaterChanges(ctx, available); err != nil {
 		return err
 	}
-	if report := existing.Summary.Rollback; r.revise(report, available) {
+	// Read this last, because the agent of an available member may have revealed the restore.
+	restoredAt, err := rs.DesiredState.RestoredAt(ctx)
+	if err != nil {
+		return err
+	}
+	if report := existing.Summary.Rollback; r.revise(report, available, restoredAt) {
 		rs.Log.Warn("incomplete rollback updated", "group", target.Row.Group, "rollout", id, "result", report.Message())
 		return rs.Journal.ReviseReport(ctx, existing.Row, report)
 	}
@@ -130,11 +135,12 @@ func (rs *Restorer) review(ctx context.Context, id string) error {
 }
 
 // revise updates the members whose result has changed without another attempt, and reports whether there are any.
-func (r *reviewer) revise(report *rollback.Report, available []string) (hasChanged bool) {
+func (r *reviewer) revise(report *rollback.Report, available []string, restoredAt int64) (hasChanged bool) {
 	if row := r.existing.Row; row.StopCode == reasoncode.Aborted { // The abort arrived just before the last save.
 		report.Abort(row.StopReason)
 		return true
 	}
+	requestedAt := r.existing.Row.StartedAt + (report.WaitLimit - rollback.WaitTimeout).Milliseconds()
 	for i := range report.Members {
 		m := &report.Members[i]
 		switch other := r.otherRollbacks[m.OtherRolloutID].FindMember(m.Name); {
@@ -148,6 +154,10 @@ func (r *reviewer) revise(report *rollback.Report, available []string) (hasChang
 		case m.IsWaiting && r.existing.Row.Age > report.WaitLimit:
 			m.EndWait(reasoncode.Timeout, fmt.Sprintf("%s; stopped waiting after %.0f hours",
 				cmp.Or(m.Reason, "the agent is not connected"), rollback.WaitTimeout.Hours()))
+			hasChanged = true
+		case m.IsWaiting && restoredAt > 0 && requestedAt <= restoredAt:
+			m.EndWait(reasoncode.DatabaseRestored,
+				"the database was restored, so the release may have been deployed again; stopped waiting")
 			hasChanged = true
 		case m.AwaitsRollout && !r.isOtherRunning && !r.isBusy[m.Name] && !slices.Contains(available, m.Name):
 			m.AwaitsRollout, hasChanged = false, true
