@@ -152,7 +152,8 @@ func testRollbackAfterHotfix(f rollbackFixture) {
 	f.expect(f.t, "", dryRun, 1, "would be skipped", "would not be restored: "+account, "!was not rolled back")
 	f.rollBack(1, "skipped", "it was changed after the rollout: image by kubectl-set\n", "undo that change and run",
 		"; not restored: "+account+"\n", "!failed", "!web:hot")
-	f.expectDrift(1, "deployment/hotfix/web\n", "hot by kubectl-set", "3 of 4 resources unchanged")
+	// The release is withdrawn, so no advice may lead back to it.
+	f.expectDrift(6, "not checked: its last rollback is incomplete in "+account, "!--overwrite")
 
 	f.direct("", "set image deployment/web app=web:2")
 	f.rollBack(0, "rolled back 1 of 1", "!already")
