@@ -86,6 +86,10 @@ const (
 	MembersDisagree Code = "MembersDisagree"
 	// ValuesNotDeployed means that the member's values are not known to have been part of a deploy.
 	ValuesNotDeployed Code = "ValuesNotDeployed"
+	// ReleaseFailed means that the release that the member missed has failed its verification in the other members.
+	ReleaseFailed Code = "ReleaseFailed"
+	// FailedInOtherGroup means that the release that the member missed has failed its verification in another group.
+	FailedInOtherGroup Code = "FailedInOtherGroup"
 	// DatabaseRestored means that the database was restored from a backup.
 	DatabaseRestored Code = "DatabaseRestored"
 )

@@ -144,6 +144,20 @@ func TestBehind_CountsMissedScalePatchAndDelete(t *testing.T) {
 	})
 }
 
+func TestBehind_CountsMissedDeleteOfResourceFromElsewhere(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.rollOutWithout(t, "shop-02", newStage("Delete", inNamespace("delete deployment/web --ignore-not-found")))
+		w.expectBehind(t, "- - -")
+		w.kubectl("*", applyWeb("1"))
+		w.rollOutWithout(t, "shop-02", newStage("Delete", inNamespace("delete deployment/web")))
+		w.expectBehind(t, "- - NotDeleted")
+		w.expectSync(t, "- - NotDeleted")
+		w.rollBack(t, restore.RollbackOptions{})
+		w.expect(t, webKey, "1 1 1", imageField)
+		w.expectBehind(t, "- - -")
+	})
+}
+
 func TestBehind_IgnoresEarlierVersions(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.deployWithout(t, "shop-01", applyCommand(versioned(configMap("a", "1"), "v000")))

@@ -26,7 +26,7 @@ func TestVerificationStage_FailureKeepsReleaseFromOtherMembers(t *testing.T) {
 				t.Errorf("changed %v, want no part of the release to be copied", w.changed)
 			}
 			want := map[string]string{"shop-00": "VerificationFailed NotVerified", "shop-01": "NotVerified VerificationFailed"}
-			w.expectBehind(t, want[failing]+" VerificationFailed VerificationFailed", "has not passed the verification of")
+			w.expectBehind(t, want[failing]+" ReleaseFailed ReleaseFailed", "has not passed the verification of")
 			expectText(t, w.sync(t).Error, "verification job smoke-")
 			w.intercept = nil
 			w.sync(t)
@@ -42,7 +42,7 @@ func TestVerificationStage_FailureLastsUntilSameJobsPass(t *testing.T) {
 		w.deployWithout(t, "shop-02", applyWeb("2"))
 		expectText(t, w.rollOut(t, jobStage("smoke", failingImage)), "verification job smoke-")
 	}
-	const failed = "VerificationFailed NotVerified VerificationFailed"
+	const failed = "VerificationFailed NotVerified ReleaseFailed"
 	runWithFixture(t, "another Job passes", func(t *testing.T, w *fixture) {
 		deployAndFail(t, w)
 		w.mustRollOut(t, jobStage("load", "1"))
@@ -112,7 +112,7 @@ func TestVerificationStage_BelongsToLastDeployOfItsApplication(t *testing.T) {
 		w.syncAutomatically(t, time.Hour)
 		w.expect(t, "deployment/n/api", "1 1 1 1", imageField)
 		w.expect(t, "deployment/n/worker", "1 1 1 -", imageField)
-		w.expectBehind(t, "VerificationFailed NotVerified NotVerified VerificationFailed",
+		w.expectBehind(t, "VerificationFailed NotVerified NotVerified ReleaseFailed",
 			"verification of deployment/n/web;")
 	})
 }
@@ -127,5 +127,40 @@ func TestBehind_KeepsRolledBackReleaseOfFailedSync(t *testing.T) {
 		w.rollBack(t, restore.RollbackOptions{RolloutID: s.id})
 		w.expect(t, webKey, "1 1 2", imageField)
 		w.expectBehind(t, "- - RollbackIncomplete")
+	})
+}
+
+func TestVerificationStage_PassingRerunReleasesConnectedMember(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.deployWithout(t, "shop-02", applyCommand(configMap("a", "1")), applyWeb("1"))
+		expectText(t, w.rollOut(t, jobStage("smoke", failingImage)), "verification job smoke-")
+		failed := w.newestRollout(t).Target
+		w.syncAutomatically(t, time.Hour)
+		w.expect(t, webKey, "1 1 -", imageField)
+		w.mustRollOut(t, jobStage("smoke", "1"))
+		if passed := w.newestRollout(t).Target; passed != failed {
+			t.Errorf("got the targets %q and %q, want the same, so that the rerun resolves the warning", failed, passed)
+		}
+		w.syncAutomatically(t, time.Hour)
+		w.expect(t, webKey, "1 1 1", imageField)
+		w.expectBehind(t, "- - -")
+	})
+}
+
+func TestSyncOnConnect_SkipsReleaseThatFailedVerificationInOtherGroup(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.deployWithout(t, "shop-02", applyWeb("1"))
+		w.rollOutToOtherGroup(t, deployStage(applyWeb("1")), "shop-00")
+		s := jobStage("smoke", failingImage)
+		s.group = "other"
+		expectText(t, w.rollOut(t, s), "verification job smoke-")
+		w.syncAutomatically(t, time.Hour)
+		w.expect(t, webKey, "1 1 -", imageField)
+		w.expectBehind(t, "- - FailedInOtherGroup", "another group")
+		w.expectAuditCount(t, 1)
+
+		w.deployWithout(t, "shop-02", applyWeb("2"))
+		w.syncAutomatically(t, time.Hour)
+		w.expect(t, webKey, "2 2 2", imageField)
 	})
 }

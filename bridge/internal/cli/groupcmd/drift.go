@@ -59,5 +59,5 @@ func printDriftAdvice(w io.Writer, request *adminv1.GetGroupDriftRequest) {
 	}
 	fmt.Fprintf(w, "To restore the last deployed state, run \"%s --overwrite\".\n", command)
 	fmt.Fprintln(w, "Without --overwrite, a sync keeps the edits and deploys that are newer than that state.")
-	fmt.Fprintln(w, "If they are a hotfix, deploy it through the group instead.")
+	fmt.Fprintln(w, "To keep them in all clusters, deploy them through the group.")
 }

@@ -42,5 +42,5 @@ func (c *memberComparison) checkDeleted(o *DeployedObject) diff.Result {
 	case live == nil:
 		return diff.Result{Action: diff.Unchanged}
 	}
-	return diff.Result{Action: diff.Updated, Note: "still exists, although the group deleted it"}
+	return diff.Result{Action: diff.Updated, Note: "missed its deletion, which no sync repeats"}
 }

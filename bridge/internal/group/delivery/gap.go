@@ -62,7 +62,7 @@ func (r *Record) Gaps(c Cluster, inUse map[string]bool) (gaps []Gap) {
 		case e == nil, e.DeployerID == "" && !e.has(slot, lacksManifest|missedScale):
 			gap.Kind = Unknown
 		default:
-			gap.Hold, gap.DeployerID, gap.WrittenAt = e.hold(slot), e.DeployerID, e.writtenAt(slot)
+			gap.Hold, gap.DeployerID, gap.WrittenAt = r.activeHold(e, slot), e.DeployerID, e.writtenAt(slot)
 		}
 		// A sync applies only the newest version, even if its rollout has not succeeded.
 		gap.IsOutdated = gap.IsOutdated || r.newerVersions[key] == attemptedVersion && !inUse[key]

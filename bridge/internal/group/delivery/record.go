@@ -37,6 +37,8 @@ type Record struct {
 	newerVersions map[string]newerVersion
 	// newestKeys has the key of the newest deployed version of each versioned object, by versionedName.
 	newestKeys map[string]string
+	// hasFailedRelease is true if HasFailedEverywhere held for an object, other than an earlier version.
+	hasFailedRelease bool
 }
 
 // Cluster identifies a member. An account whose name now belongs to another cluster is a new member.
@@ -98,6 +100,9 @@ func (r *Record) Init(objects map[string]Object) {
 			r.newestKeys[versionedName(key, e)] = key
 		}
 	}
+	r.hasFailedRelease = slices.ContainsFunc(r.trackedKeys, func(key string) bool {
+		return r.newerVersions[key] != deployedVersion && r.HasFailedEverywhere(key)
+	})
 }
 
 // findSlot returns the slot of a member, or -1.

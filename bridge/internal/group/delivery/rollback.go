@@ -37,7 +37,10 @@ func (r *Record) Begin(keys []string, deployed map[string]bool, now time.Time) S
 // Restore records a complete rollback of an object, after its desired state was restored. restored is the set of
 // members that the rollback covered. keepsScale is true if a later scale stays in effect. Restore is idempotent.
 func (r *Record) Restore(s Snapshot, key string, restored map[string]bool, keepsScale bool) {
-	if s.Entries[key] == nil { // An older bridge ran the rollout.
+	if s.Entries[key] == nil { // An older bridge ran the rollout, or the group has not deployed the object.
+		if _, exists := r.objects[key]; !exists && r.Entries[key].isAbsent() {
+			delete(r.Entries, key)
+		}
 		return
 	}
 	undone, e := r.Entries[key], s.Entries[key].clone()

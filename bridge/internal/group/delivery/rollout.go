@@ -88,18 +88,15 @@ func (r *Record) RecordPatch(c Rollout, key string) {
 	})
 }
 
-// RecordDelete records that a rollout has deleted an object.
+// RecordDelete records that a rollout has deleted an object. If the group has not deployed the object, any member may
+// have it.
 func (r *Record) RecordDelete(c Rollout, key string, now time.Time) {
-	previous := r.Entries[key]
-	if previous == nil {
-		return
-	}
-	e := &Entry{AbsentSince: now}
+	previous, e := r.Entries[key], &Entry{AbsentSince: now}
 	r.Entries[key] = e
 	if isConfigVersion(key, previous) {
 		return
 	}
 	r.forEachMember(c, func(slot int, m rollout.Member) {
-		e.set(slot, received|stranded, !m.HasSucceeded() && previous.has(slot, received))
+		e.set(slot, received|stranded, !m.HasSucceeded() && (previous == nil || previous.has(slot, received)))
 	})
 }

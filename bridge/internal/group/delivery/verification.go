@@ -64,3 +64,12 @@ func (r *Record) HasFailedEverywhere(key string) bool {
 	return e != nil && slices.ContainsFunc(e.Flags, func(flags byte) bool { return flags&unverified != 0 }) &&
 		!slices.ContainsFunc(e.Flags, func(flags byte) bool { return flags&hasManifest != 0 })
 }
+
+// activeHold returns the hold of a member. A hold for the failed verification of other members ends with that failure.
+func (r *Record) activeHold(e *Entry, slot int) Hold {
+	h := e.hold(slot)
+	if h.Code == reasoncode.ReleaseFailed && !r.hasFailedRelease {
+		return Hold{}
+	}
+	return h
+}

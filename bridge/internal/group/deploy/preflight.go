@@ -214,9 +214,9 @@ func (pf *preflight) recordDeletions(step plan.Step, effects []*linkv1.Effect) {
 	for _, effect := range effects {
 		refs = append(refs, plan.Ref{Kind: step.Ref.Kind, Namespace: effect.GetNamespace(), Name: effect.GetName()})
 	}
-	for _, ref := range refs {
+	for i, ref := range refs {
 		if ref.Name != "" {
-			pf.detail.DeletedObjects[ref.Key()] = true
+			pf.detail.DeletedObjects[ref.Key()] = pf.detail.DeletedObjects[ref.Key()] || i > 0
 			plan.AddClaim(pf.detail.ClaimedObjects, ref.Key(), "")
 		}
 	}

@@ -209,5 +209,8 @@ func describePlan(ctx context.Context, p *plan.Plan) string {
 	}
 	main := max(0, slices.IndexFunc(steps, func(s plan.Step) bool { return s.Ref.IsWorkload() }))
 	_, _, target := operations.VerbAndTarget(ctx, steps[main].Op)
+	if step := steps[main]; step.Manifest.IsVerification() { // A rerun must have the same target.
+		target = strings.Replace(target, step.Ref.Name, step.VerificationRef().Name, 1)
+	}
 	return english.AndMore(target, len(steps)-1)
 }

@@ -213,9 +213,10 @@ func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) err
 		return err
 	}
 	s.mu.Lock()
-	deleted := slices.Sorted(maps.Keys(s.detail.DeletedObjects))
+	deleted := maps.Clone(s.detail.DeletedObjects)
 	s.mu.Unlock()
-	if err := update.Commit(ctx, s.id, state, steps, s.claimedObjects(), deleted); err != nil {
+	if err := update.Commit(ctx, s.id, state, steps, s.claimedObjects(),
+		slices.Sorted(maps.Keys(deleted))); err != nil {
 		return err
 	}
 	return update.RecordDeliveries(ctx, s.id, state, steps, deleted)

@@ -132,9 +132,10 @@ func (u *Update) Begin(ctx context.Context, keys []string) (Snapshot, error) {
 	return previous, err
 }
 
-// RecordDeliveries records which members got the changes that Commit has stored.
+// RecordDeliveries records which members got the changes that Commit has stored. deleted has the key of each
+// deleted object, and whether a member had it.
 func (u *Update) RecordDeliveries(ctx context.Context, rolloutID string, state rollout.State, steps []plan.Step,
-	deleted []string) error {
+	deleted map[string]bool) error {
 	var declarations []*linkv1.Account
 	all, _ := u.state.Directory.Accounts.List()
 	for _, m := range registry.MembersOf(u.Spec, all) {
@@ -151,8 +152,12 @@ func (u *Update) RecordDeliveries(ctx context.Context, rolloutID string, state r
 		return !glob.MatchAny(u.Spec.Accounts, name)
 	})
 	return u.state.UpdateDeliveries(ctx, u.Spec.Name, func(r *delivery.Record) {
-		for _, deletedKey := range deleted {
-			for _, key := range EquivalentKeys(deletedKey) {
+		for deletedKey, existed := range deleted {
+			keys := slices.DeleteFunc(EquivalentKeys(deletedKey), func(k string) bool { return r.Entries[k] == nil })
+			if len(keys) == 0 && existed && !RefOf(deletedKey).IsJobOrPod() {
+				keys = []string{deletedKey}
+			}
+			for _, key := range keys {
 				r.RecordDelete(c, key, time.Now())
 			}
 		}

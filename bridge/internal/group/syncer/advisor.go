@@ -131,7 +131,7 @@ func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap deli
 	case gap.Hold.Code != "":
 		return a.explainHold(gap.Hold, r.Claim)
 	case r.HasFailedEverywhere(gap.Key):
-		return a.explainHold(delivery.Hold{Code: reasoncode.VerificationFailed}, r.Claim)
+		return a.explainHold(delivery.Hold{Code: reasoncode.ReleaseFailed}, r.Claim)
 	case !a.spec.SyncOnConnect || gap.DeployerID == "":
 		return Lag{Code: reasoncode.Behind, Fix: a.runSync}
 	case r.PredatesRestore(gap.Version, a.restoredAt):
@@ -171,13 +171,16 @@ func (a advisor) explainHold(h delivery.Hold, claim delivery.Claim) Lag {
 	case h.Code == reasoncode.DatabaseRestored:
 		lag.Reason = "the database was restored, so that release may have been withdrawn"
 		lag.Fix = `see "fairlead group drift ` + group + `", then deploy again or ` + a.runSync
+	case h.Code == reasoncode.ReleaseFailed:
+		lag.Reason = "the release failed its verification in other members"
+		lag.Fix = `see "fairlead group show ` + group + `", then roll back, or fix the cause and ` + a.runSync
+	case h.Code == reasoncode.FailedInOtherGroup:
+		lag.Reason = "the release failed its verification in another group"
+		lag.Fix = `see "fairlead status", and deploy the version that you want`
 	case h.RolloutID != "":
 		lag.Reason = fmt.Sprintf("the last attempt did not succeed (%s)", h.Code)
 		lag.Fix = fmt.Sprintf(`see "fairlead group show %s --rollout %s", fix the cause, and %s`, group, h.RolloutID,
 			a.runSync)
-	case h.Code == reasoncode.VerificationFailed:
-		lag.Reason = "the release failed its verification in other members"
-		lag.Fix = `see "fairlead group show ` + group + `", then roll back, or fix the cause and ` + a.runSync
 	case h.Code == reasoncode.VersionConflict:
 		lag.Reason, lag.Fix = "a version of that name has other content there", "deploy again to create a new version"
 	case h.Code == reasoncode.ValuesNotDeployed:
@@ -196,7 +199,7 @@ func (a advisor) explainHold(h delivery.Hold, claim delivery.Claim) Lag {
 	case h.Code == reasoncode.Missing:
 		lag.Reason, lag.Fix = "the resource may have been deleted in the cluster", "to create it, "+a.runSync
 	case h.Code == reasoncode.RollbackIncomplete:
-		lag.Reason, lag.Fix = "a sync applied a version that was later rolled back", a.runSync
+		lag.Reason, lag.Fix = "it may have a version that was later rolled back", a.runSync
 	}
 	return lag
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -83,4 +84,27 @@ func (c *peerCheck) hasSameManifest(ctx context.Context, account string, o *comp
 	own, ownErr := state.StepFor(ctx, c.spec, o.Object, account)
 	theirs, err := state.StepFor(ctx, group, other, account)
 	return ownErr == nil && err == nil && diff.Compare(own.Manifest, theirs.Manifest).IsEmpty()
+}
+
+// findFailuresOfOtherGroups returns the missed objects that a group with a common member has deployed since, and that
+// have failed their verification there. The peers still match if that group deployed the same manifest.
+func (c *peerCheck) findFailuresOfOtherGroups(ctx context.Context) (map[*compare.DeployedObject]bool, error) {
+	all, _ := c.Directory.Accounts.List()
+	members, hasFailed := registry.MembersOf(c.spec, all), map[*compare.DeployedObject]bool{}
+	for _, other := range c.Directory.Specs() {
+		if other.Name == c.spec.Name ||
+			!slices.ContainsFunc(members, func(m call.Account) bool { return registry.IsMember(&other, &m) }) {
+			continue
+		}
+		record, err := c.Comparer.DesiredState.LoadDeliveries(ctx, other.Name)
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range c.missedAnywhere {
+			hasFailed[o] = hasFailed[o] || slices.ContainsFunc(desired.EquivalentKeys(o.Key), func(key string) bool {
+				return record.HasFailedEverywhere(key) && record.Entries[key].DeployedAt > o.Version().DeployedAt
+			})
+		}
+	}
+	return hasFailed, nil
 }

@@ -128,6 +128,10 @@ func (c *peerCheck) readPeers(ctx context.Context) (map[*compare.DeployedObject]
 	})); err != nil {
 		return nil, err
 	}
+	hasFailedElsewhere, err := c.findFailuresOfOtherGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
 	// Read this last, because the agent of a peer may have revealed the restore.
 	restoredAt, err := c.Comparer.DesiredState.RestoredAt(ctx)
 	problems := map[*compare.DeployedObject]rollout.Problem{}
@@ -135,10 +139,12 @@ func (c *peerCheck) readPeers(ctx context.Context) (map[*compare.DeployedObject]
 		problem := survey.findDisagreement(o)
 		switch name := formatKey(o.Key); {
 		case c.record.HasFailedEverywhere(o.Key):
-			problem = rollout.Problemf(reasoncode.VerificationFailed, "no member has passed the checks of %s", name)
+			problem = rollout.Problemf(reasoncode.ReleaseFailed, "no member has passed the checks of %s", name)
 		case c.record.PredatesRestore(o.Version(), restoredAt):
 			problem = rollout.Problemf(reasoncode.DatabaseRestored, "the database was restored after the deploy of %s",
 				name)
+		case problem.ReasonCode == "" && hasFailedElsewhere[o]:
+			problem = rollout.Problemf(reasoncode.FailedInOtherGroup, "%s failed its checks in another group", name)
 		case problem.ReasonCode == "" && !survey.isConfirmed[o]:
 			problem = rollout.Problemf(reasoncode.NoMemberAvailable, "no other member that runs %s can be read", name)
 		}
