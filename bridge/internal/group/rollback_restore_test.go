@@ -37,12 +37,17 @@ func TestWaitingRollback_NeedsUserAfterRestore(t *testing.T) {
 		w.runRollbacks(t, time.Hour)
 		w.expect(t, webKey, "2 2 2", imageField)
 		w.expectIncomplete(t, 0, 1)
-		expectText(t, w.storedRollback(s.id).Message(), "the database was restored")
+		expectText(t, w.storedRollback(s.id).NextStep("retry"), "the database was restored", "deploy the version")
 
+		// The other members are recorded as restored, so a retry would change only this one.
+		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: s.id}), "error: ", "the database was restored")
+		w.expect(t, webKey, "2 2 2", imageField)
+
+		w.mustRollOut(t, deployStage(applyWeb("3")))
 		w.setOutage("shop-02", agentDisconnected)
-		w.rollBack(t, restore.RollbackOptions{RolloutID: s.id})
+		w.rollBack(t, restore.RollbackOptions{})
 		w.setOutage("shop-02", noOutage)
 		w.runRollbacks(t, time.Minute)
-		w.expectIncomplete(t, 0, 0)
+		w.expect(t, webKey, "2 2 2", imageField)
 	})
 }

@@ -79,6 +79,8 @@ func outdatedCause(r *journal.Record, report *rollback.Report) string {
 	switch {
 	case report.HasUndoneRollout():
 		return ""
+	case report != nil && report.PredatesRestore():
+		return rollback.RestoreAdvice
 	case report != nil && report.State == rollback.Incomplete:
 		cause := "its last rollback is incomplete in " +
 			report.NameMembers(func(m rollback.MemberResult) bool { return !m.IsRestored() })

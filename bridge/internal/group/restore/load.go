@@ -18,6 +18,9 @@ import (
 // loadPreviousStates verifies that the previous states are available and that a team may restore them, and claims the
 // objects to restore. It keeps no member's state, because all states together may not fit in memory.
 func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
+	if r.existing != nil && r.existing.Summary.Rollback.PredatesRestore() {
+		return rejectRollback(r.target, rollback.RestoreAdvice)
+	}
 	// The group's row is deleted first, so its presence proves that no row of a member has expired.
 	found, err := r.Journal.Previous.Load(ctx, r.target.Row.ID, "", &r.previousDesired)
 	unavailable := ""

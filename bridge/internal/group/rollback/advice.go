@@ -13,6 +13,9 @@ import (
 
 // NextStep returns what a user can do about an incomplete rollback. command is the command that repeats the rollback.
 func (r *Report) NextStep(command string) string {
+	if r.PredatesRestore() {
+		return RestoreAdvice
+	}
 	isWaiting := func(m MemberResult) bool { return m.IsWaiting }
 	if names := r.NameMembers(isWaiting); names != "" {
 		step := names + " will be restored automatically unless the newer rollout replaces the change"
@@ -70,6 +73,18 @@ func (r *Report) hasNewerChange() bool {
 	return slices.ContainsFunc(r.Members, func(m MemberResult) bool {
 		i := slices.IndexFunc(m.Objects, func(o ObjectResult) bool { return o.IsProblem() })
 		return i >= 0 && m.Objects[i].State == Skipped || m.IsObsolete && m.ReasonCode == reasoncode.Superseded
+	})
+}
+
+// RestoreAdvice is the next step if PredatesRestore is true.
+const RestoreAdvice = "the database was restored, so the result of the rollback is outdated; " +
+	"deploy the version that you want"
+
+// PredatesRestore reports whether a database restore has stopped the rollback. A retry would skip the members that are
+// recorded as restored, although they may have the release again.
+func (r *Report) PredatesRestore() bool {
+	return slices.ContainsFunc(r.Members, func(m MemberResult) bool {
+		return m.ReasonCode == reasoncode.DatabaseRestored
 	})
 }
 
