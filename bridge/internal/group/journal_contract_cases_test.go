@@ -294,8 +294,9 @@ func (c contract) testDesiredObject(ctx context.Context) {
 	expectAfter(c.AddOutdatedGroupObject(ctx, o), &three, 0)
 	expectAfter(c.ScaleGroupObject(ctx, "shops", "web", nil), nil, 0)
 	expectAfter(c.RestoreGroupObject(ctx, o), nil, 7)
+	const name = store.GroupObjectSecretPrefix + "shops/web"
 	for _, want := range []bool{true, false} {
-		c.expect(want)(c.ReplaceSecret(ctx, store.GroupObjectSecretPrefix+"shops/web", o.EncryptedManifest, []byte("x")))
+		c.expect(want)(c.ReplaceSecret(ctx, name, o.EncryptedManifest, []byte("x")))
 	}
 	must.NoError(c.t, errors.Join(c.DeleteGroupObject(ctx, "shops", "web"),
 		c.MarkGroupObjectStale(ctx, "shops", "web"), c.ScaleGroupObject(ctx, "shops", "web", &three)))

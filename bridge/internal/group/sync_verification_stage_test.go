@@ -25,7 +25,9 @@ func TestVerificationStage_FailureKeepsReleaseFromOtherMembers(t *testing.T) {
 			if len(w.changed) > 0 {
 				t.Errorf("changed %v, want no part of the release to be copied", w.changed)
 			}
-			want := map[string]string{"shop-00": "VerificationFailed NotVerified", "shop-01": "NotVerified VerificationFailed"}
+			want := map[string]string{
+				"shop-00": "VerificationFailed NotVerified", "shop-01": "NotVerified VerificationFailed",
+			}
 			w.expectBehind(t, want[failing]+" ReleaseFailed ReleaseFailed", "has not passed the verification of")
 			expectText(t, w.sync(t).Error, "verification job smoke-")
 			w.intercept = nil
