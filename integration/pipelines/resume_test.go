@@ -86,8 +86,14 @@ func startClouddriverPods(t *testing.T) *clouddriverPods {
 	own := &testenv.SharedEnv{Options: sharedEnv.Options}
 	own.Options.Clouddrivers, own.Options.Bridges, own.Options.Network = 2, 2, true
 	own.Options.ConfigureService = func(name string, config map[string]any) {
-		if name == "orca" {
+		switch name {
+		case "orca":
 			config["clouddriver"] = map[string]any{"baseUrl": "http://" + p.service.Address()}
+		case "fiat": // Fiat must learn of new groups while the first pod is down.
+			services, _ := config["services"].(map[string]any)
+			clouddriver, _ := services["clouddriver"].(map[string]any)
+			address := strings.TrimPrefix(fmt.Sprint(clouddriver["baseUrl"]), "http://")
+			clouddriver["baseUrl"] = "http://" + p.service.Intercept(address)
 		}
 	}
 	t.Cleanup(func() {
@@ -106,7 +112,7 @@ func startClouddriverPods(t *testing.T) *clouddriverPods {
 	return p
 }
 
-// routeTo sends the requests of Orca and of the test to one pod.
+// routeTo sends the requests of Orca, Fiat and the test to one pod.
 func (p *clouddriverPods) routeTo(t *testing.T, n int) {
 	admin, err := p.env.Bridges[n].AdminClient()
 	must.NoError(t, err)
