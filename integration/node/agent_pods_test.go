@@ -96,6 +96,14 @@ func (f *podFleet) join(t *testing.T, account, rbac, patch string) {
 	}
 	f.kubectl(t, account, nil, "rollout", "status", "deployment", deploymentName(account))
 	f.awaitAgents(t, account, int(*f.deployment(t, account).Spec.Replicas))
+	// A bridge can list the agent of another bridge before it has loaded that agent's account.
+	ctx := must.Context(t, caseTimeout)
+	must.NoError(t, poll(ctx, "the account "+account, func() (bool, error) {
+		response, err := f.admin.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+		return err == nil && slices.ContainsFunc(response.Msg.GetAccounts(), func(a *adminv1.Account) bool {
+			return a.GetName() == account
+		}), err
+	}))
 }
 
 func (f *podFleet) deployment(t *testing.T, account string) *appsv1.Deployment {
