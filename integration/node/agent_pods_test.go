@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	oldVersion = "0.3.0"
-	oldCommit  = "e47dac0a49752c8e2e19603272091bc0c22fa678"
+	oldVersion = "0.4.0"
+	oldCommit  = "7d960a663cecc8033d89861bc35d37999703ad5a"
 	// currentVersion is the version of the test environment's bridges. The other two are builds of known commits.
 	currentVersion = release.Version + "-dev"
 	earlierBuild   = currentVersion + ".20260101000000-g0123456789ab"
