@@ -166,3 +166,49 @@ func TestSyncOnConnect_SkipsReleaseThatFailedVerificationInOtherGroup(t *testing
 		w.expect(t, webKey, "2 2 2", imageField)
 	})
 }
+
+func TestVerificationStage_TestsEveryWorkloadOfLastPipeline(t *testing.T) {
+	worker := func(image string) *stage { return deployStage(applyCommand(workload("Deployment", "worker", image))) }
+	config := func(data string) *stage { return deployStage(applyCommand(configMap("a", data))) }
+	withScript := deployStage(applyCommand(configMap("a", "1")), applyCommand(verificationJob("smoke", failingImage)))
+	for name, c := range map[string]struct{ second, verify, later *stage }{
+		"two workloads":           {worker("1").inPipeline("p:2:1"), jobStage("smoke", failingImage), worker("2")},
+		"a later ConfigMap":       {config("1"), jobStage("smoke", failingImage), config("2")},
+		"a ConfigMap for the Job": {config("0"), withScript.inPipeline("p:3:1"), config("2")},
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deployStage(applyWeb("1")).inPipeline("p:1:1"))
+			w.mustRollOut(t, c.second)
+			expectText(t, w.rollOut(t, c.verify), "verification job smoke-")
+			w.mustRollOut(t, c.later)
+			w.addMember()
+			w.syncAutomatically(t, time.Hour)
+			w.expect(t, webKey, "1 1 1 -", imageField)
+			w.expectBehind(t, "VerificationFailed NotVerified NotVerified ReleaseFailed")
+		})
+	}
+}
+
+func TestVerification_OfConfigMapLeavesEarlierPipelineCurrent(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyWeb("1")).inPipeline("p:1:1"))
+		s := deployStage(applyCommand(configMap("a", "1")), applyCommand(verificationJob("smoke", failingImage)))
+		expectText(t, w.rollOut(t, s.inPipeline("q:1:1")), "verification job smoke-")
+		w.expectBehind(t, "- - -")
+	})
+}
+
+func TestSyncOnConnect_SkipsReleaseThatOtherGroupOnlyVerified(t *testing.T) {
+	for rerun, want := range map[string]string{"load": "1 1 -", "smoke": "1 1 1"} {
+		runWithFixture(t, rerun+" passes later", func(t *testing.T, w *fixture) {
+			w.deployWithout(t, "shop-02", applyWeb("1"))
+			w.rollOutToOtherGroup(t, jobStage("smoke", "1"), "shop-00")
+			s := jobStage("smoke", failingImage)
+			s.group = "other"
+			expectText(t, w.rollOut(t, s), "verification job smoke-")
+			w.rollOutToOtherGroup(t, jobStage(rerun, "1"), "shop-00")
+			w.syncAutomatically(t, time.Hour)
+			w.expect(t, webKey, want, imageField)
+		})
+	}
+}

@@ -51,6 +51,30 @@ func TestSync_KeepsFailedVerificationUntilOnePasses(t *testing.T) {
 	})
 }
 
+func TestBehind_KeepsFailedVerificationAfterDeployOfOtherGroup(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.specs[0].MaximumFailures = 1
+		w.mustRollOut(t, w.failVerificationIn("shop-02"))
+		w.rollOutToOtherGroup(t, deployStage(applyWeb("2")), "shop-02")
+		w.expectBehind(t, "- - VerificationFailed")
+
+		// Only a sync can tell that the member now runs another release.
+		w.rollOutToOtherGroup(t, deployStage(applyWeb("3")), "shop-02")
+		w.expectSync(t, "- - Superseded")
+		w.expectBehind(t, "- - -")
+	})
+}
+
+func TestSync_RunsJobsOfSameNameForEachWorkload(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.rollOutWithout(t, "shop-02", w.failVerificationIn("shop-02"))
+		w.deployWithout(t, "shop-02", applyCommand(workload("Deployment", "worker", "1")),
+			applyCommand(verificationJob("smoke", "1")))
+		w.syncAutomatically(t, time.Hour)
+		w.expectBehind(t, "- - VerificationFailed")
+	})
+}
+
 func TestSync_KeepsFailedVerificationOfOlderRelease(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.specs[0].MaximumFailures = 1
@@ -90,7 +114,7 @@ func TestSync_VerifiesMemberThatGetsReleaseLater(t *testing.T) {
 			w.expectBehind(t, "- - VerificationFailed")
 		}
 	})
-	runWithFixture(t, "runs only the newest Job of a name", func(t *testing.T, w *fixture) {
+	runWithFixture(t, "omits the replaced Job of a ConfigMap", func(t *testing.T, w *fixture) {
 		w.mustRollOut(t, deployStage(applyCommand(verificationJob("smoke", "1")), applyCommand(configMap("a", "1"))))
 		w.mustRollOut(t, verifiedStage("2"))
 		w.addMember()

@@ -28,6 +28,8 @@ type Record struct {
 	Claim      Claim `json:"claim,omitzero"`
 	// AcceptedRestore is the time of the last database restore after which a user has synced the whole group.
 	AcceptedRestore int64 `json:"acceptedRestore,omitempty"`
+	// FailedStages is sorted by time.
+	FailedStages []FailedStage `json:"failedStages,omitempty"`
 
 	// objects is the desired state, by key.
 	objects map[string]Object

@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file records a verification stage: a rollout that has verification Jobs and deploys nothing.
+// This file records a verification stage: a rollout that has verification Jobs and deploys no workload.
 
 // Verification is a verification stage that has succeeded, or in which a Job has failed.
 type Verification struct {

@@ -12,9 +12,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -32,6 +34,8 @@ type release struct {
 	stage
 
 	RolloutID string `json:"rollout"`
+	// PipelineID is the pipeline execution of that rollout, if it had one.
+	PipelineID string `json:"pipeline,omitempty"`
 	// Later has the verification stages that have tested the deploy.
 	Later []stage `json:"later,omitempty"`
 }
@@ -48,6 +52,9 @@ type stage struct {
 }
 
 func (r release) stages() []stage { return append([]stage{r.stage}, r.Later...) }
+
+// executionID identifies the deploys that a verification stage tests together.
+func (r release) executionID() string { return cmp.Or(r.PipelineID, r.RolloutID) }
 
 func (r release) attachTo(op *linkv1.Operation) error {
 	content, err := json.Marshal(r)
@@ -71,8 +78,8 @@ func decodeRelease(op *linkv1.Operation) (r release, err error) {
 type releaseBuilder struct {
 	*Update
 
-	rolloutID string
-	jobs      []plan.Step
+	rolloutID, pipelineID string
+	jobs                  []plan.Step
 	// hasWorkloads is true if the Jobs belong only to the workloads. A shared Namespace or ConfigMap would otherwise
 	// keep the Jobs of a workload that was replaced long ago.
 	hasWorkloads bool
@@ -83,6 +90,7 @@ type releaseBuilder struct {
 func (u *Update) newReleaseBuilder(ctx context.Context, rolloutID string, state rollout.State,
 	steps []plan.Step) releaseBuilder {
 	b := releaseBuilder{Update: u, rolloutID: rolloutID, missedLabels: map[string]map[string]string{},
+		pipelineID:   journal.PipelineID(call.CallerOf(ctx).Execution),
 		hasWorkloads: slices.ContainsFunc(steps, func(s plan.Step) bool { return s.Ref.IsController() })}
 	for _, m := range state.Members {
 		if !m.HasSucceeded() {
@@ -108,7 +116,7 @@ func (b releaseBuilder) releaseOf(step plan.Step) (release, error) {
 		p.Verifications = b.jobs
 	}
 	s, err := b.stageOf(p)
-	return release{stage: s, RolloutID: b.rolloutID}, err
+	return release{stage: s, RolloutID: b.rolloutID, PipelineID: b.pipelineID}, err
 }
 
 // stageOf returns the Jobs of a plan, and the values that the plan uses.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
@@ -13,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// This file adds a verification stage, which has Jobs and deploys nothing, to the last deploy of its application.
+// This file adds a verification stage, which has Jobs and deploys no workload, to the release that it tests.
 
 // maxVerificationStages limits the stages of one release, in case each run gives its Jobs new names.
 const maxVerificationStages = 10
@@ -25,7 +26,7 @@ func (u *Update) RecordVerificationStage(ctx context.Context, rolloutID string, 
 		return delivery.IsFailedVerification(m.ReasonCode)
 	})
 	if !state.Outcome.Succeeded() && !hasFailed || !u.HasVerification() ||
-		u.HasStep(func(_ string, s plan.Step) bool { return s.Manifest != nil && !s.Ref.IsJobOrPod() }) {
+		u.HasStep(func(_ string, s plan.Step) bool { return s.Manifest != nil && s.Ref.IsController() }) {
 		return nil
 	}
 	b := u.newReleaseBuilder(ctx, rolloutID, state, nil)
@@ -41,41 +42,63 @@ func (u *Update) RecordVerificationStage(ctx context.Context, rolloutID string, 
 		names = append(names, job.VerificationRef().Key())
 	}
 	added.Name = strings.Join(names, ",")
-	rows, err := u.findLastDeploy(ctx, b.jobs[0].Manifest.Annotation(applicationAnnotation))
+	application := b.jobs[0].Manifest.Annotation(applicationAnnotation)
+	tested, err := u.findLastRelease(ctx, application)
+	rows := slices.Concat(tested.workloads, tested.laterObjects)
+	if u.HasStep(func(_ string, s plan.Step) bool { return s.Manifest != nil && !s.Ref.IsJobOrPod() }) {
+		// The stage is a release of its own, unless it continues the pipeline that deployed the workloads.
+		if b.pipelineID == "" || b.pipelineID != tested.executionID {
+			return err
+		}
+		rows = tested.workloads
+	}
 	for i := 0; i < len(rows) && err == nil; i++ {
 		err = u.state.addStage(ctx, rows[i], added)
 	}
-	if err != nil || len(rows) == 0 {
+	if err != nil {
 		return err
 	}
 	v := delivery.Verification{Rollout: delivery.Rollout{ID: rolloutID, Members: state.Members}, Jobs: added.Name,
 		Succeeded: !hasFailed}
 	return u.state.UpdateDeliveries(ctx, u.Spec.Name, func(r *delivery.Record) {
+		r.RecordStageResult(v, application, time.Now())
 		for _, row := range rows {
 			r.RecordVerification(v, row.Object)
 		}
 	})
 }
 
-// findLastDeploy returns the rows that would have the Jobs if they had been part of an application's last deploy.
-func (u *Update) findLastDeploy(ctx context.Context, application string) ([]store.GroupObject, error) {
+// testedRelease has the rows that a verification stage tests.
+type testedRelease struct {
+	// workloads are those of the last pipeline execution or command that deployed any.
+	workloads   []store.GroupObject
+	executionID string
+	// laterObjects are those of the last deploy, if it had no workload.
+	laterObjects []store.GroupObject
+}
+
+// findLastRelease returns what the group last deployed of an application.
+func (u *Update) findLastRelease(ctx context.Context, application string) (r testedRelease, err error) {
 	rows, err := u.state.GroupObjects(ctx, u.Spec.Name, store.MaxGroupObjects)
 	var last *Object
-	var all, workloads []store.GroupObject
+	lastHasWorkload := false
 	for _, row := range slices.Backward(rows) {
 		o, _ := u.state.Decode(ctx, u.Spec, row) // A sync reports a row that cannot be decoded.
-		if o == nil || o.Step.Ref.IsJobOrPod() || o.Application() != application ||
-			last != nil && o.RolloutID() != last.RolloutID() {
+		if o == nil || o.Step.Ref.IsJobOrPod() || o.Application() != application {
 			continue
 		}
-		if last, all = o, append(all, row); o.Step.Ref.IsController() {
-			workloads = append(workloads, row)
+		isWorkload := o.Step.Ref.IsController()
+		if isWorkload && (len(r.workloads) == 0 || o.release.executionID() == r.executionID) {
+			r.workloads, r.executionID = append(r.workloads, row), o.release.executionID()
+		}
+		if last == nil || o.RolloutID() == last.RolloutID() {
+			last, r.laterObjects, lastHasWorkload = o, append(r.laterObjects, row), lastHasWorkload || isWorkload
 		}
 	}
-	if len(workloads) > 0 {
-		return workloads, err
+	if lastHasWorkload {
+		r.laterObjects = nil
 	}
-	return all, err
+	return r, err
 }
 
 // addStage adds a stage to the release of a row, and replaces an earlier run of that stage. It leaves a row that a

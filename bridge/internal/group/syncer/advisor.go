@@ -176,7 +176,7 @@ func (a advisor) explainHold(h delivery.Hold, claim delivery.Claim) Lag {
 		lag.Fix = `see "fairlead group show ` + group + `", then roll back, or fix the cause and ` + a.runSync
 	case h.Code == reasoncode.FailedInOtherGroup:
 		lag.Reason = "the release failed its verification in another group"
-		lag.Fix = `see "fairlead status", and deploy the version that you want`
+		lag.Fix = "deploy the version that you want, or rerun that verification and, if it passes, " + a.runSync
 	case h.RolloutID != "":
 		lag.Reason = fmt.Sprintf("the last attempt did not succeed (%s)", h.Code)
 		lag.Fix = fmt.Sprintf(`see "fairlead group show %s --rollout %s", fix the cause, and %s`, group, h.RolloutID,

@@ -31,8 +31,10 @@ func withoutReplaced(gaps []delivery.Gap, c delivery.Cluster, own *cachedRecord,
 			continue
 		}
 		gaps = slices.DeleteFunc(gaps, func(gap delivery.Gap) bool {
-			// The time of a scale, a patch or a delete is not recorded.
+			// The time of a scale, a patch or a delete is not recorded. A failed verification stays, because the
+			// later deploy may have had the same manifest.
 			return gap.Kind == delivery.Missed && !gap.IsScaled && !gap.IsOutdated &&
+				!delivery.IsFailedVerification(gap.Hold.Code) &&
 				slices.ContainsFunc(desired.EquivalentKeys(gap.Key), func(key string) bool {
 					return other.ReceivedVersion(c, key).DeployedAt > gap.DeployedAt
 				})
@@ -86,11 +88,11 @@ func (c *peerCheck) hasSameManifest(ctx context.Context, account string, o *comp
 	return ownErr == nil && err == nil && diff.Compare(own.Manifest, theirs.Manifest).IsEmpty()
 }
 
-// findFailuresOfOtherGroups returns the missed objects that a group with a common member has deployed since, and that
-// have failed their verification there. The peers still match if that group deployed the same manifest.
+// findFailuresOfOtherGroups returns the missed objects whose application has since failed a verification stage in a
+// group with a common member.
 func (c *peerCheck) findFailuresOfOtherGroups(ctx context.Context) (map[*compare.DeployedObject]bool, error) {
 	all, _ := c.Directory.Accounts.List()
-	members, hasFailed := registry.MembersOf(c.spec, all), map[*compare.DeployedObject]bool{}
+	members, failedAt := registry.MembersOf(c.spec, all), map[string]int64{}
 	for _, other := range c.Directory.Specs() {
 		if other.Name == c.spec.Name ||
 			!slices.ContainsFunc(members, func(m call.Account) bool { return registry.IsMember(&other, &m) }) {
@@ -100,11 +102,20 @@ func (c *peerCheck) findFailuresOfOtherGroups(ctx context.Context) (map[*compare
 		if err != nil {
 			return nil, err
 		}
-		for _, o := range c.missedAnywhere {
-			hasFailed[o] = hasFailed[o] || slices.ContainsFunc(desired.EquivalentKeys(o.Key), func(key string) bool {
-				return record.HasFailedEverywhere(key) && record.Entries[key].DeployedAt > o.Version().DeployedAt
-			})
+		for _, s := range record.FailedStages {
+			failedAt[s.Application] = max(failedAt[s.Application], s.FailedAt)
 		}
+	}
+	isTested := func(o *compare.DeployedObject) bool { return failedAt[o.Application()] > o.Version().DeployedAt }
+	// A new release replaces the workloads, but can keep other objects.
+	hasNewRelease, hasFailed := map[string]bool{}, map[*compare.DeployedObject]bool{}
+	for _, o := range c.objects {
+		if o.Step.Ref.IsController() && !isTested(o) {
+			hasNewRelease[o.Application()] = true
+		}
+	}
+	for _, o := range c.missedAnywhere {
+		hasFailed[o] = isTested(o) && (o.Step.Ref.IsController() || !hasNewRelease[o.Application()])
 	}
 	return hasFailed, nil
 }

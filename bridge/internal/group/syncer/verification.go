@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -40,14 +41,14 @@ func (p *planner) findUnknownJobs(it *item) rollout.Problem {
 	return rollout.Problem{}
 }
 
-// verificationCommands returns the Jobs of the items that the sync applies. If several deploys had a Job of the same
-// name, only the last one runs, because the earlier ones tested releases that the member does not get.
+// verificationCommands returns the distinct Jobs of the items that the sync applies. A later Job of the same name
+// replaces the Job of an object other than a workload, which may have tested a workload that the member does not get.
 func (p *planner) verificationCommands(ctx context.Context, items []*item) (commands []*linkv1.Operation, err error) {
 	items = slices.DeleteFunc(slices.Clone(items), func(it *item) bool {
 		return it.problem.ReasonCode != "" || !it.Object.HasJobs()
 	})
 	slices.SortStableFunc(items, func(a, b *item) int { return b.Object.DeployedAt.Compare(a.Object.DeployedAt) })
-	hasName := map[string]bool{}
+	hasName, hasManifest := map[string]bool{}, map[string]bool{}
 	for _, it := range items {
 		jobs, err := p.Comparer.DesiredState.JobsFor(ctx, p.spec, it.Object.Object, it.account)
 		if err != nil {
@@ -60,8 +61,9 @@ func (p *planner) verificationCommands(ctx context.Context, items []*item) (comm
 			if err != nil {
 				return nil, err
 			}
-			if name := job.VerificationRef().Key(); !known[name] {
-				own, hasName[name] = append(own, op), true
+			name, manifest := job.VerificationRef().Key(), string(plan.Manifests(op))
+			if !hasManifest[manifest] && (it.Step.Ref.IsController() || !known[name]) {
+				own, hasName[name], hasManifest[manifest] = append(own, op), true, true
 			}
 		}
 		commands = append(own, commands...)

@@ -1,0 +1,30 @@
+package delivery
+
+import (
+	"slices"
+	"time"
+)
+
+// This file records failed verification stages by application, because the release that a stage tests can come from
+// another group.
+
+const maxFailedStages = 200
+
+// FailedStage is a verification stage whose last run has failed.
+type FailedStage struct {
+	Application string `json:"application,omitempty"`
+	Jobs        string `json:"jobs"`
+	// FailedAt is in Unix milliseconds.
+	FailedAt int64 `json:"failedAt"`
+}
+
+// RecordStageResult replaces the earlier result of the same Jobs.
+func (r *Record) RecordStageResult(v Verification, application string, now time.Time) {
+	r.FailedStages = slices.DeleteFunc(r.FailedStages, func(s FailedStage) bool {
+		return s.Application == application && s.Jobs == v.Jobs
+	})
+	if !v.Succeeded {
+		r.FailedStages = append(r.FailedStages[max(0, len(r.FailedStages)+1-maxFailedStages):],
+			FailedStage{Application: application, Jobs: v.Jobs, FailedAt: now.UnixMilli()})
+	}
+}
