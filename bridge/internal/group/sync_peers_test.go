@@ -336,3 +336,43 @@ func TestSync_RequiresDeployForVersionWithOtherContent(t *testing.T) {
 		w.expectSync(t, "- - - VersionConflict", "deploy again")
 	})
 }
+
+func TestSyncOnConnect_NeedsMemberWithReadyPod(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.leaveBehind(t)
+		w.clusters["shop-00"].behavior, w.clusters["shop-02"].behavior = crashingImage, crashingImage
+		w.syncAutomatically(t, 2*time.Minute)
+		w.expect(t, webKey, "2 1 2", imageField)
+		expectText(t, w.audit[0].Detail, "no other member", "ready pod")
+		w.clusters["shop-02"].behavior = ""
+		w.syncAutomatically(t, time.Hour)
+		w.expect(t, webKey, "2 2 2", imageField)
+	})
+}
+
+func TestSyncOnConnect_ChecksConfigMapThatMissedWorkloadUses(t *testing.T) {
+	for _, c := range []struct{ member, name, want string }{
+		{"shop-00", "used", "MembersDisagree"}, {"shop-00", "unused", "-"}, {"shop-02", "used", "-"},
+	} {
+		runWithFixture(t, c.name+" in "+c.member, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deployStage(applyCommand(configMap(c.name, "1"))))
+			w.kubectl(c.member, applyCommand(configMap(c.name, "2")))
+			w.deployWithout(t, "shop-02", applyCommand(annotated(workload("Deployment", "web", "1"), "config", "used")))
+			w.syncAutomatically(t, time.Hour)
+			w.expectBehind(t, "- - "+c.want)
+		})
+	}
+}
+
+func TestDrift_NotesAdditionThatBlocksSync(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.deployWithout(t, "shop-02", applyWeb("1"))
+		w.addField("shop-01", "kubectl-set")
+		report, err := w.groups().Comparer.Drift(t.Context(), allVisible, "shops", nil)
+		must.NoError(t, err)
+		expectText(t, toJSON(report), "fields were added since the deploy")
+		report, err = w.groups().Comparer.Drift(t.Context(), allVisible, "shops", []string{"shop-00", "shop-01"})
+		must.NoError(t, err)
+		expectSummary(t, report, "unchanged: deployment/n/web")
+	})
+}

@@ -64,6 +64,31 @@ func TestVerificationStage_FailureLastsUntilSameJobsPass(t *testing.T) {
 		w.expect(t, webKey, "2 2 2", imageField)
 		w.expectBehind(t, "- - -")
 	})
+	runWithFixture(t, "the pipeline runs again", func(t *testing.T, w *fixture) {
+		deployAndFail(t, w)
+		for range 2 {
+			w.deployWithout(t, "shop-02", applyWeb("2"))
+			w.syncAutomatically(t, time.Hour)
+			w.expectBehind(t, "NotVerified NotVerified ReleaseFailed")
+		}
+		w.rollOutWithout(t, "shop-02", jobStage("smoke", "1"))
+		w.syncAutomatically(t, time.Hour)
+		w.expectBehind(t, "- - -")
+	})
+	runWithFixture(t, "a sync follows the same deploy", func(t *testing.T, w *fixture) {
+		deployAndFail(t, w)
+		w.mustRollOut(t, deployStage(applyWeb("2")))
+		expectText(t, w.sync(t).Error, "verification job smoke-")
+	})
+	for name, s := range map[string]*stage{
+		"another manifest": deployStage(applyWeb("3")), "the Job passes with the deploy": verifiedStage("1"),
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			deployAndFail(t, w)
+			w.mustRollOut(t, s)
+			w.expectBehind(t, "- - -")
+		})
+	}
 	runWithFixture(t, "a patch follows", func(t *testing.T, w *fixture) {
 		deployAndFail(t, w)
 		w.mustRollOut(t, newStage("Patch", appendArg()))

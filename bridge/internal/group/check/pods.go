@@ -181,12 +181,3 @@ func isPodOf(pod plan.Object, workload plan.Ref) bool {
 			return name == workload.Name
 		})
 }
-
-// countPods returns the number of ready pods and the number of desired pods of a controller.
-func countPods(controller plan.Object) (ready, desired int64) {
-	status := controller.NestedObject("status")
-	if controller.Ref().HasKind("daemonSet") {
-		return status.IntField("numberReady"), status.IntField("desiredNumberScheduled")
-	}
-	return status.IntField("readyReplicas"), controller.NestedObject("spec").IntField("replicas")
-}

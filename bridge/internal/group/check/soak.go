@@ -23,7 +23,7 @@ const MaxSoakWatches = 8
 
 // withHealthyState returns s with the pod counts of a healthy object.
 func withHealthyState(s journal.SoakedObject, live plan.Object) journal.SoakedObject {
-	ready, desired := countPods(live)
+	ready, desired := live.CountPods()
 	s.DesiredPods = desired
 	if live.Ref().IsController() || ready > 0 {
 		s.ReadyPods = &ready
@@ -33,7 +33,7 @@ func withHealthyState(s journal.SoakedObject, live plan.Object) journal.SoakedOb
 
 // isOnlyScaling reports whether a progressing object has a new size, and has lost no ready pod that it still needs.
 func isOnlyScaling(s journal.SoakedObject, live plan.Object) bool {
-	ready, desired := countPods(live)
+	ready, desired := live.CountPods()
 	return desired != s.DesiredPods && (s.ReadyPods == nil || ready >= min(*s.ReadyPods, desired))
 }
 
@@ -164,7 +164,7 @@ func (c *Checker) assessSoakStatus(ctx context.Context, key string, o objectStat
 	// An autoscaler, a new node or a drain is neither a failure nor proof of health. In each case, the pods that were
 	// ready and still exist remain ready.
 	s := c.Detail.Objects[key].Soak
-	ready, needed := countPods(o.live)
+	ready, needed := o.live.CountPods()
 	if pods != nil {
 		needed = min(needed, countRemainingPods(s.ReadyPodUIDs, pods))
 	}

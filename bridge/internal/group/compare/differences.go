@@ -24,6 +24,8 @@ type Difference struct {
 
 	// HasAdditions is true if someone has added a field to the object since the deploy, which is not drift.
 	HasAdditions bool
+	// HasNoReadyPod is true if the object is a workload that should have pods, and none is ready.
+	HasNoReadyPod bool
 
 	// The other fields are set only if the action is diff.Updated.
 

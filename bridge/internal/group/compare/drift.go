@@ -190,7 +190,11 @@ func (c *memberComparison) checkObject(spec *groupspec.Spec, o *DeployedObject) 
 	case live.NestedObject("metadata")["deletionTimestamp"] != nil:
 		d.Action, d.Note, d.IsTerminating = diff.Missing, "being deleted", true
 	default:
-		d.Result = c.checkFields(&d, live)
+		if d.Result = c.checkFields(&d, live); d.Action == diff.Unchanged && d.HasAdditions {
+			d.Note = "fields were added since the deploy; no sync copies them"
+		}
+		ready, wanted := live.CountPods()
+		d.HasNoReadyPod = live.Ref().IsController() && ready == 0 && wanted > 0
 		d.MayHaveDeployedValues = d.HasEarlierValues &&
 			c.comparer.DesiredState.MayHaveDeployedValues(c.ctx, spec, o.Object, c.member, live)
 	}

@@ -14,6 +14,7 @@ const maxFailedStages = 200
 type FailedStage struct {
 	Application string `json:"application,omitempty"`
 	Jobs        string `json:"jobs"`
+	RolloutID   string `json:"rollout"`
 	// FailedAt is in Unix milliseconds.
 	FailedAt int64 `json:"failedAt"`
 }
@@ -25,6 +26,17 @@ func (r *Record) RecordStageResult(v Verification, application string, now time.
 	})
 	if !v.Succeeded {
 		r.FailedStages = append(r.FailedStages[max(0, len(r.FailedStages)+1-maxFailedStages):],
-			FailedStage{Application: application, Jobs: v.Jobs, FailedAt: now.UnixMilli()})
+			FailedStage{Application: application, Jobs: v.Jobs, RolloutID: v.ID, FailedAt: now.UnixMilli()})
 	}
+}
+
+// FailedStagesOf returns the failed stages of an application if no member has passed the checks of an object's last
+// recorded deploy.
+func (r *Record) FailedStagesOf(application, key string) []FailedStage {
+	if !r.Entries[key].hasFailedEverywhere() {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(r.FailedStages), func(s FailedStage) bool {
+		return s.Application != application
+	})
 }

@@ -59,8 +59,9 @@ func (r *Record) RecordVerification(v Verification, key string) {
 }
 
 // HasFailedEverywhere reports whether members have received an object, but none has passed its checks.
-func (r *Record) HasFailedEverywhere(key string) bool {
-	e := r.validEntry(key)
+func (r *Record) HasFailedEverywhere(key string) bool { return r.validEntry(key).hasFailedEverywhere() }
+
+func (e *Entry) hasFailedEverywhere() bool {
 	return e != nil && slices.ContainsFunc(e.Flags, func(flags byte) bool { return flags&unverified != 0 }) &&
 		!slices.ContainsFunc(e.Flags, func(flags byte) bool { return flags&hasManifest != 0 })
 }

@@ -164,6 +164,10 @@ func (u *Update) RecordDeliveries(ctx context.Context, rolloutID string, state r
 		for _, step := range steps {
 			if step.Manifest != nil {
 				r.RecordDeploy(c, step.Ref.Key(), step.Manifest.IsVersioned())
+				for _, s := range u.failedStages[step.Ref.Key()] {
+					r.RecordVerification(delivery.Verification{Jobs: s.Jobs,
+						Rollout: delivery.Rollout{ID: s.RolloutID, Members: state.Members}}, step.Ref.Key())
+				}
 			}
 			for _, key := range EquivalentKeys(step.Ref.Key()) {
 				switch op := step.Op; {

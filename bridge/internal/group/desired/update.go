@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
@@ -21,11 +22,13 @@ type Update struct {
 
 	state *State
 	user  string
+	// failedStages has the failures that Commit has kept for RecordDeliveries, by key.
+	failedStages map[string][]delivery.FailedStage
 }
 
 // NewUpdate returns the update for a user's rollout of the given plans.
 func (s *State) NewUpdate(plans *planset.Set, user string) *Update {
-	return &Update{Set: plans, state: s, user: user}
+	return &Update{Set: plans, state: s, user: user, failedStages: map[string][]delivery.FailedStage{}}
 }
 
 // MarkOutdated marks every object that the rollout changes as outdated.
@@ -93,6 +96,10 @@ func (u *Update) Commit(ctx context.Context, rolloutID string, state rollout.Sta
 			return err
 		}
 	}
+	record, err := u.state.LoadDeliveries(ctx, u.Spec.Name)
+	if err != nil {
+		return err
+	}
 	releases := u.newReleaseBuilder(ctx, rolloutID, state, steps)
 	for _, step := range steps {
 		var err error
@@ -103,7 +110,7 @@ func (u *Update) Commit(ctx context.Context, rolloutID string, state rollout.Sta
 			len(key) <= maxObjectKeyLength:
 			var hasValues bool
 			if hasValues, err = u.mayHaveSelectorValues(ctx, steps, step); err == nil && !hasValues {
-				err = u.storeManifest(ctx, state, releases, step)
+				err = u.storeManifest(ctx, state, releases, record, step)
 			}
 		}
 		if err != nil {
@@ -126,7 +133,7 @@ func (u *Update) storeReplicas(ctx context.Context, claims map[string]string, st
 
 // storeManifest stores a step's operation in the desired state.
 func (u *Update) storeManifest(ctx context.Context, state rollout.State, releases releaseBuilder,
-	step plan.Step) error {
+	record *delivery.Record, step plan.Step) error {
 	step, isTemplate, err := u.desiredStep(state, step)
 	if step.Op == nil || err != nil {
 		return err
@@ -136,6 +143,9 @@ func (u *Update) storeManifest(ctx context.Context, state rollout.State, release
 		op = wrapTemplate(op)
 	}
 	r, err := releases.releaseOf(step)
+	if err == nil {
+		r.Later, err = releases.keepFailedStages(ctx, record, step)
+	}
 	if err = errors.Join(err, r.attachTo(op)); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -37,11 +38,7 @@ func (u *Update) RecordVerificationStage(ctx context.Context, rolloutID string, 
 	if err != nil {
 		return err
 	}
-	var names []string
-	for _, job := range b.jobs {
-		names = append(names, job.VerificationRef().Key())
-	}
-	added.Name = strings.Join(names, ",")
+	added.Name = b.stageName()
 	application := b.jobs[0].Manifest.Annotation(applicationAnnotation)
 	tested, err := u.findLastRelease(ctx, application)
 	rows := slices.Concat(tested.workloads, tested.laterObjects)
@@ -66,6 +63,40 @@ func (u *Update) RecordVerificationStage(ctx context.Context, rolloutID string, 
 			r.RecordVerification(v, row.Object)
 		}
 	})
+}
+
+func (b releaseBuilder) stageName() string {
+	var names []string
+	for _, job := range b.jobs {
+		names = append(names, job.VerificationRef().Key())
+	}
+	return strings.Join(names, ",")
+}
+
+// keepFailedStages returns the verification stages that a step's manifest has already failed, unless the deploy has
+// passed their Jobs. The rerun of a pipeline would otherwise release that manifest before it repeats those stages.
+func (b releaseBuilder) keepFailedStages(ctx context.Context, record *delivery.Record,
+	step plan.Step) (kept []stage, _ error) {
+	key := step.Ref.Key()
+	failed := record.FailedStagesOf(step.Manifest.Annotation(applicationAnnotation), key)
+	if len(failed) == 0 {
+		return nil, nil
+	}
+	rows, err := b.state.FindGroupObjects(ctx, b.Spec.Name, []string{key})
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	previous, _ := b.state.Decode(ctx, b.Spec, rows[0]) // An unusable row must not block the deploy that replaces it.
+	if previous == nil || !diff.Compare(previous.Step.Manifest, step.Manifest).IsEmpty() {
+		return nil, nil
+	}
+	for _, s := range previous.release.Later {
+		i := slices.IndexFunc(failed, func(f delivery.FailedStage) bool { return f.Jobs == s.Name })
+		if i >= 0 && s.Name != b.stageName() {
+			kept, b.failedStages[key] = append(kept, s), append(b.failedStages[key], failed[i])
+		}
+	}
+	return kept, nil
 }
 
 // testedRelease has the rows that a verification stage tests.

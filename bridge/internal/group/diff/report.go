@@ -1,6 +1,8 @@
 package diff
 
 import (
+	"slices"
+
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -44,7 +46,7 @@ type Result struct {
 	Action Action `json:"action"`
 	// ReasonCode is set only for an unknown result.
 	ReasonCode reasoncode.Code `json:"reasonCode,omitempty"`
-	// Note explains an unknown result, or a result that does not come from a dry run.
+	// Note explains an unknown result, a result that does not come from a dry run, or what a comparison ignores.
 	Note           string   `json:"note,omitempty"`
 	Changes        []Change `json:"changes,omitempty"`
 	OmittedChanges int      `json:"omitted,omitempty"`
@@ -99,5 +101,5 @@ const (
 
 // IsUnchanged reports whether the resource is unchanged in every cluster that has a result for it.
 func (r Resource) IsUnchanged() bool {
-	return len(r.Variants) == 1 && r.Variants[0].Action == Unchanged
+	return len(r.Variants) > 0 && !slices.ContainsFunc(r.Variants, func(v Variant) bool { return v.Action != Unchanged })
 }

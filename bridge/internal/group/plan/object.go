@@ -241,3 +241,12 @@ func (o Object) UnobservedVersion() string {
 	}
 	return metadata.StringField("resourceVersion")
 }
+
+// CountPods returns the number of ready pods and the number of desired pods of a controller.
+func (o Object) CountPods() (ready, desired int64) {
+	status := o.NestedObject("status")
+	if o.Ref().HasKind("daemonSet") {
+		return status.IntField("numberReady"), status.IntField("desiredNumberScheduled")
+	}
+	return status.IntField("readyReplicas"), o.NestedObject("spec").IntField("replicas")
+}

@@ -186,7 +186,7 @@ func (a advisor) explainHold(h delivery.Hold, claim delivery.Claim) Lag {
 	case h.Code == reasoncode.ValuesNotDeployed:
 		lag.Reason, lag.Fix = "its values are not known to have been deployed", "to use the current values, "+a.runSync
 	case h.Code == reasoncode.NoMemberAvailable:
-		lag.Reason = "no other member that runs it could be read"
+		lag.Reason = "no other member that runs it could be read, or none has a ready pod"
 	case h.Code == reasoncode.Outdated:
 		lag.Reason = "a sync cannot repeat the last change of another resource of the application"
 	case h.Code == reasoncode.Superseded:

@@ -118,12 +118,33 @@ func (c *peerCheck) admit(ctx context.Context, account string, items []*item) ro
 	return rollout.Problem{}
 }
 
-// readPeers confirms each object that at least one peer runs, and that no readable peer lacks or has changed.
+// findConfigs returns the ConfigMaps and Secrets that a workload uses.
+func (c *peerCheck) findConfigs(o *compare.DeployedObject) []*compare.DeployedObject {
+	if !o.Step.Ref.IsController() {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(c.objects), func(config *compare.DeployedObject) bool {
+		ref := config.Step.Ref
+		return !ref.HasKind("configMap", "secret") || ref.Namespace != o.Step.Ref.Namespace || !o.Mentions(ref.Name)
+	})
+}
+
+// readPeers confirms each object that at least one peer runs, and that no readable peer lacks or has changed. A peer
+// that has changed a workload's configuration does not run that workload either.
 func (c *peerCheck) readPeers(ctx context.Context) (map[*compare.DeployedObject]rollout.Problem, error) {
-	survey := peerSurvey{planner: c.planner, runs: func(_ string, d compare.Difference) bool {
+	survey := peerSurvey{planner: c.planner, needsReadyPod: true, runs: func(_ string, d compare.Difference) bool {
 		return hasOnlyWrites(d, func(w diff.Write) bool { return w.IsRestart })
 	}}
-	if err := survey.read(ctx, slices.DeleteFunc(slices.Clone(c.missedAnywhere), func(o *compare.DeployedObject) bool {
+	objects, configs := slices.Clone(c.missedAnywhere), map[*compare.DeployedObject][]*compare.DeployedObject{}
+	for _, o := range c.missedAnywhere {
+		configs[o] = c.findConfigs(o)
+		for _, config := range configs[o] {
+			if !slices.Contains(objects, config) {
+				objects = append(objects, config)
+			}
+		}
+	}
+	if err := survey.read(ctx, slices.DeleteFunc(objects, func(o *compare.DeployedObject) bool {
 		return findUncheckable(o).ReasonCode != ""
 	})); err != nil {
 		return nil, err
@@ -136,7 +157,7 @@ func (c *peerCheck) readPeers(ctx context.Context) (map[*compare.DeployedObject]
 	restoredAt, err := c.Comparer.DesiredState.RestoredAt(ctx)
 	problems := map[*compare.DeployedObject]rollout.Problem{}
 	for _, o := range c.missedAnywhere {
-		problem := survey.findDisagreement(o)
+		problem := survey.findDisagreement(o, configs[o]...)
 		switch name := formatKey(o.Key); {
 		case c.record.HasFailedEverywhere(o.Key):
 			problem = rollout.Problemf(reasoncode.ReleaseFailed, "no member has passed the checks of %s", name)
@@ -146,7 +167,8 @@ func (c *peerCheck) readPeers(ctx context.Context) (map[*compare.DeployedObject]
 		case problem.ReasonCode == "" && hasFailedElsewhere[o]:
 			problem = rollout.Problemf(reasoncode.FailedInOtherGroup, "%s failed its checks in another group", name)
 		case problem.ReasonCode == "" && !survey.isConfirmed[o]:
-			problem = rollout.Problemf(reasoncode.NoMemberAvailable, "no other member that runs %s can be read", name)
+			problem = rollout.Problemf(reasoncode.NoMemberAvailable,
+				"no other member that runs %s can be read, or none has a ready pod", name)
 		}
 		problems[o] = cmp.Or(findUncheckable(o), problem)
 	}

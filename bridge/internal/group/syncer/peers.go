@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
+	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/english"
@@ -24,6 +25,8 @@ type peerSurvey struct {
 	runs func(peer string, d compare.Difference) bool
 	// needsOnePeer stops reading an object once a peer runs it.
 	needsOnePeer bool
+	// needsReadyPod keeps a workload without a ready pod from confirming its manifest.
+	needsReadyPod bool
 
 	mu          sync.Mutex
 	isConfirmed map[*compare.DeployedObject]bool
@@ -52,21 +55,25 @@ func (s *peerSurvey) read(ctx context.Context, objects []*compare.DeployedObject
 		switch {
 		case d.Action == diff.Unknown:
 		case s.runs(names[i], d):
-			s.isConfirmed[d.Object] = true
+			s.isConfirmed[d.Object] = s.isConfirmed[d.Object] || !s.needsReadyPod || !d.HasNoReadyPod
 		default:
 			s.differing[d.Object] = append(s.differing[d.Object], names[i])
 		}
 	})
 }
 
-// findDisagreement returns a problem if a peer has changed or deleted an object.
-func (s *peerSurvey) findDisagreement(o *compare.DeployedObject) rollout.Problem {
-	peers := s.differing[o]
-	if len(peers) == 0 {
-		return rollout.Problem{}
+// findDisagreement returns a problem if a peer of an object has changed or deleted that object, or one that it uses.
+func (s *peerSurvey) findDisagreement(o *compare.DeployedObject, used ...*compare.DeployedObject) rollout.Problem {
+	for _, changed := range append([]*compare.DeployedObject{o}, used...) {
+		peers := slices.DeleteFunc(slices.Clone(s.differing[changed]), func(name string) bool {
+			return !s.record.IsCurrent(delivery.Cluster{Name: name}, o.Key)
+		})
+		if len(peers) > 0 {
+			return rollout.Problemf(reasoncode.MembersDisagree, "%s was changed or deleted in %s",
+				formatKey(changed.Key), english.AndMore(slices.Min(peers), len(peers)-1))
+		}
 	}
-	return rollout.Problemf(reasoncode.MembersDisagree, "%s was changed or deleted in %s", formatKey(o.Key),
-		english.AndMore(slices.Min(peers), len(peers)-1))
+	return rollout.Problem{}
 }
 
 // hasOnlyWrites reports whether a live object has its manifest and nothing more, apart from the writes that isHarmless
