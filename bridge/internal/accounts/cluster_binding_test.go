@@ -1,8 +1,11 @@
 package accounts_test
 
 import (
+	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
@@ -64,6 +67,30 @@ func TestClusterBinding_SurvivesDisconnectAndRestart(t *testing.T) {
 	}
 	if reason := declareProd(t, r, "staging", staging()); reason != "" || r.IsConflictResolved("prod", "staging") {
 		t.Error("after the account was removed:", reason)
+	}
+}
+
+func TestClusterBinding_AcceptsOneOfConcurrentClusters(t *testing.T) {
+	d := storetest.Start(t).NewDatabase(t)
+	bridges := []*accounts.Registry{startRegistry(t, d, "b1", &fakeCache{}), startRegistry(t, d, "b2", &fakeCache{})}
+	for round := range 20 {
+		var agents sync.WaitGroup
+		var accepted [2]atomic.Int32
+		for i := range 4 { // Each cluster has a replica on each bridge.
+			agents.Go(func() {
+				v, err := bridges[i%2].Declare(t.Context(), &linkv1.Agent{Instance: fmt.Sprint(i)}, prefixScope{""}, nil,
+					[]*linkv1.Account{{Name: fmt.Sprint("prod-", round), Cluster: []string{fmt.Sprint("uid:", i/2)}}})
+				if err != nil {
+					t.Error(err)
+				} else if v[0].GetAccepted() {
+					accepted[i/2].Add(1)
+				}
+			})
+		}
+		agents.Wait()
+		if a, b := accepted[0].Load(), accepted[1].Load(); min(a, b) != 0 || max(a, b) != 2 {
+			t.Fatalf("accepted %d and %d replicas, want only the two of one cluster", a, b)
+		}
 	}
 }
 

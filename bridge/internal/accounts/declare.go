@@ -15,6 +15,9 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
+// maxDeclareAttempts limits how often a declaration is checked while other agents change the same account.
+const maxDeclareAttempts = 5
+
 // Scope defines which accounts an agent's identity may serve. DenialReason returns "" for those accounts. For any other
 // account, it returns the reason for the rejection and how to fix it.
 type Scope interface {
@@ -57,13 +60,15 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 			continue
 		}
 		if reason == "" {
-			reason = r.checkClusterBinding(agent, d)
-		}
-		if reason == "" {
 			seen[store.FoldAccountName(d.GetName())] = d.GetName()
 			var err error
-			merged := policy.applyTo(withAgentZone(agent, r.withClusterBinding(d)))
-			if reason, err = r.storeDeclaration(ctx, agent, scope, dynamicAccounts, merged); err != nil {
+			for range maxDeclareAttempts {
+				reason, err = r.storeDeclaration(ctx, agent, scope, dynamicAccounts, d)
+				if !errors.Is(err, store.ErrAccountChanged) {
+					break
+				}
+			}
+			if err != nil {
 				dbErr = err
 				continue
 			}
@@ -105,12 +110,17 @@ func checkNameAndScope(name string, scope Scope) string {
 }
 
 // storeDeclaration stores a declaration. It returns the reason if the declaration is rejected, and "" otherwise.
+// If its checks used an outdated entry, it loads the stored one and returns store.ErrAccountChanged.
 func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, scope Scope,
 	dynamicAccounts DynamicAccounts, d *linkv1.Account) (reason string, err error) {
 	name, declaredBy := d.GetName(), agentName(agent)
 	r.mu.Lock()
 	existing, removing := r.accounts[name], r.removalsInProgress[name]
 	r.mu.Unlock()
+	if reason := r.checkClusterBinding(agent, d); reason != "" {
+		return reason, nil
+	}
+	d = r.policyFor(name).applyTo(withAgentZone(agent, r.withClusterBinding(d)))
 	if reason, err := r.checkTeamDeclaration(ctx, scope, dynamicAccounts, d); reason != "" || err != nil {
 		return reason, err
 	}
@@ -144,11 +154,19 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 	if err != nil {
 		return fmt.Sprintf("cannot store the declaration of account %q: %v", name, err), nil
 	}
-	var admission store.AdmissionFunc
+	var current *accountEntry
+	checks := store.AccountPreconditions{IsExpected: func(row store.Account) bool {
+		current, _ = decodeRow(row) // A declaration repairs a row that cannot be decoded.
+		return current == nil ||
+			existing != nil && current.owner == existing.owner && proto.Equal(current.Declaration, existing.Declaration)
+	}}
 	if d.GetDynamic() != 0 && dynamicAccounts != nil {
-		admission = dynamicAccounts.Admission()
+		checks.Admission = dynamicAccounts.Admission()
 	}
-	row, err := r.opts.Store.PutAccount(ctx, name, text, declaredBy, admission)
+	row, err := r.opts.Store.PutAccount(ctx, name, text, declaredBy, checks)
+	if errors.Is(err, store.ErrAccountChanged) {
+		r.recordWrite(name, existing, current)
+	}
 	if notAdmitted := (store.AdmissionError{}); errors.As(err, &notAdmitted) {
 		return notAdmitted.Reason, nil
 	}
@@ -166,12 +184,18 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 	if stored, err := decodeRow(row); err == nil {
 		next.Facts, next.LastSeen = stored.Facts, stored.LastSeen
 	}
+	next.revision = row.Revision
+	r.recordWrite(name, existing, next)
+	return "", nil
+}
+
+// recordWrite stores an entry so that a concurrent poll that has missed its row does not drop it.
+func (r *Registry) recordWrite(name string, before, next *accountEntry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.writeSeq++
-	next.revision, next.lastWriteSeq = row.Revision, r.writeSeq
-	r.putWrittenEntry(name, existing, next)
-	return "", nil
+	next.lastWriteSeq = r.writeSeq
+	r.putWrittenEntry(name, before, next)
 }
 
 // putWrittenEntry stores the result of a write that started from the entry before, unless a later revision has arrived

@@ -14,7 +14,7 @@ import (
 func TestDoctor_ComparesStoredAccountsWithProfileHeaderLimit(t *testing.T) {
 	database := storetest.Start(t).NewDatabase(t)
 	tables := database.Open(t)
-	_, err := tables.PutAccount(t.Context(), "prod", "{}", "agent", nil)
+	_, err := tables.PutAccount(t.Context(), "prod", "{}", "agent", store.AccountPreconditions{})
 	must.NoError(t, err)
 	must.NoError(t, tables.CreateGroup(t.Context(), store.Group{Name: "stored", Definition: "{}"}))
 	config := bridgeConfigFlag(t, database.DSN, "accounts: {groups: [{name: all, accounts: [prod]}]}")

@@ -141,18 +141,28 @@ func (s *Store) checkAdmission(ctx context.Context, tx *sql.Tx, name string, adm
 	return nil
 }
 
+// ErrAccountChanged means that the stored account is not the one that a declaration was checked against.
+var ErrAccountChanged = errors.New("another agent has declared the account concurrently")
+
+// AccountPreconditions are optional checks that run in the transaction of PutAccount.
+type AccountPreconditions struct {
+	Admission AdmissionFunc
+	// IsExpected reports whether the declaration may replace a row that exists and is not being removed.
+	IsExpected func(stored Account) bool
+}
+
 // PutAccount stores an agent's declaration of an account and returns the account's whole row. If the account is
 // being removed, PutAccount cancels the removal.
 //
-// It returns ErrNameConflict if an existing name differs only in case. It returns an AdmissionError if the optional
-// admission function rejects the account.
+// It returns ErrNameConflict if an existing name differs only in case. It returns an AdmissionError or
+// ErrAccountChanged if a precondition fails.
 func (s *Store) PutAccount(ctx context.Context, name, declaration, agent string,
-	admission AdmissionFunc) (row Account, err error) {
+	checks AccountPreconditions) (row Account, err error) {
 	// Agent replicas that start together declare the same new account concurrently. One transaction inserts the row.
 	// The others fail with a duplicate key, and update the row when they retry.
 	const maxAttempts = 5
 	for range maxAttempts {
-		row, err = s.putAccount(ctx, name, declaration, agent, admission)
+		row, err = s.putAccount(ctx, name, declaration, agent, checks)
 		if !isDuplicateKey(err) {
 			break
 		}
@@ -170,23 +180,26 @@ func (s *Store) PutAccount(ctx context.Context, name, declaration, agent string,
 }
 
 func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
-	admission AdmissionFunc) (row Account, err error) {
+	checks AccountPreconditions) (row Account, err error) {
 	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
-		if err := s.checkAdmission(ctx, tx, name, admission); err != nil {
+		if err := s.checkAdmission(ctx, tx, name, checks.Admission); err != nil {
 			return err
 		}
-		n, err := execRowsAffected(ctx, tx,
-			`UPDATE fairlead_account SET declaration = ?, agent = ?, removing = FALSE, revision = `+nextRevisionExpression+
-				` WHERE name = ?`,
-			declaration, agent, name)
+		err := tx.QueryRowContext(ctx, selectAccounts+`WHERE name = ? FOR UPDATE`, name).Scan(accountFields(&row)...)
+		switch {
+		case errors.Is(err, sql.ErrNoRows):
+			_, err = tx.ExecContext(ctx, `INSERT INTO fairlead_account
+ (name, folded, declaration, facts, agent, last_seen, removing, revision)
+ VALUES (?, ?, ?, '{}', ?, 0, FALSE, `+nowExpression+`)`, name, FoldAccountName(name), declaration, agent)
+		case err != nil:
+		case checks.IsExpected != nil && !row.RemovalInProgress && !checks.IsExpected(row):
+			err = ErrAccountChanged
+		default:
+			_, err = tx.ExecContext(ctx, `UPDATE fairlead_account SET declaration = ?, agent = ?, removing = FALSE,
+ revision = `+nextRevisionExpression+` WHERE name = ?`, declaration, agent, name)
+		}
 		if err != nil {
 			return err
-		}
-		if n == 0 {
-			if _, err := tx.ExecContext(ctx, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
- VALUES (?, ?, ?, '{}', ?, 0, FALSE, `+nowExpression+`)`, name, FoldAccountName(name), declaration, agent); err != nil {
-				return err
-			}
 		}
 		return tx.QueryRowContext(ctx, selectAccounts+`WHERE name = ?`, name).Scan(accountFields(&row)...)
 	})

@@ -32,7 +32,7 @@ func TestMigrate_WidensNamesWithoutRebuildingTables(t *testing.T) {
 	}
 	migrateUpTo("00034")
 	// This store stands in for an older bridge, whose connections stay open during the migration.
-	_, err = s.PutAccount(t.Context(), "Prod_EU.1", "{}", "agent", nil)
+	_, err = s.PutAccount(t.Context(), "Prod_EU.1", "{}", "agent", store.AccountPreconditions{})
 	must.NoError(t, err)
 
 	catalog := "innodb_"
@@ -65,7 +65,7 @@ func TestMigrate_WidensNamesWithoutRebuildingTables(t *testing.T) {
 
 	// The second name becomes longer when it is folded.
 	for _, name := range []string{strings.Repeat("n", limits.AccountNameBytes), strings.Repeat("㎯", 80), "zürich"} {
-		_, err := s.PutAccount(t.Context(), name, "{}", "agent", nil)
+		_, err := s.PutAccount(t.Context(), name, "{}", "agent", store.AccountPreconditions{})
 		must.NoError(t, err)
 	}
 	for name, want := range map[string]string{"prod_eu.1": "Prod_EU.1", "ZURICH": "zürich", "zuerich": ""} {
@@ -78,9 +78,9 @@ func TestMigrate_WidensNamesWithoutRebuildingTables(t *testing.T) {
 // Fiat compares names with Java's equalsIgnoreCase, so it would grant the permissions of one account on the other.
 func TestPutAccount_RejectsNamesThatFiatTreatsAsEqual(t *testing.T) {
 	s := storetest.Start(t).NewDatabase(t).Open(t)
-	_, err := s.PutAccount(t.Context(), "admin", "{}", "agent", nil)
+	_, err := s.PutAccount(t.Context(), "admin", "{}", "agent", store.AccountPreconditions{})
 	must.NoError(t, err)
-	if _, err := s.PutAccount(t.Context(), "admın", "{}", "agent", nil); !errors.Is(err, store.ErrNameConflict) {
+	if _, err := s.PutAccount(t.Context(), "admın", "{}", "agent", store.AccountPreconditions{}); !errors.Is(err, store.ErrNameConflict) {
 		t.Errorf("got %v, want a name conflict", err)
 	}
 	must.NoError(t, s.CreateGroup(t.Context(), store.Group{Name: "canlı", Definition: "{}"}))

@@ -31,7 +31,7 @@ func faultCases() []faultCase {
 		}
 	}
 	put := func(ctx context.Context, s *store.Store) error {
-		_, err := s.PutAccount(ctx, "a", `{"n":1}`, "agent", nil)
+		_, err := s.PutAccount(ctx, "a", `{"n":1}`, "agent", store.AccountPreconditions{})
 		return err
 	}
 	serve := func(ctx context.Context, s *store.Store) error {
@@ -72,7 +72,7 @@ func faultCases() []faultCase {
 		{"declare a new account", noop, put,
 			`SELECT CONCAT_WS(' ', name, declaration, agent) FROM fairlead_account`},
 		{"declare a known account", func(ctx context.Context, s *store.Store) error {
-			_, err := s.PutAccount(ctx, "a", `{}`, "before", nil)
+			_, err := s.PutAccount(ctx, "a", `{}`, "before", store.AccountPreconditions{})
 			return err
 		}, put, `SELECT CONCAT_WS(' ', name, declaration, agent) FROM fairlead_account`},
 		{"remove an account", put, func(ctx context.Context, s *store.Store) error {

@@ -161,10 +161,10 @@ func testAttachWaitsForWrite(t *testing.T, d *storetest.DB) {
 
 func testNameCaseConflicts(t *testing.T, d *storetest.DB) {
 	s := d.Open(t)
-	if _, err := s.PutAccount(t.Context(), "Prod", "{}", "agent", nil); err != nil {
+	if _, err := s.PutAccount(t.Context(), "Prod", "{}", "agent", store.AccountPreconditions{}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.PutAccount(t.Context(), "prod", "{}", "agent", nil); !errors.Is(err, store.ErrNameConflict) ||
+	if _, err := s.PutAccount(t.Context(), "prod", "{}", "agent", store.AccountPreconditions{}); !errors.Is(err, store.ErrNameConflict) ||
 		!strings.Contains(err.Error(), `"Prod"`) {
 		t.Errorf("PutAccount with a case conflict: %v", err)
 	}
@@ -172,7 +172,7 @@ func testNameCaseConflicts(t *testing.T, d *storetest.DB) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.PutAccount(t.Context(), "Prod", `{"name":"Prod"}`, "agent", nil); err != nil {
+	if _, err := s.PutAccount(t.Context(), "Prod", `{"name":"Prod"}`, "agent", store.AccountPreconditions{}); err != nil {
 		t.Fatal(err)
 	}
 	second, err := s.AccountRevisions(t.Context())
@@ -200,7 +200,7 @@ func testNameCaseConflicts(t *testing.T, d *storetest.DB) {
 
 func testDeclareDuringRemoval(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
-	if _, err := s.PutAccount(ctx, "a", "{}", "agent", nil); err != nil {
+	if _, err := s.PutAccount(ctx, "a", "{}", "agent", store.AccountPreconditions{}); err != nil {
 		t.Fatal(err)
 	}
 	if existed, err := s.MarkAccountRemoving(ctx, "a"); err != nil || !existed {
@@ -215,7 +215,7 @@ func testDeclareDuringRemoval(t *testing.T, d *storetest.DB) {
 	if row, err := s.PutClusterInfo(ctx, "a", `{"serverVersion":"v1"}`); err != nil || row.Revision != 0 {
 		t.Errorf("facts of a removed account: revision %d, %v", row.Revision, err)
 	}
-	if _, err := s.PutAccount(ctx, "a", "{}", "agent", nil); err != nil {
+	if _, err := s.PutAccount(ctx, "a", "{}", "agent", store.AccountPreconditions{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.DeleteAccount(ctx, "a"); err != nil {

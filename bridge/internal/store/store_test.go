@@ -130,7 +130,7 @@ func testConcurrentMigrations(t *testing.T, d *storetest.DB) {
 
 func testSessions(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
-	if _, err := s.PutAccount(ctx, "a", "{}", "agent", nil); err != nil {
+	if _, err := s.PutAccount(ctx, "a", "{}", "agent", store.AccountPreconditions{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.RegisterBridge(ctx, store.Bridge{Name: "b1", Version: "1"}); err != nil {
