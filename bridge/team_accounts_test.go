@@ -141,9 +141,18 @@ func TestTeamRole_CannotLiftLimitOfDeclaredAccount(t *testing.T) {
 	if v := awaitVerdict(late); v.GetAccepted() {
 		t.Errorf("the team's agent may remove the account: %v", v)
 	}
-	if code, body := f.team.post("RemoveAccount", `{"name":"team-a-1"}`); code != http.StatusForbidden {
-		t.Errorf("remove: got %d %s", code, body)
+	expect := func(want int, post func(string, string) (int, string), procedure string) {
+		t.Helper()
+		if code, body := post(procedure, `{"name":"team-a-1"}`); code != want {
+			t.Errorf("%s: got %d %s, want %d", procedure, code, body, want)
+		}
 	}
+	expect(http.StatusForbidden, f.team.post, "RemoveAccount")
+	expect(http.StatusOK, f.team.post, "PauseAccount")
+	expect(http.StatusOK, f.team.post, "ResumeAccount")
+	expect(http.StatusForbidden, f.team.post, "ReleaseAccount")
+	expect(http.StatusOK, f.operator.post, "ReleaseAccount")
+	expect(http.StatusForbidden, f.team.post, "ResumeAccount")
 }
 
 func TestTeamRole_CannotLiftLimitOfDynamicAccount(t *testing.T) {

@@ -27,8 +27,8 @@ func (r *Registry) Pause(ctx context.Context, name string) (found bool, err erro
 	return true, nil
 }
 
-// unpause resumes caching for an account. It reports whether the account was paused.
-func (r *Registry) unpause(ctx context.Context, name string) (found bool, err error) {
+// Unpause resumes caching for an account. It reports whether the account was paused.
+func (r *Registry) Unpause(ctx context.Context, name string) (found bool, err error) {
 	if found, err = r.opts.Store.UnpauseCaching(ctx, name); err != nil || !found {
 		return found, err
 	}

@@ -104,7 +104,7 @@ func (r *Registry) ClearCache(ctx context.Context, name string) (int, error) {
 // was
 // released or paused.
 func (r *Registry) ResumeAccount(ctx context.Context, name string) (found bool, err error) {
-	paused, err := r.unpause(ctx, name)
+	paused, err := r.Unpause(ctx, name)
 	if err != nil {
 		return false, err
 	}

@@ -22,12 +22,17 @@ import (
 // resyncTimeout limits how long a caller waits for a resync. The resync continues afterward.
 const resyncTimeout = 2 * time.Minute
 
+// teamReleaseReason denies a release and its undo. They free the name, so a team's agent could declare the account
+// without its limits.
+const teamReleaseReason = "a team cannot move an account to or from Clouddriver's built-in provider; ask an operator"
+
 // CachingRegistry is the part of the account registry that controls caching.
 type CachingRegistry interface {
 	Get(name string) (accounts.Account, bool)
 	PausedAccounts() map[string]time.Time
 	ReleasedAccounts() map[string]time.Time
 	Pause(ctx context.Context, name string) (found bool, err error)
+	Unpause(ctx context.Context, name string) (found bool, err error)
 	// Release hands an account back to Clouddriver's built-in provider. ResumeAccount undoes Release or Pause.
 	Release(ctx context.Context, name string) (deleted int, found bool, err error)
 	ResumeAccount(ctx context.Context, name string) (found bool, err error)
@@ -51,6 +56,9 @@ type CachingHandler struct {
 func (c *CachingHandler) ReleaseAccount(ctx context.Context,
 	r *connect.Request[adminv1.ReleaseAccountRequest]) (*connect.Response[adminv1.ReleaseAccountResponse], error) {
 	name := r.Msg.GetName()
+	if caller := admin.CallerFromContext(ctx); caller.ActsForTeam() {
+		return nil, caller.PermissionError(teamReleaseReason)
+	}
 	if err := c.restoreKubeconfigForRelease(ctx, name); err != nil {
 		return nil, err
 	}
@@ -93,7 +101,14 @@ func (c *CachingHandler) PauseAccount(ctx context.Context,
 func (c *CachingHandler) ResumeAccount(ctx context.Context,
 	r *connect.Request[adminv1.ResumeAccountRequest]) (*connect.Response[adminv1.ResumeAccountResponse], error) {
 	name := r.Msg.GetName()
-	found, err := c.Registry.ResumeAccount(ctx, name)
+	caller, resume := admin.CallerFromContext(ctx), c.Registry.ResumeAccount
+	if caller.ActsForTeam() {
+		if _, isReleased := c.Registry.ReleasedAccounts()[name]; isReleased {
+			return nil, caller.PermissionError(teamReleaseReason)
+		}
+		resume = c.Registry.Unpause // Another bridge may have just released the account.
+	}
+	found, err := resume(ctx, name)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
