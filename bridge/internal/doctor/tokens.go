@@ -103,7 +103,9 @@ func SharedTokenFindings(tokens []identity.SharedToken, now time.Time) (findings
 		}
 		findings = append(findings, Finding{Level: Fault, Code: reasoncode.Unauthorized, Text: text,
 			Fix: fmt.Sprintf(`run "%s" with the account's previous flags, apply the output to the correct cluster, `+
-				`and run "fairlead token revoke %s"; replace any Secret that was deployed to the account since the restore`,
+				`and run "fairlead token revoke %s"; if "fairlead account list" then shows that the name belongs `+
+				`to another cluster, run "fairlead account remove NAME --yes"; `+
+				`replace any Secret that was deployed to the account since the restore`,
 				identity.JoinCommand, t.ID)})
 	}
 	return findings

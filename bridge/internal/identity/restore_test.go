@@ -176,6 +176,15 @@ func TestRestore_ClosesUnboundJoinToken(t *testing.T) {
 	}
 }
 
+func TestRestore_IsDetectedByEnrollment(t *testing.T) {
+	f := newRestoreFixture(t, storetest.Start(t).NewDatabase(t))
+	must.NoError(t, f.store.AdvanceMark(t.Context(), "running"))
+	f.restore()
+	if err := f.enroll(f.copy); err == nil || !strings.Contains(err.Error(), "the database was restored") {
+		t.Fatalf("the copy's enrollment: got %v, want a refusal because of the restore", err)
+	}
+}
+
 func TestRestore_ReportsEnrollmentBeforeDetection(t *testing.T) {
 	f := newRestoreFixture(t, storetest.Start(t).NewDatabase(t))
 	f.restore()

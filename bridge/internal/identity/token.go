@@ -62,6 +62,7 @@ type TokenStore interface {
 	RevokeToken(ctx context.Context, id string) (found bool, err error)
 	MarkTokensUsed(ctx context.Context, ids []string) error
 	RedeemToken(ctx context.Context, id string, key [32]byte, agent string) (store.RedeemResult, error)
+	LastRestore(ctx context.Context) (int64, error)
 	TokenKeys(ctx context.Context) ([]store.TokenKey, error)
 	KeysOfToken(ctx context.Context, id string) ([]store.TokenKey, error)
 	RestoreTokenKey(ctx context.Context, key store.TokenKey) error
@@ -168,6 +169,10 @@ func (t *TokenManager) Redeem(ctx context.Context, secret string, key [32]byte, 
 			return Identity{}, redemptionError(found.ID, store.RedeemExpired, found.MaxUses)
 		}
 		return Identity{}, &AuthError{Reason: errCertificateNotPersisted.Error()}
+	}
+	// A restore closes the token, so do not wait for the periodic check to detect one.
+	if _, err := t.store.LastRestore(ctx); err != nil {
+		return Identity{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	result, err := t.store.RedeemToken(ctx, found.ID, key, truncate.Bytes(agent, 255))
 	if err != nil {
