@@ -82,3 +82,23 @@ func TestUptimeWait_ShortenedWaitStopsBadCanary(t *testing.T) {
 		})
 	}
 }
+
+func TestUptimeWait_FitsIntoReadinessTimeout(t *testing.T) {
+	runWithDefaults(t, "five seconds", func(t *testing.T, w *fixture) {
+		w.specs[0].Settle = 5 * time.Second
+		w.startWithoutProbe(0, 0)
+		_, problem := runOn(t.Context(), w.groups(), applyWeb("1").op(), true)
+		expectText(t, problem, "")
+		w.expect(t, webKey, "1 1 1", imageField)
+	})
+}
+
+func TestTimeout_NamesTimeSpentSoaking(t *testing.T) {
+	runWithDefaults(t, "slow last wave", func(t *testing.T, w *fixture) {
+		w.clusters["shop-02"].behavior = crashingImage
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Second)
+		defer cancel()
+		_, problem := runOn(ctx, w.groups(), applyWeb("1").op(), true)
+		expectText(t, problem, "the command timed out", "soak", "--timeout")
+	})
+}

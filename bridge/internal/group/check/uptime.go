@@ -8,7 +8,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file shortens the time for which a container without a readiness probe must stay up, if a command's timeout
+// This file shortens the time for which a container without a readiness probe must stay up, if a short timeout
 // requires that. The workload must still be read as ready, without any restart, after the shortened time.
 
 // limitUptimeWait returns how much longer the containers of a ready workload must stay up. It sets t.UptimeDeadline if

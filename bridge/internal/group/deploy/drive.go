@@ -84,7 +84,7 @@ func (c *coordinator) runStateMachine(ctx context.Context, m *rollout.Machine) (
 		case errors.Is(ctx.Err(), context.Canceled):
 			m.Stop(rollout.Problemf(reasoncode.Canceled, "the command was canceled"))
 		case hasDeadline && time.Until(deadline) < deadlineMargin:
-			m.Stop(rollout.Problemf(reasoncode.Timeout, "the command timed out"))
+			m.StopAtDeadline()
 		}
 		m.SetMaxConcurrent(c.deployer.load.maxMembersPerRollout())
 		for _, action := range m.Next(time.Now()) {

@@ -312,7 +312,7 @@ func (m *Machine) runWave(now time.Time) (actions []Action) {
 			m.setPhase(i, Applied, Problem{})
 		case member.Phase == Progressing:
 			actions = append(actions, HealthCheck{Member: member.Name, Timeout: m.healthTimeout(i),
-				VerifyAllObjects: !w.justApplied, Budget: m.budget(w.applyStartedAt)})
+				VerifyAllObjects: !w.justApplied, Budget: m.healthBudget(i)})
 			w.actionInFlight, w.justApplied = true, false
 		}
 	}
