@@ -44,6 +44,8 @@ func TestWaitingRollback_NeedsUserAfterRestore(t *testing.T) {
 		w.expect(t, webKey, "2 2 2", imageField)
 
 		w.mustRollOut(t, deployStage(applyWeb("3")))
+		w.runRollbacks(t, time.Minute)
+		w.expectIncomplete(t, 0, 0)
 		w.setOutage("shop-02", agentDisconnected)
 		w.rollBack(t, restore.RollbackOptions{})
 		w.setOutage("shop-02", noOutage)

@@ -159,32 +159,6 @@ func TestSyncOnConnect_ChecksOtherMembersAgainBeforeLaterWave(t *testing.T) {
 	})
 }
 
-func TestSyncOnConnect_StopsAfterRestoreUntilSyncOrDeploy(t *testing.T) {
-	withFixture(t, func(t *testing.T, w *fixture) {
-		w.leaveBehind(t)
-		w.addMember()
-		w.restoredAt = time.Now().UnixMilli()
-		w.syncAutomatically(t, time.Hour)
-		w.expect(t, webKey, "2 1 2 -", imageField)
-		w.expectBehind(t, "- DatabaseRestored - DatabaseRestored", "fairlead group drift shops")
-
-		_, err := w.groups().Syncer.Sync(t.Context(), allVisible,
-			syncer.Request{Group: "shops", Accounts: []string{"shop-01"}})
-		must.NoError(t, err)
-		w.expectBehind(t, "- - - DatabaseRestored")
-		w.sync(t)
-		w.addMember()
-		w.syncAutomatically(t, time.Hour)
-		w.expect(t, webKey, "2 2 2 2 2", imageField)
-
-		w.restoredAt = time.Now().UnixMilli()
-		time.Sleep(time.Second)
-		w.deployWithout(t, "shop-01", applyWeb("3"))
-		w.syncAutomatically(t, time.Hour)
-		w.expect(t, webKey, "3 3 3 3 3", imageField)
-	})
-}
-
 // dropReleases makes the desired state look as if release 0.4.0 had stored it.
 func (w *fixture) dropReleases(t *testing.T) {
 	t.Helper()

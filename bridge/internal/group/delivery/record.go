@@ -138,6 +138,16 @@ func (r *Record) PredatesRestore(v Version, restoredAt int64) bool {
 	return max(v.DeployedAt, r.AcceptedRestore+1) <= restoredAt
 }
 
+// HasRestoredObject reports whether PredatesRestore holds for an object, other than an earlier version.
+func (r *Record) HasRestoredObject(restoredAt int64) bool {
+	for key, o := range r.objects {
+		if r.newerVersions[key] != deployedVersion && r.PredatesRestore(o.Version, restoredAt) {
+			return true
+		}
+	}
+	return false
+}
+
 // AddMembers gives each current member a slot. Changes are recorded only for members that have one.
 func (r *Record) AddMembers(current []Cluster) {
 	former := maps.Clone(r.slots)

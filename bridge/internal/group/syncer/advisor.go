@@ -159,6 +159,13 @@ func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap deli
 	return Lag{}
 }
 
+// explainRestore describes a member that was current at the time of a restored backup.
+func (a advisor) explainRestore() Lag {
+	return Lag{IsUnknown: true, Code: reasoncode.Unknown,
+		Reason: "the database was restored, so later deploys may not be recorded",
+		Fix:    `see "fairlead group drift ` + shell.Quote(a.spec.Name) + `", deploy what is outdated, and ` + a.runSync}
+}
+
 func (a advisor) explainHold(h delivery.Hold, claim delivery.Claim) Lag {
 	lag := Lag{Code: h.Code, Reason: fmt.Sprintf("the last sync did not update it (%s)", h.Code),
 		Fix: `see "` + a.command + ` --dry-run", then sync or deploy again`}

@@ -2,6 +2,7 @@ package syncer
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
@@ -19,8 +20,7 @@ func (p *planner) recordDeliveries(ctx context.Context, req deploy.SyncRequest, 
 	for i, account := range req.Members {
 		results = append(results, p.memberResults(req, account, items[i], outcome)...)
 	}
-	// A sync of the whole group that a user has started confirms a restored desired state.
-	acceptsRestore := p.claim == nil && len(req.Members) == len(p.members) && outcome.ErrorMessage == ""
+	acceptsRestore := outcome.ErrorMessage == "" && p.confirmsDesiredState(items)
 	return p.Comparer.DesiredState.UpdateDeliveries(context.WithoutCancel(ctx), p.spec.Name, func(r *delivery.Record) {
 		if acceptsRestore {
 			r.AcceptedRestore = max(r.AcceptedRestore, p.restoredAt)
@@ -37,6 +37,18 @@ func (p *planner) recordDeliveries(ctx context.Context, req deploy.SyncRequest, 
 			}
 		}
 	})
+}
+
+// confirmsDesiredState reports whether a user has synced the whole group, and all members that could be read now have
+// the desired state. A large group always has a disconnected member.
+func (p *planner) confirmsDesiredState(items [][]*item) bool {
+	isSynced := func(member []*item) bool {
+		return !slices.ContainsFunc(member, func(it *item) bool { return it.problem.ReasonCode != "" })
+	}
+	return p.claim == nil && len(items) == len(p.members) && slices.ContainsFunc(items, isSynced) &&
+		!slices.ContainsFunc(slices.Concat(items...), func(it *item) bool {
+			return it.problem.ReasonCode != "" && it.Action != diff.Unknown
+		})
 }
 
 // memberResults returns a result for each object that the sync covered in a member.

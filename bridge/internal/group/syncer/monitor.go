@@ -122,7 +122,7 @@ func (m *Monitor) loadRecord(ctx context.Context, group, revision string) (*cach
 
 func (a advisor) checkGroup(records map[string]*cachedRecord, members []call.Account) GroupStatus {
 	record := records[a.spec.Name]
-	status := GroupStatus{claim: record.Claim}
+	status, isRestored := GroupStatus{claim: record.Claim}, record.HasRestoredObject(a.restoredAt)
 	wasCurrent, current := *record.current.Load(), make(map[delivery.Cluster]bool, len(members))
 	for _, account := range members {
 		var gaps []delivery.Gap
@@ -132,6 +132,9 @@ func (a advisor) checkGroup(records map[string]*cachedRecord, members []call.Acc
 		}
 		current[cluster] = len(gaps) == 0
 		if gaps = withoutReplaced(gaps, cluster, record, records); len(gaps) == 0 {
+			if isRestored {
+				status.Lags = addLag(status.Lags, a.explainRestore(), cluster.Name)
+			}
 			continue
 		}
 		lag, isDue := a.explain(record.Record, account, gaps)

@@ -193,8 +193,10 @@ func (p *planner) skipNewer(items []*item, gaps map[string]delivery.Gap) {
 			continue
 		}
 		code, reason := it.findNewerChange()
-		switch gap := gaps[it.Object.Key]; {
+		switch gap, hasGap := gaps[it.Object.Key]; {
 		case code != "":
+		case it.Action == diff.Missing && !hasGap && p.record.PredatesRestore(it.Object.Version(), p.restoredAt):
+			code, reason = reasoncode.DatabaseRestored, "the restored database may lack its deletion or rollback"
 		case gap.HasOtherVersion && gap.Kind == delivery.Missed && it.Action == diff.Missing:
 			code, reason = reasoncode.VersionConflict, "it would run next to an earlier version, which no sync disables"
 		case p.claim != nil, gap.Hold.Code == reasoncode.ConcurrentChange && it.Action == diff.Updated:
