@@ -50,6 +50,10 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	group, runCtx := errgroup.WithContext(runCtx)
 	componentCtx, stop := context.WithCancel(runCtx)
 	defer stop()
+	// activeCtx ends when the drain starts. A sync must record its interruption before the bridge can be killed.
+	activeCtx, cancel := context.WithCancel(serveCtx)
+	defer cancel()
+	defer context.AfterFunc(runCtx, cancel)()
 	b.restoreDetector.Advance(serveCtx) // The first agent must get a mark too.
 	group.Go(func() error { return b.restoreDetector.Run(componentCtx) })
 	group.Go(func() error { return b.cache.Run(componentCtx) })
@@ -81,7 +85,7 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	group.Go(func() error { return b.groups.Supervisor.RunCleanup(componentCtx) })
 	group.Go(func() error { return b.groups.Restorer.Run(componentCtx) })
 	group.Go(func() error { return b.groups.Syncer.Jobs.Run(componentCtx) })
-	group.Go(func() error { return b.groups.AutoSyncer.Run(componentCtx) })
+	group.Go(func() error { return b.groups.AutoSyncer.Run(activeCtx) })
 	group.Go(func() error { return b.agentUpgrader.Run(componentCtx) })
 	group.Go(func() error {
 		return b.directory.Poll(componentCtx, groupsPollInterval, "groups", b.groupRegistry.Refresh)
@@ -103,10 +107,7 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	group.Go(func() error { return b.statusMonitor.AwaitReady(componentCtx) })
 	group.Go(func() error {
 		defer stop()
-		agentsCtx, cancel := context.WithCancel(serveCtx)
-		defer cancel()
-		defer context.AfterFunc(runCtx, cancel)()
-		return b.serveAgents(agentsCtx, drainPlugin)
+		return b.serveAgents(activeCtx, drainPlugin)
 	})
 	return group.Wait()
 }
