@@ -19,6 +19,17 @@ func TestAutoRollback_KeepsRolloutThatRanDuringRestoredBackup(t *testing.T) {
 		w.runRollbacks(t, time.Hour)
 		w.expect(t, webKey, "2 2 2", imageField)
 	})
+	runWithAutoRollback(t, "it stops after the restore", func(t *testing.T, w *fixture) {
+		w.specs[0].Waves[0].Soak = time.Minute
+		ended := w.start(t, deployStage(applyWeb("2")))
+		w.withLock(func() { w.restoredAt = time.Now().UnixMilli() })
+		if _, err := w.groups().Supervisor.Abort(t.Context(), "shops", "", "ada"); err != nil {
+			t.Fatal(err)
+		}
+		expectText(t, <-ended, "the database was restored", "deploy the version")
+		w.runRollbacks(t, time.Hour)
+		w.expect(t, webKey, "2 1 1", imageField)
+	})
 }
 
 func TestWaitingRollback_NeedsUserAfterRestore(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/job"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
@@ -142,6 +143,8 @@ func (c *coordinator) rollBackIfStopped(ctx context.Context, res executionResult
 	switch group := shell.Quote(c.Spec.Name); {
 	case errors.Is(ctx.Err(), context.Canceled) && c.resumable:
 		return executionResult{}, ctx.Err()
+	case errors.Is(err, restore.ErrPredatesRestore):
+		res.rollbackMessage = err.Error()
 	case err != nil:
 		res.rollbackMessage = fmt.Sprintf("the rollback has not finished (%s); a bridge will resume it; "+
 			`see "fairlead group status %s --rollout %s"`, err, group, c.id)

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,11 @@ import (
 )
 
 // This file waits for the result of a rollback, and runs the rollback if it has no owner.
+
+// ErrPredatesRestore means that no automatic rollback starts. A rollout that was running during a backup looks
+// unfinished after the restore, even if it succeeded.
+var ErrPredatesRestore = errors.New("not rolled back, because the database was restored after the rollout started; " +
+	"roll back, or deploy the version that you want")
 
 // RollBackAutomatically returns the result of the automatic rollback of a rollout that has stopped.
 func (rs *Restorer) RollBackAutomatically(ctx context.Context, rolloutID string,
@@ -33,7 +39,8 @@ func (rs *Restorer) awaitRollback(ctx context.Context, req rollbackRequest) (*ro
 			return report, nil
 		case err == nil || errors.Is(err, journal.ErrTakenOver):
 			lastSuccess = time.Now()
-		case errors.Is(err, ErrCannotRollBack) || req.DryRun || time.Since(lastSuccess) > rollbackRetryTimeout:
+		case errors.Is(err, ErrCannotRollBack), errors.Is(err, ErrPredatesRestore), req.DryRun,
+			time.Since(lastSuccess) > rollbackRetryTimeout:
 			return nil, err
 		}
 		if err := backoff.Sleep(ctx, member.RetryInterval); err != nil {
@@ -72,6 +79,10 @@ func (rs *Restorer) advanceRollback(ctx context.Context, req *rollbackRequest) (
 		return nil, fmt.Errorf("rollout %s is no longer in the journal; %w", req.RolloutID, ErrCannotRollBack)
 	case target.IsRunning():
 		return nil, errors.New("the end of the rollout is not recorded in the database")
+	case existing == nil && !req.isManual:
+		if at, err := rs.DesiredState.RestoredAt(ctx); err != nil || at >= target.Row.StartedAt {
+			return nil, cmp.Or(err, ErrPredatesRestore)
+		}
 	}
 	run := rs.newRollbackRun(ctx, req, target, existing)
 	ctx = call.WithCaller(ctx, run.detail.Caller)

@@ -73,17 +73,10 @@ func (rs *Restorer) findAbandonedRollbacks(ctx context.Context) (ids []string, e
 // runAbandonedRollback runs the rollback of a rollout. After an error, a later poll finds the rollback again.
 func (rs *Restorer) runAbandonedRollback(ctx context.Context, id string) {
 	target, err := rs.Journal.FindRecord(ctx, id)
-	isDue := err == nil && target != nil && !journal.IsInterruptedSync(target.Row) && len(target.ChangedMembers()) > 0
-	if isDue && target.Row.State == journal.StateInterrupted {
-		// A rollout that was running during a backup looks interrupted after the restore, even if it succeeded.
-		var restoredAt int64
-		restoredAt, err = rs.DesiredState.RestoredAt(ctx)
-		isDue = err == nil && restoredAt < target.Row.StartedAt
-	}
-	if isDue {
+	if err == nil && target != nil && !journal.IsInterruptedSync(target.Row) && len(target.ChangedMembers()) > 0 {
 		_, err = rs.RollBackAutomatically(ctx, id, job.Progress{})
 	}
-	if err == nil {
+	if err == nil || errors.Is(err, ErrPredatesRestore) {
 		timeoutCtx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 		defer cancel()
 		err = rs.Journal.ClearPendingRollback(timeoutCtx, id)
