@@ -181,3 +181,41 @@ func TestSyncOnConnect_DoesNotRetryAbortedSync(t *testing.T) {
 		})
 	}
 }
+
+func TestSyncOnConnect_RollsBackInterruptedAttemptWithFailedRetry(t *testing.T) {
+	for name, want := range map[string]string{"update": "2 2 1", "creation": "2 2 -"} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			if name == "update" {
+				w.mustRollOut(t, deployStage(applyCommand(configMap("a", "1")), applyWeb("1")))
+			}
+			w.deployWithout(t, "shop-02", applyCommand(configMap("a", "2")), applyWeb("2"),
+				applyCommand(verificationJob("smoke", "1")))
+			w.specs[0].SyncOnConnect, w.specs[0].AutoRollback, w.specs[0].Waves[0].Soak = true, true, 5*time.Minute
+			w.failJobsIn("shop-02")
+			for range 2 {
+				b, ctx := w.newCrashableBridge(t)
+				time.AfterFunc(2*time.Minute, b.cancel)
+				must.NoError(t, b.groups().AutoSyncer.Run(ctx))
+				w.expect(t, webKey, "2 2 2", imageField)
+			}
+			w.syncAutomatically(t, time.Hour)
+			w.expect(t, webKey, want, imageField)
+			w.expect(t, "configmap/n/a", want, dataField)
+			w.expectIncomplete(t, 0, 0)
+		})
+	}
+}
+
+func TestBehind_ShowsReleaseThatWasRolledBackDuringSync(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		s := deployStage(applyWeb("1"))
+		w.mustRollOut(t, s)
+		w.addMember()
+		w.specs[0].Waves[0].Soak = 5 * time.Minute
+		time.AfterFunc(time.Minute, func() { w.rollBack(t, restore.RollbackOptions{RolloutID: s.id}) })
+		w.syncAutomatically(t, time.Hour)
+		w.expect(t, webKey, "- - - 1", imageField)
+		w.expectBehind(t, "- - - NotDeleted")
+		w.expectSync(t, "- - - NotDeleted")
+	})
+}

@@ -39,6 +39,8 @@ type Options struct {
 	Log    *slog.Logger
 	Member string
 	Steps  []plan.Step
+	// Earlier is the attempt that a sync repeats.
+	Earlier Attempt
 	// IsRequired is true if the rollout has autoRollback. IsResumed is true if another owner may have run steps.
 	IsRequired, IsResumed bool
 	// OnReadFailure is called if an object cannot be read before the change.
@@ -111,6 +113,9 @@ func (r *Recorder) tryStorePreviousState(ctx context.Context, detail *journal.Me
 	}
 	if problem, ok := r.readEntries(ctx, detail); !ok {
 		return problem, false
+	}
+	if err := r.inheritAttempt(ctx); err != nil {
+		return rollout.Problemf(reasoncode.PreviousStateMissing, "%s", err), true
 	}
 	if err := r.States.Store(ctx, r.row(store.BeforeChange, r.Lease.Row.Owner), r.entries); err != nil {
 		return rollout.Problemf(reasoncode.PreviousStateMissing, "%s", err), !errors.Is(err, rollback.ErrTooLarge)

@@ -71,6 +71,14 @@ func (r *Record) Restore(s Snapshot, key string, restored map[string]bool, keeps
 	r.Entries[key], r.Deployers[e.DeployerID] = e, s.Deployers[e.DeployerID]
 }
 
+// RecordSyncWrite records that a sync with the given start may have written an object in a member that is behind.
+func (r *Record) RecordSyncWrite(startedAt int64, member, key string) {
+	slot, found := r.slots[member]
+	if e := r.Entries[key]; found && e != nil && !e.isAbsent() && e.DeployedAt <= startedAt && !e.isCurrent(slot) {
+		e.set(slot, unverified, true)
+	}
+}
+
 // RevertSync records that the sync with the given ID and start was rolled back for one object of a member.
 func (r *Record) RevertSync(id string, startedAt int64, member, key string) {
 	slot, found := r.slots[member]

@@ -127,5 +127,6 @@ func (e *execution) needsSoak(account string, step plan.Step) bool {
 func (e *execution) newStateRecorder(client member.Client, account string, isResumed bool) *capture.Recorder {
 	return capture.NewRecorder(capture.Options{Client: client, States: e.Journal.Previous, Lease: e.lease, Log: e.Log,
 		Member: account, Steps: e.Plans[account].Steps, IsRequired: e.rollsBackAutomatically(), IsResumed: isResumed,
-		OnReadFailure: e.recordDisconnected, AgentDeadline: e.Pool.ReconnectDeadline})
+		OnReadFailure: e.recordDisconnected, AgentDeadline: e.Pool.ReconnectDeadline,
+		Earlier: e.interruptedSyncs[account]})
 }

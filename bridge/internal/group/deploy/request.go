@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
@@ -32,6 +33,8 @@ type rolloutRequest struct {
 	skipLastWaveHealthCheck bool
 	// isSync is true if the plans come from the desired state. A sync stops if it conflicts with another rollout.
 	isSync bool
+	// interruptedSyncs is SyncRequest.Interrupted.
+	interruptedSyncs map[string]capture.Attempt
 
 	// admitChange is SyncRequest.Admit, or nil.
 	admitChange func(ctx context.Context, member string) rollout.Problem

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
@@ -16,6 +17,8 @@ type SyncRequest struct {
 	ID          string
 	RequestedAt time.Time
 	DryRun      bool
+	// Interrupted has the attempt that the sync repeats in each member.
+	Interrupted map[string]capture.Attempt
 	// OnRecorded is called once the rollout is in the journal.
 	OnRecorded func()
 	// Admit is called before each member is changed, and may be nil. A problem skips the member.
@@ -34,7 +37,8 @@ type SyncOutcome struct {
 // RunSync rolls out the plans of a sync, or only dry-runs them.
 func (d *Deployer) RunSync(ctx context.Context, s SyncRequest) (SyncOutcome, error) {
 	req := rolloutRequest{Set: s.Set, id: s.ID, verb: journal.SyncVerb, requestedAt: s.RequestedAt, isSync: true,
-		commandID: []byte(journal.SyncVerb), onRecorded: s.OnRecorded, admitChange: s.Admit}
+		commandID: []byte(journal.SyncVerb), onRecorded: s.OnRecorded, admitChange: s.Admit,
+		interruptedSyncs: s.Interrupted}
 	req.setTarget(ctx)
 	c := d.newCoordinator(ctx, req)
 	run := c.start

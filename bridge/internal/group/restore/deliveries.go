@@ -13,7 +13,14 @@ import (
 
 // restoreDeliveries runs after the desired state was restored.
 func (r *rollbackRun) restoreDeliveries(ctx context.Context, later laterDesiredChanges) error {
+	synced, err := r.findSyncedObjects(ctx)
+	if err != nil {
+		return err
+	}
 	return r.DesiredState.UpdateDeliveries(ctx, r.target.Row.Group, func(record *delivery.Record) {
+		for id, change := range synced { // A sync that is running or has crashed has recorded nothing.
+			record.RecordSyncWrite(change.startedAt, id[0], id[1])
+		}
 		for _, key := range r.previousDesired.Keys {
 			if !later.replaced[key] {
 				record.Restore(r.previousDesired.Deliveries, key, r.isChanged, later.scaled[key])

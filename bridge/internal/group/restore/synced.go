@@ -21,13 +21,15 @@ func (r *rollbackRun) isSyncOfTarget(other *journal.Record) bool {
 		(!r.hasRestoredDesiredState() || other.Row.StartedAt < r.existing.Row.StartedAt)
 }
 
-// reportSyncedMembers adds the members to the report in which such a sync is the last change of an object.
-func (r *rollbackRun) reportSyncedMembers(ctx context.Context) error {
-	type lastChange struct {
-		startedAt int64
-		rolloutID string
-		isSync    bool
-	}
+// lastChange is the rollout that last changed an object in a member.
+type lastChange struct {
+	startedAt int64
+	rolloutID string
+	isSync    bool
+}
+
+// findSyncedObjects returns the undone objects whose last change in a member is such a sync, by member and key.
+func (r *rollbackRun) findSyncedObjects(ctx context.Context) (map[[2]string]lastChange, error) {
 	changes, undone := map[[2]string]lastChange{}, r.undoneKeys()
 	err := r.forEachOtherRollout(ctx, func(other *journal.Record) {
 		restored := other.Rollback.RestoredMembers()
@@ -43,11 +45,16 @@ func (r *rollbackRun) reportSyncedMembers(ctx context.Context) error {
 			}
 		}
 	})
+	maps.DeleteFunc(changes, func(_ [2]string, change lastChange) bool { return !change.isSync })
+	return changes, err
+}
+
+// reportSyncedMembers adds the members that have such an object to the report.
+func (r *rollbackRun) reportSyncedMembers(ctx context.Context) error {
+	changes, err := r.findSyncedObjects(ctx)
 	syncs := map[string]string{}
 	for id, change := range changes {
-		if change.isSync {
-			syncs[id[0]] = max(syncs[id[0]], change.rolloutID)
-		}
+		syncs[id[0]] = max(syncs[id[0]], change.rolloutID)
 	}
 	for _, name := range slices.Sorted(maps.Keys(syncs)) {
 		r.report.Members = append(r.report.Members, rollback.MemberResult{

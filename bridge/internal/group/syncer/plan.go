@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
@@ -40,6 +41,8 @@ type planner struct {
 	clusters          []delivery.Cluster
 	// gaps has what each synced member has missed, by key.
 	gaps map[string]map[string]delivery.Gap
+	// interrupted has the attempt that the sync repeats in each member.
+	interrupted map[string]capture.Attempt
 	// restoredAt is when the database was last restored before the sync, or 0.
 	restoredAt int64
 }
@@ -74,6 +77,9 @@ func (p *planner) load(ctx context.Context, accounts []string) error {
 		for _, gap := range p.record.Gaps(cluster, inUse) {
 			p.gaps[cluster.Name][gap.Key] = gap
 		}
+	}
+	if p.interrupted, err = p.findInterrupted(ctx); err != nil {
+		return err
 	}
 	p.restoredAt, err = state.RestoredAt(ctx)
 	return err

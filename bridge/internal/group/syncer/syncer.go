@@ -105,6 +105,7 @@ func (sy *Syncer) sync(ctx context.Context, visible registry.Visibility, r Reque
 	if err := p.load(ctx, req.Members); err != nil {
 		return Result{}, err
 	}
+	req.Interrupted = p.interrupted
 	items, err := p.findItems(ctx, req.Members)
 	if err != nil {
 		return Result{}, err

@@ -16,11 +16,12 @@ import (
 // This file decides which checks a member must pass before it counts as current.
 
 // needsChecks reports whether a member that has an object's manifest is still behind until the object has passed its
-// checks. The sync applies such a manifest again, which changes nothing, so that its rollout runs those checks.
+// checks. The sync applies such a manifest again, which changes nothing, so that its rollout runs those checks. A
+// retry includes every object of the interrupted attempt, so that a rollback restores them together.
 func (p *planner) needsChecks(account string, o *compare.DeployedObject) bool {
 	gap, hasGap := p.gaps[account][o.Key]
 	return hasGap && gap.Kind == delivery.Missed &&
-		(o.Step.Ref.IsWorkload() || o.HasJobs() || lacksFailedJobs(o, gap.Hold))
+		(o.Step.Ref.IsWorkload() || o.HasJobs() || lacksFailedJobs(o, gap.Hold) || p.interrupted[account].Keys[o.Key])
 }
 
 // lacksFailedJobs reports whether a member has failed verification Jobs that an older bridge did not store.
