@@ -78,7 +78,8 @@ func TestClusterBinding_AcceptsOneOfConcurrentClusters(t *testing.T) {
 		var accepted [2]atomic.Int32
 		for i := range 4 { // Each cluster has a replica on each bridge.
 			agents.Go(func() {
-				v, err := bridges[i%2].Declare(t.Context(), &linkv1.Agent{Instance: fmt.Sprint(i)}, prefixScope{""}, nil,
+				agent := &linkv1.Agent{Instance: fmt.Sprint(i)}
+				v, err := bridges[i%2].Declare(t.Context(), agent, prefixScope{""}, nil,
 					[]*linkv1.Account{{Name: fmt.Sprint("prod-", round), Cluster: []string{fmt.Sprint("uid:", i/2)}}})
 				if err != nil {
 					t.Error(err)

@@ -80,7 +80,8 @@ func TestPutAccount_RejectsNamesThatFiatTreatsAsEqual(t *testing.T) {
 	s := storetest.Start(t).NewDatabase(t).Open(t)
 	_, err := s.PutAccount(t.Context(), "admin", "{}", "agent", store.AccountPreconditions{})
 	must.NoError(t, err)
-	if _, err := s.PutAccount(t.Context(), "admın", "{}", "agent", store.AccountPreconditions{}); !errors.Is(err, store.ErrNameConflict) {
+	_, err = s.PutAccount(t.Context(), "admın", "{}", "agent", store.AccountPreconditions{})
+	if !errors.Is(err, store.ErrNameConflict) {
 		t.Errorf("got %v, want a name conflict", err)
 	}
 	must.NoError(t, s.CreateGroup(t.Context(), store.Group{Name: "canlı", Definition: "{}"}))

@@ -164,7 +164,8 @@ func testNameCaseConflicts(t *testing.T, d *storetest.DB) {
 	if _, err := s.PutAccount(t.Context(), "Prod", "{}", "agent", store.AccountPreconditions{}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.PutAccount(t.Context(), "prod", "{}", "agent", store.AccountPreconditions{}); !errors.Is(err, store.ErrNameConflict) ||
+	if _, err := s.PutAccount(t.Context(), "prod", "{}", "agent",
+		store.AccountPreconditions{}); !errors.Is(err, store.ErrNameConflict) ||
 		!strings.Contains(err.Error(), `"Prod"`) {
 		t.Errorf("PutAccount with a case conflict: %v", err)
 	}

@@ -101,5 +101,6 @@ const (
 
 // IsUnchanged reports whether the resource is unchanged in every cluster that has a result for it.
 func (r Resource) IsUnchanged() bool {
-	return len(r.Variants) > 0 && !slices.ContainsFunc(r.Variants, func(v Variant) bool { return v.Action != Unchanged })
+	return len(r.Variants) > 0 &&
+		!slices.ContainsFunc(r.Variants, func(v Variant) bool { return v.Action != Unchanged })
 }
