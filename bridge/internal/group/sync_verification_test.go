@@ -202,6 +202,8 @@ func TestSyncOnConnect_RollsBackInterruptedAttemptWithFailedRetry(t *testing.T) 
 			w.expect(t, webKey, want, imageField)
 			w.expect(t, "configmap/n/a", want, dataField)
 			w.expectIncomplete(t, 0, 0)
+			w.intercept = nil
+			w.expectSync(t, "- - ok,ok")
 		})
 	}
 }

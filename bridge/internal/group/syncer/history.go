@@ -37,6 +37,8 @@ type change struct {
 	// isDesired is true if the change wrote the desired state: it is the stored deploy, or a later sync or scale of the
 	// group.
 	isDesired bool
+	// isInterrupted is true for a sync that was interrupted.
+	isInterrupted bool
 	// result is the object after the change, or nil if that is unknown.
 	result *plan.Fingerprint
 }
@@ -55,6 +57,9 @@ func (p *planner) loadRollouts(ctx context.Context, items []*item) error {
 		}
 		records = append(records, more...)
 	}
+	slices.SortStableFunc(records, func(a, b *journal.Record) int {
+		return cmp.Compare(b.Row.StartedAt, a.Row.StartedAt)
+	})
 	var stored store.Rollout
 	var hadJobs bool
 	for _, r := range records {
@@ -66,7 +71,7 @@ func (p *planner) loadRollouts(ctx context.Context, items []*item) error {
 	}
 	for _, r := range records {
 		c := change{verb: r.Row.Verb, startedAt: time.UnixMilli(r.Row.StartedAt), description: "another rollout"}
-		c.endedAt = c.startedAt.Add(r.Row.Age - r.Row.HeartbeatAge)
+		c.endedAt, c.isInterrupted = c.startedAt.Add(r.Row.Age-r.Row.HeartbeatAge), journal.IsInterruptedSync(r.Row)
 		c.isDesired = r.Row.ID == stored.ID || r.Row.Group == p.spec.Name && !c.startedAt.Before(o.DeployedAt) &&
 			(c.verb == journal.SyncVerb || journal.IsScaleVerb(c.verb) && r.State.Outcome.Succeeded())
 		if registry.CanViewMembers(p.visible, r.State.Members) {
@@ -80,7 +85,8 @@ func (p *planner) loadRollouts(ctx context.Context, items []*item) error {
 	return nil
 }
 
-// addRollout adds c, which describes a rollout, if that rollout changed the item's object in the item's member.
+// addRollout adds c, which describes a rollout, if that rollout changed the item's object in the item's member. The
+// newest rollout must come first.
 func (it *item) addRollout(r *journal.Record, c change) {
 	detail := r.Detail.Members[it.account]
 	t, found := detail.FindObject(it.Object.Key)
@@ -101,9 +107,12 @@ func (it *item) addRollout(r *journal.Record, c change) {
 		return m.Name == it.account && (m.IsRestored() || slices.ContainsFunc(m.Objects,
 			func(o rollback.ObjectResult) bool { return o.State == rollback.Restored && it.hasRef(o.Ref) }))
 	}
-	if slices.ContainsFunc(r.State.Members, isChanged) &&
-		(r.Rollback == nil || !slices.ContainsFunc(r.Rollback.Members, isRestored)) {
-		it.changes = append(it.changes, c)
+	switch {
+	case !slices.ContainsFunc(r.State.Members, isChanged), c.isInterrupted && it.isRetryRolledBack:
+	case r.Rollback != nil && slices.ContainsFunc(r.Rollback.Members, isRestored):
+		it.isRetryRolledBack = c.verb == journal.SyncVerb
+	default:
+		it.changes, it.isRetryRolledBack = append(it.changes, c), false
 	}
 }
 

@@ -101,6 +101,8 @@ type item struct {
 
 	account string
 	changes []change
+	// isRetryRolledBack is true if addRollout last saw a sync that was rolled back, with its earlier attempts.
+	isRetryRolledBack bool
 	// releaseID is the rollout that stored the desired manifest, or "" if the journal does not have it.
 	releaseID string
 	// hasUnknownJobs is true if that rollout had verification Jobs, but did not store them.
