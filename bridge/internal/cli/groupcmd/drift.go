@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/diffcmd"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -36,7 +37,11 @@ occurred, or if any cluster or resource could not be checked.`,
 			if err == nil {
 				err = o.Print(c.OutOrStdout(), response, func(w io.Writer) {
 					diffcmd.Print(w, response.GetDiff(), "drift", o.IsWide())
-					if response.GetDiff().GetHasChanges() {
+					switch {
+					case !response.GetDiff().GetHasChanges():
+					case hasAddedFields(response.GetDiff()):
+						fmt.Fprintln(w, "No sync copies the added fields. To keep them, deploy them through the group.")
+					default:
 						printDriftAdvice(w, request)
 					}
 				})
@@ -49,6 +54,18 @@ occurred, or if any cluster or resource could not be checked.`,
 	}
 	drift.Flags().StringArrayVar(&request.Accounts, "account", nil, "check only this account; can be repeated")
 	return drift
+}
+
+// hasAddedFields reports whether a sync would leave a member that is behind without the fields that others have.
+func hasAddedFields(d *adminv1.Diff) bool {
+	for _, resource := range d.GetResources() {
+		for _, v := range resource.GetVariants() {
+			if v.GetReasonCode() == string(reasoncode.MembersDisagree) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // printDriftAdvice prints the commands that sync the accounts that were checked.

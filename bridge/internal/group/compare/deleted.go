@@ -18,21 +18,24 @@ func NewDeletedObject(key string) *DeployedObject {
 	return &DeployedObject{Object: &desired.Object{Key: key, Step: plan.Step{Ref: desired.RefOf(key)}}, isDeleted: true}
 }
 
-// findMissedDeletes returns the objects whose delete a member has missed, by member.
-func (cr *Comparer) findMissedDeletes(ctx context.Context, spec *groupspec.Spec) (map[string][]*DeployedObject, error) {
+// findMissed returns the objects whose delete a member has missed, by member, and the set of keys whose deploy any
+// member has missed.
+func (cr *Comparer) findMissed(ctx context.Context, spec *groupspec.Spec) (deletes map[string][]*DeployedObject,
+	deploys map[string]bool, err error) {
 	record, err := cr.DesiredState.LoadDeliveries(ctx, spec.Name)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	objects := map[string][]*DeployedObject{}
+	deletes, deploys = map[string][]*DeployedObject{}, map[string]bool{}
 	for _, cluster := range cr.DesiredState.ClustersOf(spec) {
 		for _, gap := range record.Gaps(cluster, nil) {
+			deploys[gap.Key] = deploys[gap.Key] || gap.Kind == delivery.Missed
 			if gap.Kind == delivery.MissedDelete {
-				objects[cluster.Name] = append(objects[cluster.Name], NewDeletedObject(gap.Key))
+				deletes[cluster.Name] = append(deletes[cluster.Name], NewDeletedObject(gap.Key))
 			}
 		}
 	}
-	return objects, nil
+	return deletes, deploys, nil
 }
 
 func (c *memberComparison) checkDeleted(o *DeployedObject) diff.Result {

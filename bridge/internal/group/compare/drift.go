@@ -68,7 +68,7 @@ func (cr *Comparer) Drift(ctx context.Context, visible registry.Visibility, name
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
-	missedDeletes, err := cr.findMissedDeletes(ctx, spec)
+	missedDeletes, isMissed, err := cr.findMissed(ctx, spec)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
@@ -81,8 +81,11 @@ func (cr *Comparer) Drift(ctx context.Context, visible registry.Visibility, name
 	})
 	return run.compare(ctx, driftCommand, func(c *memberComparison) {
 		for _, o := range slices.Concat(objects, missedDeletes[c.member]) {
-			if c.results = append(c.results,
-				resourceResult{o.Step.Ref, c.checkObject(spec, o).Result}); c.problem.ReasonCode != "" {
+			d := c.checkObject(spec, o)
+			if d.Action == diff.Unchanged && d.HasAdditions && isMissed[o.Key] { // This is no drift, but blocks a sync.
+				d.ReasonCode, d.Note = reasoncode.MembersDisagree, "fields were added since the deploy"
+			}
+			if c.results = append(c.results, resourceResult{o.Step.Ref, d.Result}); c.problem.ReasonCode != "" {
 				return
 			}
 		}
@@ -190,9 +193,7 @@ func (c *memberComparison) checkObject(spec *groupspec.Spec, o *DeployedObject) 
 	case live.NestedObject("metadata")["deletionTimestamp"] != nil:
 		d.Action, d.Note, d.IsTerminating = diff.Missing, "being deleted", true
 	default:
-		if d.Result = c.checkFields(&d, live); d.Action == diff.Unchanged && d.HasAdditions {
-			d.Note = "fields were added since the deploy; no sync copies them"
-		}
+		d.Result = c.checkFields(&d, live)
 		ready, wanted := live.CountPods()
 		d.HasNoReadyPod = live.Ref().IsController() && ready == 0 && wanted > 0
 		d.MayHaveDeployedValues = d.HasEarlierValues &&
