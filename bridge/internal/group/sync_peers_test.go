@@ -344,7 +344,7 @@ func TestDrift_NotesAdditionThatBlocksSync(t *testing.T) {
 		w.addField("shop-01", "kubectl-set")
 		report, err := w.groups().Comparer.Drift(t.Context(), allVisible, "shops", nil)
 		must.NoError(t, err)
-		expectText(t, toJSON(report), "fields were added since the deploy", "MembersDisagree")
+		expectText(t, toJSON(report), "fields were added since the deploy")
 		report, err = w.groups().Comparer.Drift(t.Context(), allVisible, "shops", []string{"shop-00", "shop-01"})
 		must.NoError(t, err)
 		expectSummary(t, report, "unchanged: deployment/n/web")

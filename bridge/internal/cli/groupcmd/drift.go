@@ -8,7 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/diffcmd"
-	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -57,10 +57,11 @@ occurred, or if any cluster or resource could not be checked.`,
 }
 
 // hasAddedFields reports whether a sync would leave a member that is behind without the fields that others have.
+// Only such fields give an unchanged resource a note.
 func hasAddedFields(d *adminv1.Diff) bool {
 	for _, resource := range d.GetResources() {
 		for _, v := range resource.GetVariants() {
-			if v.GetReasonCode() == string(reasoncode.MembersDisagree) {
+			if v.GetAction() == string(diff.Unchanged) && v.GetNote() != "" {
 				return true
 			}
 		}

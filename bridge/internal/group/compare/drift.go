@@ -83,7 +83,7 @@ func (cr *Comparer) Drift(ctx context.Context, visible registry.Visibility, name
 		for _, o := range slices.Concat(objects, missedDeletes[c.member]) {
 			d := c.checkObject(spec, o)
 			if d.Action == diff.Unchanged && d.HasAdditions && isMissed[o.Key] { // This is no drift, but blocks a sync.
-				d.ReasonCode, d.Note = reasoncode.MembersDisagree, "fields were added since the deploy"
+				d.Note = "fields were added since the deploy"
 			}
 			if c.results = append(c.results, resourceResult{o.Step.Ref, d.Result}); c.problem.ReasonCode != "" {
 				return
