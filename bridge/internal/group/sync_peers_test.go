@@ -317,7 +317,7 @@ func TestSyncOnConnect_NeedsMemberWithReadyPod(t *testing.T) {
 		w.clusters["shop-00"].behavior, w.clusters["shop-02"].behavior = crashingImage, crashingImage
 		w.syncAutomatically(t, 2*time.Minute)
 		w.expect(t, webKey, "2 1 2", imageField)
-		expectText(t, w.audit[0].Detail, "no other member", "ready pod")
+		w.expectBehind(t, "- NoMemberAvailable -", "ready pod", "retried automatically")
 		w.clusters["shop-02"].behavior = ""
 		w.syncAutomatically(t, time.Hour)
 		w.expect(t, webKey, "2 2 2", imageField)

@@ -71,7 +71,7 @@ func TestSync_RecreatesNothingFromRestoredStateWithoutOverwrite(t *testing.T) {
 		restoreBackup()
 		w.restoredAt = time.Now().UnixMilli()
 		for range 2 {
-			w.expectSync(t, "DatabaseRestored DatabaseRestored MembersDisagree", "--overwrite")
+			w.expectSync(t, "DatabaseRestored DatabaseRestored MembersDisagree", "--overwrite", "delete it through")
 			w.expect(t, webKey, "- - -", imageField)
 		}
 		_, err := w.groups().Syncer.Sync(t.Context(), allVisible, syncer.Request{Group: "shops", Overwrite: true})

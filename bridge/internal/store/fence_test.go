@@ -173,7 +173,8 @@ func testNameCaseConflicts(t *testing.T, d *storetest.DB) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.PutAccount(t.Context(), "Prod", `{"name":"Prod"}`, "agent", store.AccountPreconditions{}); err != nil {
+	if _, err := s.PutAccount(t.Context(), "Prod", `{"name":"Prod"}`, "agent",
+		store.AccountPreconditions{}); err != nil {
 		t.Fatal(err)
 	}
 	second, err := s.AccountRevisions(t.Context())

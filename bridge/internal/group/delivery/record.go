@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 const (
@@ -58,6 +60,8 @@ type Member struct {
 	Generation int `json:"generation"`
 	// Postponements counts the consecutive automatic syncs that did not reach a result in the member.
 	Postponements int `json:"postponements,omitempty"`
+	// PostponedBy is the cause of the last postponement. Release 0.4.0 did not store it.
+	PostponedBy reasoncode.Code `json:"postponedBy,omitempty"`
 }
 
 // Version identifies the desired state of an object.

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -40,17 +41,19 @@ func (r *Record) EndClaim(code reasoncode.Code, mayRetry bool) (hadGaps bool) {
 			}
 		}
 		if isClaimed {
-			m.Postponements = (m.Postponements + 1) % MaxPostponements
+			m.Postponements, m.PostponedBy = (m.Postponements+1)%MaxPostponements, code
 		}
 	}
 	r.Claim = Claim{}
 	return hadGaps
 }
 
-// IsPostponed reports whether the last automatic sync of a member ended without a result.
-func (r *Record) IsPostponed(c Cluster) bool {
-	slot := r.findSlot(c)
-	return slot >= 0 && r.Members[slot].Postponements > 0
+// PostponedBy returns why the last automatic sync of a member ended without a result, or "" if it had one.
+func (r *Record) PostponedBy(c Cluster) reasoncode.Code {
+	if slot := r.findSlot(c); slot >= 0 && r.Members[slot].Postponements > 0 {
+		return cmp.Or(r.Members[slot].PostponedBy, reasoncode.Interrupted)
+	}
+	return ""
 }
 
 // SyncResult is what a sync has found out about one object in one member.

@@ -82,15 +82,18 @@ func (a advisor) explain(r *delivery.Record, account call.Account, gaps []delive
 	}
 	first := slices.MinFunc(gaps, func(x, y delivery.Gap) int { return rank(x) - rank(y) })
 	lag, wait := a.findObstacle(r, account, first), a.findDelay(account)
-	switch {
+	const retryAdvice = `it is retried automatically; see "fairlead audit list"`
+	switch postponedBy := r.PostponedBy(desired.ClusterOf(account)); {
 	case lag.Code == reasoncode.Behind && wait.Code == reasoncode.Disconnected:
 		lag.Fix = "reconnect the agent, then " + lag.Fix
 	case lag.Code != "":
 	case wait.Code != "":
 		lag = wait
-	case r.IsPostponed(desired.ClusterOf(account)):
-		lag = Lag{Code: reasoncode.Interrupted, Reason: "an automatic sync could not finish",
-			Fix: `it is retried automatically; see "fairlead audit list"`}
+	case postponedBy == reasoncode.NoMemberAvailable:
+		lag = a.explainHold(delivery.Hold{Code: postponedBy}, r.Claim)
+		lag.Fix = retryAdvice
+	case postponedBy != "":
+		lag = Lag{Code: reasoncode.Interrupted, Reason: "an automatic sync could not finish", Fix: retryAdvice}
 	default:
 		lag = Lag{Code: reasoncode.WaitingForRollout,
 			Fix: "an automatic sync starts when no rollout of the group is running"}
@@ -163,7 +166,8 @@ func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap deli
 func (a advisor) explainRestore() Lag {
 	return Lag{IsUnknown: true, Code: reasoncode.Unknown,
 		Reason: "the database was restored, so later deploys may not be recorded",
-		Fix:    `see "fairlead group drift ` + shell.Quote(a.spec.Name) + `", deploy what is outdated, and ` + a.runSync}
+		Fix: `see "fairlead group drift ` + shell.Quote(a.spec.Name) +
+			`", repeat the lost deploys and deletes through the group, and ` + a.runSync}
 }
 
 func (a advisor) explainHold(h delivery.Hold, claim delivery.Claim) Lag {

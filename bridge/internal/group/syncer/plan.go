@@ -204,7 +204,8 @@ func (p *planner) skipNewer(items []*item, gaps map[string]delivery.Gap) {
 		switch gap, hasGap := gaps[it.Object.Key]; {
 		case code != "":
 		case it.Action == diff.Missing && !hasGap && p.record.PredatesRestore(it.Object.Version(), p.restoredAt):
-			code, reason = reasoncode.DatabaseRestored, "the restored database may lack its deletion or rollback"
+			code, reason = reasoncode.DatabaseRestored, "the restored database may lack its deletion or rollback "+
+				"(if so, delete it through the group)"
 		case gap.HasOtherVersion && gap.Kind == delivery.Missed && it.Action == diff.Missing:
 			code, reason = reasoncode.VersionConflict, "it would run next to an earlier version, which no sync disables"
 		case p.claim != nil, gap.Hold.Code == reasoncode.ConcurrentChange && it.Action == diff.Updated:
