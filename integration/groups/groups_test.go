@@ -153,12 +153,15 @@ func (s *fixture) testStability(t *testing.T) {
 	_, err := s.clusters[2].AppsV1().Deployments(s.Namespace).Patch(ctx, s.App+"-web", types.MergePatchType,
 		[]byte(`{"spec":{"template":{"spec":{"nodeSelector":{"no":"such"}}}}}`), metav1.PatchOptions{})
 	must.NoError(t, err)
-	m, err := s.getManifest(ctx)
-	must.NoError(t, err)
-	if name := m.Manifest.Metadata.Annotations["fairlead.io/account"]; m.Status.Stable.State ||
-		name != s.accounts[2] {
-		t.Errorf("stable: %t, by %q", m.Status.Stable.State, name)
-	}
+	// The bridge reads a verified member again only after its cache has the change.
+	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
+		m, err := s.getManifest(ctx)
+		name := m.Manifest.Metadata.Annotations["fairlead.io/account"]
+		if err == nil && (m.Status.Stable.State || name != s.accounts[2]) {
+			err = fmt.Errorf("stable: %t, by %q", m.Status.Stable.State, name)
+		}
+		return err
+	}))
 	// Later rollouts of this Deployment wait for every cluster to be healthy.
 	_, err = s.clusters[2].AppsV1().Deployments(s.Namespace).Patch(ctx, s.App+"-web", types.MergePatchType,
 		[]byte(`{"spec":{"template":{"spec":{"nodeSelector":null}}}}`), metav1.PatchOptions{})
