@@ -5,13 +5,13 @@ import (
 	"database/sql"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/testing/seed"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -109,6 +109,7 @@ func testAlongsideBuiltinProvider(t *testing.T, _ *storetest.Server, d *storetes
 			putLinkChange(newKey("applications", "", "a"), podKey("p")), putRowChange(fmt.Sprint("ours", i),
 				newKey("applications", "", "a"), ""))
 	}
+	suspendPurge(t, d)
 	before := b.DeadlockCount(t)
 	var wg sync.WaitGroup
 	// Built-in accounts deadlock with each other when one writes unsorted rows that another evicts. This test is not
@@ -167,19 +168,22 @@ func testAlongsideBuiltinProvider(t *testing.T, _ *storetest.Server, d *storetes
 		})
 	}
 	wg.Wait()
-	// No statement may need a retry. If rows are not written in the server's order, more than forty deadlocks occur.
-	if n := b.DeadlockCount(t) - before; n > 1 || n == 1 && !isPurgeDeadlock(d.LatestDeadlock(t)) {
+	// No statement may need a retry. If rows are not written in the server's order, dozens of deadlocks occur.
+	if n := b.DeadlockCount(t) - before; n > 0 {
 		t.Errorf("the server detected %d deadlocks\n%s", n, d.LatestDeadlock(t))
 	}
 }
 
-// isPurgeDeadlock reports whether a deadlock was caused by InnoDB's purge. READ COMMITTED takes no gap locks, but when
-// a deleted row is purged, all transactions that wait for it inherit a gap lock and block each other's inserts. This is
-// rare, no row order prevents it, and the writer retries the transaction.
-func isPurgeDeadlock(deadlock string) bool {
-	waits := strings.Split(deadlock, "WAITING FOR THIS LOCK TO BE GRANTED:")[1:]
-	return len(waits) > 0 && !slices.ContainsFunc(waits, func(wait string) bool {
-		lock, _, _ := strings.Cut(strings.TrimSpace(wait), "\n")
-		return !strings.Contains(lock, "locks gap before rec insert intention waiting")
-	})
+// suspendPurge keeps a snapshot open until the test ends, so that InnoDB purges no deleted row. READ COMMITTED takes no
+// gap locks, but when a row is purged, all transactions that wait for it inherit one and block each other's inserts.
+// This is rare, no row order prevents it, and the writer retries the transaction.
+func suspendPurge(t *testing.T, d *storetest.DB) {
+	t.Helper()
+	if d.IsPostgres {
+		return
+	}
+	tx, err := d.SQL.BeginTx(t.Context(), &sql.TxOptions{Isolation: sql.LevelRepeatableRead, ReadOnly: true})
+	must.NoError(t, err)
+	t.Cleanup(func() { _ = tx.Rollback() })
+	must.NoError(t, tx.QueryRowContext(t.Context(), `SELECT COUNT(*) FROM cats_v1_applications`).Scan(new(int)))
 }
