@@ -120,6 +120,7 @@ func (r *remoteFile) getRange(byteRange string) (*http.Response, error) {
 		return nil, err
 	}
 	request.Header.Set("Range", byteRange)
+	request.Close = true // An idle connection would fail the goroutine check of the test that downloads the server.
 	resp, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, err
