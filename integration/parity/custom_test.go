@@ -3,7 +3,6 @@ package parity
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,9 +13,9 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// testCustomKinds defines, uses and deletes a custom kind while everything is running. The rows, the views and the
-// account's kind map must follow. The application has other members, because custom resources alone do not create an
-// application, as with the built-in provider.
+// testCustomKinds defines, uses and deletes a custom kind while everything is running. The rows and the views must
+// follow. As with the built-in provider, the account's kind map never has the kind. The application has other members,
+// because custom resources alone do not create an application.
 func testCustomKinds(t *testing.T, s *suite) {
 	ctx := must.Context(t, 3*time.Minute)
 	const kind, app = "Gadget.come.example.com", "canary"
@@ -48,9 +47,8 @@ func testCustomKinds(t *testing.T, s *suite) {
 	checkPresence := func(want bool) func(context.Context) error {
 		return func(ctx context.Context) error {
 			views, rows, account, err := lookUpKind(ctx)
-			if err == nil && slices.Contains([]bool{views, rows, account}, !want) {
-				err = fmt.Errorf("in views: %v, in rows: %v, known of the account: %v; want %v", views, rows, account,
-					want)
+			if err == nil && (views != want || rows != want || account) {
+				err = fmt.Errorf("in views: %v, in rows: %v, want %v; in the kind map: %v", views, rows, want, account)
 			}
 			return err
 		}

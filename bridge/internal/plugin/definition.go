@@ -19,9 +19,9 @@ import (
 // that Clouddriver uses for unregistered custom resources, and makes Clouddriver deploy them last.
 const defaultDeployPriority = "1000"
 
-// accountToProto converts an account to the message that the plugin receives.
-func accountToProto(a call.Account, polling bool) (*clouddriverv1.Account, error) {
-	settings := accountDefinition(a)
+// accountToProto converts an account to the message that the plugin receives. See WatchAccountsRequest for compact.
+func accountToProto(a call.Account, polling, compact bool) (*clouddriverv1.Account, error) {
+	settings := accountDefinition(a, compact)
 	var declaredKinds []string
 	if polling && !a.IsGroup {
 		settings["cacheThreads"] = 1
@@ -36,7 +36,9 @@ func accountToProto(a call.Account, polling bool) (*clouddriverv1.Account, error
 	}
 	m := &clouddriverv1.Account{Name: a.Declaration.GetName(), Definition: definition, Group: a.IsGroup,
 		DeclaredCustomKinds: declaredKinds}
-	m.Types, m.CachingAgents = cacheTypesAndAgents(a)
+	if !compact {
+		m.Types, m.CachingAgents = cacheTypesAndAgents(a)
+	}
 	return m, nil
 }
 
@@ -95,7 +97,7 @@ func sortedUnique(names []string) []string {
 //   - cacheThreads and checkPermissionsOnStartup keep Clouddriver from polling the cluster, except in polling mode.
 //   - streamingCaching keeps Clouddriver from watching the cluster. Releases without that feature ignore the field.
 //   - metrics is false unless the agent enables it, because it costs a "kubectl top" command on first use.
-func accountDefinition(a call.Account) map[string]any {
+func accountDefinition(a call.Account, compact bool) map[string]any {
 	d := a.Declaration
 	m := map[string]any{
 		"name":                      d.GetName(),
@@ -144,28 +146,40 @@ func accountDefinition(a call.Account) map[string]any {
 		setListIfNotEmpty(config, "omitKindExpressions", raw.GetOmitKindExpressions())
 		m["rawResourcesEndpointConfig"] = config
 	}
-	if resources := mergeCustomResources(d.GetCustomResources(), a.ClusterInfo.GetCustomResources()); len(
-		resources) > 0 {
+	if resources := customResourceDefinitions(a, compact); len(resources) > 0 {
 		m["customResources"] = resources
 	}
 	return m
 }
 
-// mergeCustomResources combines the declared custom resources with those discovered in the cluster. A declaration takes
-// precedence. The discovered kinds are needed because Clouddriver does not poll these accounts. For a kind that it does
-// not know, Clouddriver would try to delete "none/NAME".
-func mergeCustomResources(declared, discovered []*linkv1.CustomResource) []any {
+// undeclaredResources returns the custom resources that were discovered in the cluster and that the account does not
+// declare. Clouddriver needs them because it does not poll these accounts. For a kind that it does not know,
+// Clouddriver would try to delete "none/NAME".
+func undeclaredResources(a call.Account) []*linkv1.CustomResource {
+	discovered := a.ClusterInfo.GetCustomResources()
+	declared := map[string]bool{}
+	for _, r := range a.Declaration.GetCustomResources() {
+		declared[strings.ToLower(qualifyKind(r.GetKubernetesKind(), discovered))] = true
+	}
+	return slices.DeleteFunc(slices.Clone(discovered), func(r *linkv1.CustomResource) bool {
+		return declared[strings.ToLower(r.GetKubernetesKind())]
+	})
+}
+
+// customResourceDefinitions returns an account's customResources. Each entry costs Clouddriver about 17 KiB of heap, so
+// the undeclared resources are included only for a plugin that does not support compact lists.
+func customResourceDefinitions(a call.Account, compact bool) []any {
 	// Keys are lowercase, because Clouddriver compares kinds case-insensitively and rejects an account with duplicates.
 	byKind := map[string]map[string]any{}
-	for _, r := range discovered {
-		byKind[strings.ToLower(r.GetKubernetesKind())] = customResourceDefinition(
-			r,
-			cmp.Or(r.GetDeployPriority(), defaultDeployPriority),
-		)
+	if !compact {
+		for _, r := range undeclaredResources(a) {
+			priority := cmp.Or(r.GetDeployPriority(), defaultDeployPriority)
+			byKind[strings.ToLower(r.GetKubernetesKind())] = customResourceDefinition(r, priority)
+		}
 	}
-	for _, r := range declared {
+	for _, r := range a.Declaration.GetCustomResources() {
 		m := customResourceDefinition(r, r.GetDeployPriority())
-		full := qualifyKind(r.GetKubernetesKind(), discovered)
+		full := qualifyKind(r.GetKubernetesKind(), a.ClusterInfo.GetCustomResources())
 		// Keep the declared spelling of the kind, unless qualifyKind added an API group. Clouddriver uses that spelling
 		// in stage results (CanDelete.delete, 1.28 to 2026.3) and in spinnakerKindMap, and pipelines compare these
 		// strings.

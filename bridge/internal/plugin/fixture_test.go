@@ -242,10 +242,12 @@ type frame struct {
 	Error    *struct{ Code, Message string }
 	Revision string
 	Complete bool
-	// Unchanged is set only by WatchAccounts.
-	Unchanged bool
-	Accounts  []struct {
-		Name                 string
+	// Unchanged, Delta, RemovedAccounts and CustomKindSets are set only by WatchAccounts.
+	Unchanged, Delta bool
+	RemovedAccounts  []string
+	CustomKindSets   map[string]struct{ Namespaced map[string]bool }
+	Accounts         []struct {
+		Name, CustomKindSet  string
 		Definition           map[string]any
 		CachingAgents, Types []string
 	}

@@ -119,7 +119,7 @@ func TestAccountToProto_LetsClouddriverPollAccountsButNotGroups(t *testing.T) {
 		declared       []string
 	}{{true, false, 1, []string{"CronTab.example.com"}}, {true, true, 0, nil}, {false, false, 0, nil}} {
 		a.IsGroup = c.group
-		m, err := accountToProto(a, c.polling)
+		m, err := accountToProto(a, c.polling, false)
 		if err != nil || m.GetDefinition().AsMap()["cacheThreads"] != c.threads ||
 			!slices.Equal(m.GetDeclaredCustomKinds(), c.declared) {
 			t.Errorf("%+v: got %v, %v", c, m, err)

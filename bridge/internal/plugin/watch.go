@@ -3,30 +3,29 @@ package plugin
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/wake"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
 var errShuttingDown = errors.New("the bridge is shutting down")
 
-// WatchAccounts streams the account list to the plugin. It sends the full list immediately and after each change. It
-// sends a message at least every keepAliveInterval.
+// WatchAccounts streams the account list to the plugin. It sends the full list immediately. After each change, it
+// sends a delta if the plugin supports that, and otherwise the full list. It sends a message at least every
+// keepAliveInterval.
 func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clouddriverv1.WatchAccountsRequest],
 	stream *connect.ServerStream[clouddriverv1.WatchAccountsResponse]) error {
 	defer s.opts.Scanner.TrackPluginConnection()()
-	sentRevision, sentComplete := "", false
-	var sentCapture *clouddriverv1.Capture
+	var sent accountList
+	sentComplete := false
 	for accountsUnchanged := false; ; {
 		// Get the channels before reading the list, so that no change is missed.
 		changed, captureChanged := s.opts.Accounts.Changed(), s.opts.Scanner.AccountSelectionChanged()
@@ -34,22 +33,26 @@ func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clo
 		// Build the list only if it may have changed, or if the plugin does not support "unchanged" messages. With a
 		// thousand clusters, the list takes megabytes.
 		if capture := s.accountSelection(); !accountsUnchanged || !request.Msg.GetUnchanged() ||
-			!proto.Equal(capture, sentCapture) {
-			all, err := s.buildAccountList()
+			!proto.Equal(capture, sent.message.GetCapture()) {
+			current, err := s.buildAccountList(sent, request.Msg.GetCompact())
 			if err != nil {
 				return connect.NewError(connect.CodeInternal, err)
 			}
-			if current := all.GetRevision(); current != sentRevision || !request.Msg.GetUnchanged() {
-				sentRevision, list = current, all
+			switch {
+			case request.Msg.GetUnchanged() && current.message.GetRevision() == sent.message.GetRevision():
+			case request.Msg.GetCompact():
+				list = current.changesSince(sent)
+			default:
+				list = current.message
 			}
-			sentCapture = all.GetCapture()
+			sent = current
 		}
 		if err := stream.Send(list); err != nil {
 			return err
 		}
 		if list.GetComplete() && !sentComplete {
 			sentComplete = true
-			if sentRevision != request.Msg.GetRevision() {
+			if list.GetRevision() != request.Msg.GetRevision() {
 				s.notifyOutdatedPlugin()
 			}
 		}
@@ -93,13 +96,14 @@ func (s *Server) HoldNewAccounts(ctx context.Context, _ *connect.Request[clouddr
 	}()
 	defer func() { cancel(nil); <-stopped }()
 	err := s.opts.Accounts.BlockNewAccounts(ctx, func(deleting []call.Account) error {
-		list, err := s.buildAccountList()
-		if err != nil {
-			return err
+		all, complete := s.opts.Accounts.List()
+		response := &clouddriverv1.HoldNewAccountsResponse{Complete: complete}
+		for _, a := range slices.Concat(all, deleting) {
+			m := &clouddriverv1.Account{Name: a.Declaration.GetName()}
+			m.Types, m.CachingAgents = cacheTypesAndAgents(a)
+			response.Accounts = append(response.Accounts, m)
 		}
-		s.appendAccounts(list, deleting)
-		return stream.Send(&clouddriverv1.HoldNewAccountsResponse{Complete: list.GetComplete(),
-			Accounts: list.GetAccounts()})
+		return stream.Send(response)
 	})
 	if err != nil {
 		return connect.NewError(connect.CodeUnavailable, err)
@@ -125,19 +129,6 @@ func (s *Server) waitForChange(ctx context.Context, d time.Duration, wake, other
 	}
 }
 
-// buildAccountList returns the account list for the plugin. If an account cannot be encoded, it is omitted and the list
-// is marked incomplete, so that the plugin keeps its previous definition.
-func (s *Server) buildAccountList() (*clouddriverv1.WatchAccountsResponse, error) {
-	all, complete := s.opts.Accounts.List()
-	list := &clouddriverv1.WatchAccountsResponse{Complete: complete,
-		Accounts: make([]*clouddriverv1.Account, 0, len(all))}
-	s.appendAccounts(list, all)
-	list.Capture = s.accountSelection()
-	var err error
-	list.Revision, err = computeRevision(list)
-	return list, err
-}
-
 // accountSelection returns the settings that select which of Clouddriver's own accounts agents serve. It returns nil if
 // the settings are not known yet.
 func (s *Server) accountSelection() *clouddriverv1.Capture {
@@ -156,28 +147,4 @@ func (s *Server) accountSelection() *clouddriverv1.Capture {
 		Referring:  c.ExternalCredentialAccounts,
 		Survey:     c.FullReportSeq,
 	}
-}
-
-func (s *Server) appendAccounts(list *clouddriverv1.WatchAccountsResponse, accounts []call.Account) {
-	for _, a := range accounts {
-		m, err := accountToProto(a, s.opts.Polling != nil)
-		if err != nil {
-			s.opts.Log.Error("failed to send an account to Clouddriver", "account", a.Declaration.GetName(), "error", err)
-			list.Complete = false
-			continue
-		}
-		m.Tentative = s.opts.BuiltIn == nil ||
-			s.opts.BuiltIn.IsTentative(store.ClaimKey{Name: m.GetName(), IsGroup: a.IsGroup})
-		list.Accounts = append(list.Accounts, m)
-	}
-}
-
-// computeRevision hashes the content of the list, so that a revision is stable across restarts and bridges.
-func computeRevision(list *clouddriverv1.WatchAccountsResponse) (string, error) {
-	content, err := proto.MarshalOptions{Deterministic: true}.Marshal(list)
-	if err != nil {
-		return "", fmt.Errorf("cannot encode the accounts: %w", err)
-	}
-	sum := sha256.Sum256(content)
-	return hex.EncodeToString(sum[:8]), nil
 }

@@ -207,7 +207,7 @@ func TestAccountDefinition_MatchesManagedAccount(t *testing.T) {
 			{KubernetesKind: "CronTab.stable.example.com", Namespaced: true}, {KubernetesKind: "Bar.example.com"},
 		}},
 	}
-	got, err := json.Marshal(accountDefinition(a))
+	got, err := json.Marshal(accountDefinition(a, false))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -220,19 +220,20 @@ func TestAccountDefinition_MatchesManagedAccount(t *testing.T) {
 	if d := cmp.Diff(want, string(got)); d != "" {
 		t.Error(d)
 	}
-	if _, err := accountToProto(a, false); err != nil {
+	if _, err := accountToProto(a, false, false); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestMergeCustomResources_QualifiesKindWithoutGroup(t *testing.T) {
+func TestCustomResourceDefinitions_QualifiesKindWithoutGroup(t *testing.T) {
 	kinds := func(declared string, found ...string) (list []string) {
 		var facts []*linkv1.CustomResource
 		for _, kind := range found {
 			facts = append(facts, &linkv1.CustomResource{KubernetesKind: kind, Namespaced: true})
 		}
-		for _, r := range mergeCustomResources([]*linkv1.CustomResource{{KubernetesKind: declared,
-			SpinnakerKind: "loadBalancers"}}, facts) {
+		a := call.Account{ClusterInfo: &linkv1.Facts{CustomResources: facts}, Declaration: &linkv1.Account{
+			CustomResources: []*linkv1.CustomResource{{KubernetesKind: declared, SpinnakerKind: "loadBalancers"}}}}
+		for _, r := range customResourceDefinitions(a, false) {
 			resource := r.(map[string]any)
 			list = append(list, fmt.Sprint(resource["kubernetesKind"], " ", resource["spinnakerKind"]))
 		}

@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.MissingNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.FileOutputStream;
 import java.io.IOException;
@@ -38,6 +39,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
   final BuiltInAccounts builtIn = new BuiltInAccounts();
   private final BridgeClient bridge;
   private final Settings settings;
+  private final boolean compact;
   private final Supplier<Map<String, String>> statusHeaders;
   private final Supplier<Map<String, ?>> statusRequest;
   private final Consumer<JsonNode> statusListener;
@@ -49,6 +51,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
   private final Object lock = new Object();
   // The fields below are guarded by lock.
   private Map<String, JsonNode> accounts = new TreeMap<>(); // Protocol Accounts by name; copied on write.
+  private ObjectNode kindSets = BridgeClient.JSON.createObjectNode(); // CustomKindSets by key; copied on write.
   private long version; // Increases whenever Clouddriver must reload its accounts.
   private Capture capture = Capture.EMPTY;
   private final Set<String> pending = new TreeSet<>(); // Stored accounts that await the bridge's takeover.
@@ -62,18 +65,19 @@ final class AccountWatcher implements DisposableBean, Runnable {
   private final ThreadLocal<AccountSnapshot[]> loadSnapshot = new ThreadLocal<>();
 
   AccountWatcher(BridgeClient bridge, Settings settings) {
-    this(bridge, settings, Map::of, Map::of, response -> {});
+    this(bridge, settings, true, Map::of, Map::of, response -> {});
   }
 
   /**
    * statusHeaders and statusRequest return the headers and the message of each status request. statusListener gets each
-   * response, and must not block.
+   * response, and must not block. compact requests lists whose custom kinds need {@link AccountKinds}.
    */
-  AccountWatcher(BridgeClient bridge, Settings settings, Supplier<Map<String, String>> statusHeaders,
+  AccountWatcher(BridgeClient bridge, Settings settings, boolean compact, Supplier<Map<String, String>> statusHeaders,
       Supplier<Map<String, ?>> statusRequest, Consumer<JsonNode> statusListener) {
     this.statusListener = statusListener;
     this.statusRequest = statusRequest;
     this.statusHeaders = statusHeaders;
+    this.compact = compact;
     this.bridge = bridge;
     this.settings = settings;
     this.stateFile = settings.stateDir.resolve("accounts.json");
@@ -124,6 +128,14 @@ final class AccountWatcher implements DisposableBean, Runnable {
   boolean isGroup(String name) {
     synchronized (lock) {
       return contains(name) && accounts.get(name).path("group").asBoolean();
+    }
+  }
+
+  /** Returns whether each custom kind that is missing from an account's definition is namespaced, by kind. */
+  JsonNode customKinds(String name) {
+    synchronized (lock) {
+      JsonNode account = accounts.getOrDefault(name, MissingNode.getInstance());
+      return kindSets.path(account.path("customKindSet").asText()).path("namespaced");
     }
   }
 
@@ -266,8 +278,8 @@ final class AccountWatcher implements DisposableBean, Runnable {
     long backoffMs = 250;
     String revision = "";
     while (!stopped) {
-      try (BridgeClient.Stream s = bridge.stream("WatchAccounts", Map.of("unchanged", true, "revision", revision),
-          BridgeClient.IDLE_TIMEOUT)) {
+      try (BridgeClient.Stream s = bridge.stream("WatchAccounts",
+          Map.of("unchanged", true, "compact", compact, "revision", revision), BridgeClient.IDLE_TIMEOUT)) {
         stream = s;
         for (JsonNode list = s.next(); list != null && !stopped; list = s.next()) {
           if (!list.path("unchanged").asBoolean()) {
@@ -310,8 +322,11 @@ final class AccountWatcher implements DisposableBean, Runnable {
   void applyAccountList(JsonNode list) {
     boolean listComplete = list.path("complete").asBoolean();
     synchronized (lock) {
-      Map<String, JsonNode> next = listComplete ? new TreeMap<>() : new TreeMap<>(accounts);
+      Map<String, JsonNode> next =
+          listComplete && !list.path("delta").asBoolean() ? new TreeMap<>() : new TreeMap<>(accounts);
+      list.path("removedAccounts").forEach(name -> next.remove(name.asText()));
       indexByName(list.path("accounts"), next);
+      updateKindSets(next.values(), list.path("customKindSets"));
       // A bridge that has just started sends no capture. Keep the previous one, so that stored agent accounts do not
       // fall back to kubectl in the meantime.
       boolean captureChanged = false;
@@ -340,6 +355,19 @@ final class AccountWatcher implements DisposableBean, Runnable {
     saveState();
   }
 
+  /** Keeps exactly the known and added sets to which the accounts refer. */
+  private void updateKindSets(Collection<JsonNode> current, JsonNode added) {
+    ObjectNode next = BridgeClient.JSON.createObjectNode();
+    for (JsonNode account : current) {
+      String key = account.path("customKindSet").asText();
+      JsonNode kinds = added.has(key) ? added.get(key) : kindSets.get(key);
+      if (kinds != null) {
+        next.set(key, kinds);
+      }
+    }
+    kindSets = next;
+  }
+
   private static void indexByName(JsonNode accounts, Map<String, JsonNode> byName) {
     for (JsonNode a : accounts) {
       if (!a.path("name").asText().isEmpty()) {
@@ -357,6 +385,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
     ObjectNode content = BridgeClient.JSON.createObjectNode();
     synchronized (lock) {
       accounts.values().forEach(content.putArray("accounts")::add);
+      content.set("customKindSets", kindSets);
       content.set("capture", capture.json);
       pending.forEach(content.putArray("expected")::add);
     }
@@ -389,6 +418,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
         throw new IOException("the file contains no account list");
       }
       indexByName(content.get("accounts"), accounts);
+      updateKindSets(accounts.values(), content.path("customKindSets"));
       capture = new Capture(content.path("capture"));
       content.path("expected").forEach(name -> pending.add(name.asText()));
       log.info("Fairlead: loaded {} last known accounts from {}", accounts.size(), stateFile);

@@ -53,6 +53,9 @@ import org.springframework.util.ReflectionUtils;
  *                       taskRepository), the Kubernetes operations (their field description, and its getCredentials),
  *                       AccountCredentialsProvider (getAll), KubernetesCredentials (getDeclaredNamespaces,
  *                       getKubectlExecutable), KubernetesCachingAgentDispatcher (buildAllCachingAgents),
+ *                       KubernetesCredentials.Factory, KubernetesKindRegistry, ResourcePropertyRegistry,
+ *                       KubernetesKind, KubernetesKindProperties, KubernetesResourceProperties, KubernetesHandler and
+ *                       CustomKubernetesResource (see the constructor of {@link AccountKinds}),
  *                       DefaultOrchestrationProcessor (its field taskRepository), KubernetesDeployManifestDescription
  *                       (getManifests, getManifest), KubernetesRunJobOperationDescription (getManifest),
  *                       ManifestController (its field requestQueue), RequestQueue (execute), JobController (its field
@@ -81,6 +84,9 @@ final class Clouddriver {
       List.of(KUBERNETES + "config.KubernetesAccountProperties$ManagedAccount",
           KUBERNETES + "config.KubernetesConfigurationProperties$ManagedAccount");
   static final String ACCOUNT_CREDENTIALS = KUBERNETES + "security.KubernetesNamedAccountCredentials";
+  static final String CREDENTIALS = KUBERNETES + "security.KubernetesCredentials";
+  static final String KIND = KUBERNETES + "description.manifest.KubernetesKind";
+  static final String CUSTOM_RESOURCE = KUBERNETES + "config.CustomKubernetesResource";
   private static final String SECURITY = "com.netflix.spinnaker.clouddriver.security.";
   private static final String REPOSITORY = SECURITY + "AccountDefinitionRepository";
   private static final String REPOSITORY_SOURCE = SECURITY + "AccountDefinitionSource";

@@ -33,6 +33,7 @@ final class Hooks implements BeanPostProcessor {
   private final HoldLimiter limiter;
   private final TaskLeases leases;
   private final StageReporter stages;
+  private final AccountKinds kinds; // Null if this Clouddriver does not support it.
   private final OperationInputs inputs = new OperationInputs(account -> accounts().isGroup(account));
   private final SelfCheck selfCheck = new SelfCheck();
   private final CacheProbe cacheProbe = new CacheProbe();
@@ -49,6 +50,7 @@ final class Hooks implements BeanPostProcessor {
     this.settings = Settings.read(environment);
     this.selfCheck.setCache(Preconditions.findCache(environment));
     this.bridge = new BridgeClient(settings);
+    this.kinds = createAccountKinds();
     this.leases = new TaskLeases(bridge);
     this.stages =
         new StageReporter(bridge, this::createOrcaClient, selfCheck::setOrcaError, StageReporter.LIST_INTERVAL);
@@ -61,7 +63,7 @@ final class Hooks implements BeanPostProcessor {
     HeaderReport headerReport = new HeaderReport(clouddriver::accountNames);
     registerBean("fairleadHeaderReport", HeaderReport.class, () -> headerReport);
     registerBean("fairleadAccounts", AccountWatcher.class,
-        () -> new AccountWatcher(bridge, settings, headerReport::headers,
+        () -> new AccountWatcher(bridge, settings, kinds != null, headerReport::headers,
             () -> cacheProbe.addResult(selfCheck.toMessage(userAccess.isFiatEnabled())), cacheProbe::onStatus));
     registerBean("fairleadAccountSource", clouddriver.accountSourceType(),
         () -> new AccountSource(accounts(), clouddriver.managedAccount, clouddriver::configuredAccounts));
@@ -89,6 +91,16 @@ final class Hooks implements BeanPostProcessor {
 
   private AccountWatcher accounts() {
     return beans.getBean(AccountWatcher.class);
+  }
+
+  private AccountKinds createAccountKinds() {
+    try {
+      return new AccountKinds(clouddriver.managedAccount.getClassLoader(), name -> accounts().customKinds(name));
+    } catch (ReflectiveOperationException | LinkageError e) {
+      selfCheck.addWarning("the plugin cannot extend " + Clouddriver.CREDENTIALS + " (" + e
+          + "), so Clouddriver's heap grows with the CRDs of each account");
+      return null;
+    }
   }
 
   private OrcaClient createOrcaClient() throws IOException {
@@ -155,6 +167,9 @@ final class Hooks implements BeanPostProcessor {
       }
       if (bean.getClass().getName().equals(Clouddriver.CACHING_AGENT_DISPATCHER)) {
         return wrapDispatcher(bean);
+      }
+      if (kinds != null && kinds.isFactory(bean)) {
+        return kinds.wrapFactory(bean);
       }
       if (Clouddriver.isLoader(bean)) {
         return new SerialLoader<>((AbstractCredentialsLoader<?>) bean, accounts());

@@ -56,7 +56,7 @@ final class Polls {
   }
 
   /**
-   * Reports whether a caching agent exists only because the bridge lists all of a cluster's custom kinds in the account.
+   * Reports whether a caching agent exists only because a list that is not compact has all custom kinds in the account.
    * Clouddriver has another caching agent for undeclared kinds, and its scheduler takes a lock for each caching agent.
    */
   private static boolean isForDiscoveredKind(Agent agent, JsonNode account) {

@@ -127,6 +127,28 @@ class AccountSourceTest {
     assertEquals("a", names(newSource(startWatcher(bridge.settings(Duration.ofSeconds(10))))));
   }
 
+  private static void apply(AccountWatcher accounts, String list) throws IOException {
+    accounts.applyAccountList(BridgeClient.JSON.readTree(list.replace('\'', '"')));
+  }
+
+  @Test
+  void appliesDeltasAndSavesOnlyCustomKindsInUse() throws IOException {
+    AccountWatcher accounts = startWatcher(bridge.settings());
+    apply(accounts, "{'complete':true,'accounts':[{'name':'a','customKindSet':'1'},{'name':'b','customKindSet':'2'}],"
+        + "'customKindSets':{'1':{'namespaced':{'Kept.a.io':true}},'2':{'namespaced':{'Dropped.a.io':false}}}}");
+    apply(accounts, "{'complete':true,'delta':true,'removedAccounts':['b'],"
+        + "'accounts':[{'name':'c','customKindSet':'1'}]}");
+    apply(accounts, "{'accounts':[{'name':'d'}]}"); // An incomplete list removes neither accounts nor their kinds.
+
+    for (AccountWatcher watcher : List.of(accounts, startWatcher(bridge.settings()))) {
+      assertEquals("[a, c, d]", watcher.snapshot().accounts.keySet().toString());
+      assertEquals("{\"Kept.a.io\":true}", watcher.customKinds("c").toString());
+      assertSame(watcher.customKinds("a"), watcher.customKinds("c"));
+      assertEquals(0, watcher.customKinds("b").size() + watcher.customKinds("d").size());
+    }
+    assertEquals(-1, Files.readString(bridge.settings().stateDir.resolve("accounts.json")).indexOf("Dropped"));
+  }
+
   @Test
   void reusesInstanceOfUnchangedAccount() throws InterruptedException {
     bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
@@ -175,7 +197,7 @@ class AccountSourceTest {
     bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
     AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));
     eventually(() -> bridge.statusCalls.get() == 1);
-    assertEquals(BridgeClient.JSON.createObjectNode().put("unchanged", true).put("revision", ""),
+    assertEquals(BridgeClient.JSON.createObjectNode().put("unchanged", true).put("compact", true).put("revision", ""),
         bridge.requests.get(0));
     bridge.accountLists.add("{\"unchanged\":true}");
     eventually(() -> bridge.statusCalls.get() == 2);
