@@ -64,12 +64,13 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	group.Go(func() error { return b.accountRegistry.Run(componentCtx) })
 	if address := b.cfg.Fiat.URL; address != "" {
 		syncer := fiat.New(fiat.Options{
-			URL:             address,
-			BridgeName:      b.cfg.Name,
-			ListBridges:     b.store.Bridges,
-			Accounts:        catalog.RegistryWithGroups{Registry: b.accountRegistry, Groups: b.groups},
-			OutdatedPlugins: b.pluginServer.OutdatedPlugins(),
-			Log:             b.log,
+			URL:               address,
+			BridgeName:        b.cfg.Name,
+			ListBridges:       b.store.Bridges,
+			Accounts:          catalog.RegistryWithGroups{Registry: b.accountRegistry, Groups: b.groups},
+			MayReplaceBuiltIn: b.accountRegistry.BuiltIn().MayReplace,
+			OutdatedPlugins:   b.pluginServer.OutdatedPlugins(),
+			Log:               b.log,
 		})
 		group.Go(func() error { return syncer.Run(componentCtx) })
 	}

@@ -231,6 +231,15 @@ func (x *Index) IsContested(key store.ClaimKey) bool {
 	return x.IsTentative(key) && len(x.findReported(key.Name)) > 0
 }
 
+// MayReplace reports whether an account may have taken the name of a built-in account. Unlike IsReplacement, it does
+// not read the database.
+func (x *Index) MayReplace(name string) bool {
+	x.mu.Lock()
+	reason := x.claims[store.ClaimKey{Name: name}]
+	x.mu.Unlock()
+	return reason != "" && reason != ReasonFirst || len(x.findReported(name)) > 0
+}
+
 func (x *Index) copyClaims() map[store.ClaimKey]string {
 	x.mu.Lock()
 	defer x.mu.Unlock()

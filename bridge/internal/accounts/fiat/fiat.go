@@ -4,6 +4,11 @@
 //
 // Each sync makes Fiat reload everything. Therefore only one bridge triggers it, and only for changes that are visible
 // to Fiat. A change causes a bounded number of syncs, and the pause after a sync is at least as long as the sync.
+// Syncs that only add accounts take a tenth of the time, after a short burst. That limit never delays another change.
+//
+// Fiat also accepts a list of roles, which this package does not use. Such a sync still reloads every account and
+// application, skips administrators without these roles, and fails with 503 if no user has one. It saves little,
+// because the accounts of a fleet share their roles, and nothing if Fiat's synchronization lock is enabled.
 package fiat
 
 import (
@@ -13,7 +18,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -40,6 +44,8 @@ type Options struct {
 	BridgeName  string
 	ListBridges func(context.Context) ([]store.Bridge, error)
 	Accounts    Accounts
+	// MayReplaceBuiltIn reports whether an account may have taken the name of a built-in account. It must not block.
+	MayReplaceBuiltIn func(name string) bool
 	// OutdatedPlugins receives a value when a plugin with an outdated account list connects to this bridge. Fiat may
 	// have read that list.
 	OutdatedPlugins <-chan struct{}
@@ -76,15 +82,18 @@ func newClient(timeout time.Duration) *http.Client {
 // Run triggers syncs whenever accounts change, until ctx is done. The initial list of accounts counts as a change,
 // because the previous process may have stopped before its last sync.
 func (s *Syncer) Run(ctx context.Context) error {
-	previous, hasPrevious := "", false
+	var previous snapshot
 	for {
 		changed := s.opts.Accounts.Changed()
 		var due <-chan time.Time
-		if current, complete := s.permissionsSnapshot(); complete {
-			if !hasPrevious || current != previous {
+		if current, complete := s.takeSnapshot(); complete {
+			switch {
+			case previous == nil || current.mayRevokeAccess(previous):
+				s.schedule.recordUrgentChange(time.Now())
+			case len(current) > len(previous):
 				s.schedule.recordChange(time.Now())
 			}
-			previous, hasPrevious = current, true
+			previous = current
 			if s.schedule.pending {
 				due = time.After(time.Until(s.schedule.nextAttempt()))
 			}
@@ -175,21 +184,6 @@ func isHostNotFound(err error) bool {
 func isDialError(err error) bool {
 	var opErr *net.OpError
 	return errors.As(err, &opErr) && opErr.Op == "dial"
-}
-
-// permissionsSnapshot returns a comparable string of what Fiat reads: account names, permissions and required groups.
-func (s *Syncer) permissionsSnapshot() (text string, complete bool) {
-	all, _, complete := s.opts.Accounts.List()
-	var b strings.Builder
-	for _, a := range all {
-		_, _ = fmt.Fprintf(&b, "%q", a.Declaration.GetName())
-		permissions := a.Declaration.GetPermissions()
-		for _, name := range slices.Sorted(maps.Keys(permissions)) {
-			_, _ = fmt.Fprintf(&b, " %s=%q", name, permissions[name].GetRoles())
-		}
-		_, _ = fmt.Fprintf(&b, " %q\n", a.Declaration.GetRequiredGroupMembership())
-	}
-	return b.String(), complete
 }
 
 // isLeader reports whether this bridge is the oldest running bridge. That bridge has seen all changes.

@@ -96,9 +96,10 @@ func runFixture(t *testing.T, bridges []string, test func(*testing.T, *fixture))
 		for _, name := range bridges {
 			f.outdatedPlugins = make(chan struct{})
 			s := New(Options{URL: "http://fiat.invalid/", BridgeName: name, Accounts: &f.fakeRegistry,
-				OutdatedPlugins: f.outdatedPlugins,
-				ListBridges:     func(context.Context) ([]store.Bridge, error) { return f.listBridges(bridges) },
-				Log:             slog.New(slog.NewTextHandler(f, nil))})
+				MayReplaceBuiltIn: func(name string) bool { return name == replacementAccount },
+				OutdatedPlugins:   f.outdatedPlugins,
+				ListBridges:       func(context.Context) ([]store.Bridge, error) { return f.listBridges(bridges) },
+				Log:               slog.New(slog.NewTextHandler(f, nil))})
 			s.client.Transport = fakeFiat{f, name}
 			ctx, cancel := context.WithCancel(t.Context())
 			f.stop[name] = cancel

@@ -23,6 +23,10 @@ const (
 	takeoverPeriod = followUpDelay + 2*store.BridgeHeartbeatTimeout
 	// maxFailedSyncs is the number of failed syncs after which a change is left to Fiat's periodic sync.
 	maxFailedSyncs = 3
+	// Syncs that only add accounts are rate limited to one per additionIntervalFactor times their duration. The burst
+	// covers both syncs of one account, and the first sync of the next.
+	additionIntervalFactor = 10
+	maxAdditionBurst       = 3
 )
 
 // schedule decides when to trigger a sync. It uses no clock, and its zero value has no pending change.
@@ -32,6 +36,10 @@ type schedule struct {
 	changedAt, dueAt time.Time
 	// localChangedAt is the time of a pending change that the other bridges cannot see, or zero.
 	localChangedAt time.Time
+	// urgentChangedAt is the time of a pending change that may revoke access, or zero if accounts were only added.
+	urgentChangedAt time.Time
+	// additionsNotBefore is the earliest start of a sync that only adds accounts.
+	additionsNotBefore time.Time
 	// failedSyncs counts the failed syncs since changedAt.
 	failedSyncs int
 	// notBefore is the earliest start of the next sync, and backoff is the pause after the last failed sync. New
@@ -42,16 +50,24 @@ type schedule struct {
 
 // nextAttempt returns the time of the next attempt. The result is only meaningful while a change is pending.
 func (s *schedule) nextAttempt() time.Time {
-	if s.dueAt.After(s.notBefore) {
-		return s.dueAt
+	next := later(s.dueAt, s.notBefore)
+	if s.urgentChangedAt.IsZero() {
+		return later(next, s.additionsNotBefore)
 	}
-	return s.notBefore
+	return next
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 // recordChange schedules a sync. It never postpones a sync that is already scheduled.
 func (s *schedule) recordChange(now time.Time) {
 	if !s.pending {
-		s.localChangedAt = time.Time{}
+		s.localChangedAt, s.urgentChangedAt = time.Time{}, time.Time{}
 	}
 	if dueAt := now.Add(debounceDelay); !s.pending || dueAt.Before(s.dueAt) {
 		s.dueAt = dueAt
@@ -62,14 +78,36 @@ func (s *schedule) recordChange(now time.Time) {
 	s.pending, s.changedAt, s.failedSyncs = true, now, 0
 }
 
-// recordLocalChange is like recordChange, for a change that this bridge must sync even if it is not the leader.
-func (s *schedule) recordLocalChange(now time.Time) {
+// recordUrgentChange is like recordChange, for a change that the rate limit of additions must not delay.
+func (s *schedule) recordUrgentChange(now time.Time) {
+	if s.pending && s.urgentChangedAt.IsZero() {
+		// A delayed addition can be overdue, and an immediate sync would precede Clouddriver's reload.
+		s.dueAt = s.nextAttempt()
+	}
 	s.recordChange(now)
+	s.urgentChangedAt = now
+}
+
+// recordLocalChange is like recordUrgentChange, for a change that this bridge must sync even if it is not the leader.
+func (s *schedule) recordLocalChange(now time.Time) {
+	s.recordUrgentChange(now)
 	s.localChangedAt = now
+}
+
+// recordLoad counts a sync against the rate limit of additions, unless it was urgent.
+func (s *schedule) recordLoad(start, end time.Time) {
+	if s.urgentChangedAt.IsZero() {
+		interval := additionIntervalFactor * end.Sub(start)
+		s.additionsNotBefore = later(s.additionsNotBefore, start.Add(-(maxAdditionBurst-1)*interval)).Add(interval)
+	}
 }
 
 // recordSuccess records a completed sync. The pause that follows is at least as long as the sync.
 func (s *schedule) recordSuccess(start, end time.Time) {
+	s.recordLoad(start, end)
+	if start.Sub(s.urgentChangedAt) >= followUpDelay {
+		s.urgentChangedAt = time.Time{}
+	}
 	s.backoff, s.notBefore = 0, end.Add(max(minSyncInterval, end.Sub(start)))
 	followUpAt := s.changedAt.Add(followUpDelay)
 	s.repeatAt(followUpAt)
@@ -82,6 +120,7 @@ func (s *schedule) recordSuccess(start, end time.Time) {
 // recordFailure records a request that may have reached Fiat, but did not succeed. The request counts as a full sync:
 // Fiat continues a sync after the caller or a proxy has timed out, and responds with 503 if it has synced no users.
 func (s *schedule) recordFailure(start, end time.Time) {
+	s.recordLoad(start, end)
 	s.backoff = min(max(2*s.backoff, minSyncInterval), periodicSyncInterval)
 	s.notBefore = end.Add(max(s.backoff, end.Sub(start)))
 	s.failedSyncs++
