@@ -105,6 +105,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		TeamTokenPatterns:   b.trustManager.Tokens().TeamTokenPatterns,
 		KindSyncStatus:      b.sessionService.KindStatus,
 		QueryPeerKindStatus: b.peerClient.Kinds,
+		Repairs:             b.restoreDetector.Repairs,
 		Epochs:              b.store.AccountEpochs,
 		CanRollBackCA:       b.trustManager.CanRollBackCA,
 		PollProblem:         b.pollTracker.AccountProblem,

@@ -55,6 +55,8 @@ const (
 	NamespaceForbidden Code = "NamespaceForbidden"
 	// KindsPending means that some kinds are not synced yet.
 	KindsPending Code = "KindsPending"
+	// CacheRepairPending means that the cache is not yet repaired after a database restore.
+	CacheRepairPending Code = "CacheRepairPending"
 	// PollsFailed means that Clouddriver's polls fail.
 	PollsFailed Code = "PollsFailed"
 	// PollsDenied means that the cluster denies Clouddriver's polls.

@@ -3,7 +3,7 @@
 // Nothing inside a database shows that it is a backup. Each bridge process therefore keeps advancing a counter in its
 // own row, and remembers the last committed value: a mark (store.Mark). Agents remember the marks of their bridges, and
 // return them when they connect. A database that lacks a mark has lost writes, and store.LastRestore then reports when
-// that was detected.
+// that was detected. Package session then repairs the cache, and Repairs reports the progress.
 //
 // Invariants:
 //   - Only its own process advances a counter, and only from the value that it last committed. Writes after a restore
@@ -42,6 +42,7 @@ type Detector struct {
 	bridgeName string
 	log        *slog.Logger
 	latest     atomic.Pointer[encryptedMark]
+	repairs    atomic.Pointer[Repairs]
 }
 
 type encryptedMark struct {
@@ -56,8 +57,13 @@ func New(s *store.Store, keyring *identity.Keyring, bridgeName string, log *slog
 
 // Run advances the mark until ctx ends.
 func (d *Detector) Run(ctx context.Context) error {
+	var refreshedAt time.Time
 	for range wake.Every(ctx, advanceInterval) {
 		d.Advance(ctx)
+		if d.LastRestore() != 0 && time.Since(refreshedAt) >= repairsRefreshInterval {
+			refreshedAt = time.Now()
+			d.refreshRepairs(ctx)
+		}
 	}
 	return nil
 }

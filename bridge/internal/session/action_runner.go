@@ -85,6 +85,9 @@ func (a *actionRunner) startAction(action link.Action) {
 		a.runAsync(func(ctx context.Context) {
 			groups, err := a.cache().StoredGroups(ctx, act.Account)
 			a.session.updateStateMachine(func(now time.Time) {
+				if err == nil {
+					a.session.recordStoredGroups(act, groups)
+				}
 				a.session.stateMachine.GroupsDone(now, link.GroupsResult{
 					Account: act.Account,
 					Epoch:   act.Epoch,

@@ -27,6 +27,7 @@ func (s *Service) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.runAssigner(ctx) })
+	wg.Go(func() { s.runRepairs(ctx) })
 	wg.Go(func() { s.runBalancer(ctx) })
 	wg.Go(func() {
 		_ = s.cfg.Directory.Poll(ctx, s.cfg.ApplicationCheckInterval, "applications", s.checkApplicationRows)

@@ -13,6 +13,8 @@ type DatabaseMarks interface {
 	Current() []byte
 	// Return accepts the mark that an agent kept.
 	Return(mark []byte)
+	// LastRestore returns when any bridge last detected a restore, in Unix milliseconds, or 0.
+	LastRestore() int64
 }
 
 // receiveDatabaseMark passes on the mark in the session's first Hello. It must precede the session's registration,

@@ -88,6 +88,7 @@ const maxPendingEvents = 1000
 // needed. The caller holds the session lock.
 func (sess *session) applyEvent(n link.Note) {
 	sess.updateResync(n)
+	sess.updateRepair(n)
 	sess.service.metrics.observeEvent(n)
 	switch n.What {
 	case link.NoteAccepted:

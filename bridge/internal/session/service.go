@@ -101,6 +101,7 @@ type DynamicAccounts interface {
 // FenceStore records which process caches each account. It is implemented by store.Store.
 type FenceStore interface {
 	AttachUnlessHeld(ctx context.Context, b store.AttachRequest) (store.AttachResult, error)
+	CompleteRepair(ctx context.Context, fence store.Fence, restore int64) error
 	ReleaseFences(ctx context.Context, instance string, accounts []string) error
 	Fences(ctx context.Context) (map[string]store.Fence, error)
 }

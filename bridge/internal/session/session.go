@@ -83,6 +83,8 @@ type session struct {
 	// started, by account.
 	attachEpochs map[string]uint64
 	resyncs      map[string]*resyncRequest
+	// repairs has an entry for each attached account.
+	repairs map[string]*cacheRepair
 	// lastRelistID is the ID of the last linkv1.Relist frame.
 	lastRelistID uint64
 	// rowGroupsInSync records, per account, whether each row group matches the cluster.
@@ -118,6 +120,7 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 		takeoverEpochs:       map[string]uint64{},
 		everAttachedAccounts: map[string]bool{},
 		attachEpochs:         map[string]uint64{},
+		repairs:              map[string]*cacheRepair{},
 		resyncs:              map[string]*resyncRequest{},
 		wakeSessionWriter:    make(chan struct{}, 1),
 		wakeInventoryWriter:  make(chan struct{}, 1),

@@ -62,8 +62,8 @@ func (a *actionRunner) attach(ctx context.Context, act link.Attach) {
 			result.StandBy = "agent " + holder + " is caching the account"
 		}
 	}
+	var attached store.AttachResult
 	if result.StandBy == "" {
-		var attached store.AttachResult
 		attached, result.Err = sess.service.cfg.Fences.AttachUnlessHeld(ctx, store.AttachRequest{
 			Account:       act.Account,
 			Instance:      act.Instance,
@@ -84,7 +84,11 @@ func (a *actionRunner) attach(ctx context.Context, act link.Attach) {
 	case result.Err == nil && result.StandBy == "" && takeoverEpoch != 0:
 		sess.service.replaceCachingSession(sess, previous, act.Account)
 	}
-	sess.updateStateMachine(func(now time.Time) { sess.stateMachine.AttachDone(now, result) })
+	sess.updateStateMachine(func(now time.Time) {
+		sess.stateMachine.AttachDone(now, result)
+		sess.dispatchActions() // The state machine may ignore the result, and only its events update attachEpochs.
+		sess.beginRepair(act.Account, attached)
+	})
 	if !sess.servesAccount(act.Account) || result.StandBy != "" || result.Err != nil &&
 		errors.Is(result.Err, store.ErrAccountReleased) {
 		// Give up the account, so that other sessions need not wait for this session. The attach did not take effect

@@ -184,9 +184,11 @@ func (s *Store) verifyMark(ctx context.Context, mark Mark) (lost bool, err error
 	return true, s.recordRestore(ctx, mark)
 }
 
-// readLastRestore uses the index restored_idx.
+// lastRestoreQuery uses the index restored_idx.
+const lastRestoreQuery = `SELECT COALESCE(MAX(restored), 0) FROM fairlead_continuity`
+
 func (s *Store) readLastRestore(ctx context.Context) (at int64, err error) {
-	if err := s.db.QueryRowContext(ctx, `SELECT COALESCE(MAX(restored), 0) FROM fairlead_continuity`).Scan(&at); err != nil {
+	if err := s.db.QueryRowContext(ctx, lastRestoreQuery).Scan(&at); err != nil {
 		return 0, fmt.Errorf("cannot check for a database restore: %w", err)
 	}
 	return at, nil

@@ -120,6 +120,7 @@ func testRestoreOfOlderSchema(t *testing.T, d *storetest.DB) {
 	agent := advanceMark(t, d.Open(t))
 	// Such a dump replaces the list of migrations, but leaves the table of marks in place.
 	d.Exec(t, "DELETE FROM fairlead_schema WHERE version_id >= 44")
+	d.Exec(t, "ALTER TABLE fairlead_fence DROP COLUMN repaired")
 	s := d.Open(t)
 	s.ReturnMark(agent)
 	expectRestores(t, d, s, 1)

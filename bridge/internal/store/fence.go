@@ -56,6 +56,10 @@ type AttachResult struct {
 	// HolderBridge is the bridge to which the fence's current holder is connected. If it is set, the request was denied
 	// and the account was not attached.
 	HolderBridge string
+	// LastRestore is the last recorded restore. NeedsRepair is true if the account's cache was not repaired since, and
+	// the attach then never resumes.
+	LastRestore int64
+	NeedsRepair bool
 }
 
 // AttachUnlessHeld is like Attach, but does nothing if another agent process holds the account and has a session at
@@ -79,8 +83,10 @@ func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) 
 		var stored uint64
 		var holder string
 		var wasPolling bool
-		if err := tx.QueryRowContext(ctx, `SELECT epoch, holder, polling FROM fairlead_fence WHERE account = ? FOR UPDATE`,
-			req.Account).Scan(&stored, &holder, &wasPolling); err != nil {
+		var repaired int64
+		if err := tx.QueryRowContext(ctx,
+			`SELECT epoch, holder, polling, repaired FROM fairlead_fence WHERE account = ? FOR UPDATE`,
+			req.Account).Scan(&stored, &holder, &wasPolling, &repaired); err != nil {
 			return err
 		}
 		if err := checkAttachable(ctx, tx, req.Account, req.Instance); err != nil {
@@ -96,11 +102,19 @@ func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) 
 		if err := s.checkNewAccountAllowed(ctx, tx, max(stored, req.ResumeEpoch)); err != nil {
 			return err
 		}
+		if err := tx.QueryRowContext(ctx, lastRestoreQuery).Scan(&result.LastRestore); err != nil {
+			return err
+		}
+		if req.IsPolling || max(stored, req.ResumeEpoch) == 0 { // A polled or new account has no rows to repair.
+			repaired = result.LastRestore
+		}
+		result.NeedsRepair = repaired < result.LastRestore
 		result.Resumed = req.Instance != "" && holder == req.Instance && req.ResumeEpoch > 0 &&
-			stored == req.ResumeEpoch && wasPolling == req.IsPolling
+			stored == req.ResumeEpoch && wasPolling == req.IsPolling && !result.NeedsRepair
 		result.Epoch = max(stored, req.ResumeEpoch) + 1
-		_, err := tx.ExecContext(ctx, `UPDATE fairlead_fence SET epoch = ?, holder = ?, polling = ? WHERE account = ?`,
-			result.Epoch, req.Instance, req.IsPolling, req.Account)
+		_, err := tx.ExecContext(ctx,
+			`UPDATE fairlead_fence SET epoch = ?, holder = ?, polling = ?, repaired = ? WHERE account = ?`,
+			result.Epoch, req.Instance, req.IsPolling, repaired, req.Account)
 		return err
 	})
 	if err != nil {

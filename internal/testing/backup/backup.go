@@ -18,15 +18,31 @@ import (
 // same order and with the same locks as in a dump.
 func Take(t testing.TB, dsn string) (restore func()) {
 	t.Helper()
+	return take(t, dsn, "fairlead")
+}
+
+// TakeWithCache is like Take, but includes Clouddriver's cache tables, which it restores first.
+func TakeWithCache(t testing.TB, dsn string) (restore func()) {
+	t.Helper()
+	restoreCache, restoreOwn := take(t, dsn, "cats_v1"), Take(t, dsn)
+	return func() {
+		restoreCache()
+		restoreOwn()
+	}
+}
+
+func take(t testing.TB, dsn, tablePrefix string) (restore func()) {
+	t.Helper()
+	like := " LIKE '" + tablePrefix + "%'"
 	db, err := testenv.OpenDatabase(dsn)
 	must.NoError(t, err)
 	t.Cleanup(func() { _ = db.Close() })
 	db.SetMaxOpenConns(1) // Table locks belong to a connection.
 	isPostgres := testenv.IsPostgresDSN(dsn)
 	query := `SELECT GROUP_CONCAT(table_name ORDER BY table_name) FROM information_schema.tables
- WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead%'`
+ WHERE table_schema = DATABASE() AND table_name` + like
 	if isPostgres {
-		query = `SELECT string_agg(tablename, ',') FROM pg_tables WHERE tablename LIKE 'fairlead%'`
+		query = `SELECT string_agg(quote_ident(tablename), ',') FROM pg_tables WHERE tablename` + like
 	}
 	var tables string
 	must.NoError(t, db.QueryRowContext(t.Context(), query).Scan(&tables))
@@ -35,8 +51,8 @@ func Take(t testing.TB, dsn string) (restore func()) {
 		// The dump has no owners, and the bridge's user could not access tables that belong to the administrator.
 		var owners string
 		must.NoError(t, db.QueryRowContext(t.Context(), `SELECT string_agg(format('ALTER TABLE %I.%I OWNER TO %I;',
- schemaname, tablename, tableowner), '') FROM pg_tables WHERE tablename LIKE 'fairlead%'`).Scan(&owners))
-		dump := "DROP TABLE " + tables + ";\n" + testenv.DumpPostgres(t, dsn, "fairlead*") + owners
+ schemaname, tablename, tableowner), '') FROM pg_tables WHERE tablename`+like).Scan(&owners))
+		dump := "DROP TABLE " + tables + ";\n" + testenv.DumpPostgres(t, dsn, tablePrefix+"*") + owners
 		must.NoError(t, os.WriteFile(file, []byte(dump), 0o600))
 		return func() { testenv.RestorePostgres(t, dsn, file) }
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/apierror"
+	"github.com/fairlead/fairlead/bridge/internal/continuity"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -67,6 +68,8 @@ type AccountsHandler struct {
 	QueryPeerKindStatus func(ctx context.Context, accounts []string, found func(account string, live, pending []string))
 	// Epochs reads the epochs of all accounts from the database.
 	Epochs func(context.Context) (map[string]uint64, error)
+	// Repairs reads the progress of the cache repair after a database restore.
+	Repairs func(context.Context) continuity.Repairs
 	// CanRollBackCA reports whether a new CA has been activated and the previous CA is not retired yet. It may be nil.
 	CanRollBackCA func() bool
 	// PollProblem returns the problem with an account's polls, which is always empty in SQL mode. It may be nil.
@@ -87,6 +90,7 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 	}
 	epochsCtx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
+	repairs := l.Repairs(epochsCtx)
 	// If the query fails, list the accounts anyway. An epoch of 0 means unknown.
 	epochs, err := l.Epochs(epochsCtx)
 	if err != nil {
@@ -113,6 +117,7 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 		if problem := l.pollProblem(a); problem.IsOutdated && a.GetProblem() == "" {
 			a.Problem, a.ProblemCode = problem.Text, string(problem.Code)
 		}
+		markPendingRepair(a, repairs)
 		a.Freeze = l.ActiveFreeze(a.GetName())
 		a.Health = string(accounthealth.ForAccount(a))
 	}
@@ -123,6 +128,14 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 		}
 	}
 	return connect.NewResponse(&adminv1.ListAccountsResponse{Accounts: list}), nil
+}
+
+// markPendingRepair degrades an otherwise healthy account until its cache is repaired after a database restore.
+func markPendingRepair(a *adminv1.Account, repairs continuity.Repairs) {
+	if a.GetState() == "connected" && a.GetProblem() == "" && repairs.IsPending(a.GetName()) {
+		a.Problem = "the cache is being repaired after a database restore, so Spinnaker may show outdated resources"
+		a.ProblemCode, a.Since = string(reasoncode.CacheRepairPending), timestamppb.New(repairs.RestoredAt())
+	}
 }
 
 // fillKindsFromPeers sets the synced and the pending kinds of the accounts in list that another bridge caches. It

@@ -158,6 +158,9 @@ func suggestFix(code reasoncode.Code) string {
 	case reasoncode.InvalidConfiguration:
 		return "fix the error in the agent configuration or the kubeconfig. The agent reloads both within seconds. " +
 			"If the agent restarts before the fix, it stops serving the account"
+	case reasoncode.CacheRepairPending:
+		return "wait for the automatic repair; deployments still work. If it does not finish, " +
+			"check for kinds that are not synced or cannot be listed, and for bridges of version 0.4.0 or earlier"
 	case reasoncode.NamespaceForbidden:
 		return "restore the namespace and its RoleBinding, or change the account's namespaces setting. " +
 			"The agent retries within a minute"

@@ -1,0 +1,168 @@
+package session
+
+import (
+	"context"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/catslink"
+	"github.com/fairlead/fairlead/internal/wake"
+	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+// This file repairs the cache after a database restore. Every account is attached again. The store does not resume an
+// account that needs a repair, so agents of every release compare all row groups. Operations do not depend on an
+// attach, and continue.
+
+const (
+	repairInterval = 500 * time.Millisecond
+	// maxReattachesPerInterval leaves database connections for other work while thousands of accounts are repaired.
+	maxReattachesPerInterval = 50
+	// repairWriteTimeout limits the write that completes one repair.
+	repairWriteTimeout = 10 * time.Second
+	// repairConfirmations is the number of extra comparisons that end a repair. Only an agent's digest reveals a row
+	// group that the backup lacks. The agent sends such digests along with its first response, so they precede the
+	// second.
+	repairConfirmations = 2
+)
+
+// cacheRepair is the repair state of an account during one attach. The session lock guards it.
+type cacheRepair struct {
+	epoch uint64
+	// restore is the last restore that the database had recorded at the attach.
+	restore   int64
+	isPending bool
+	// storedGroups lists the row groups that had rows after the attach. It is valid once hasStoredGroups is set.
+	storedGroups    []*linkv1.Group
+	hasStoredGroups bool
+	// confirmations counts the extra comparisons since a row group last differed. confirmingGroup is the subject of
+	// the one in progress, or zero.
+	confirmations   int
+	confirmingGroup cats.Group
+}
+
+// beginRepair creates the repair state of an attach that took effect. The caller holds the session lock.
+func (sess *session) beginRepair(account string, result store.AttachResult) {
+	if epoch, isAttached := sess.attachEpochs[account]; isAttached && epoch == result.Epoch {
+		sess.repairs[account] = &cacheRepair{epoch: epoch, restore: result.LastRestore, isPending: result.NeedsRepair}
+	}
+}
+
+// runRepairs starts and completes repairs until ctx is canceled.
+func (s *Service) runRepairs(ctx context.Context) {
+	if s.cfg.DatabaseMarks == nil || s.cfg.IsPolling {
+		return
+	}
+	for range wake.Every(ctx, repairInterval) {
+		restore := s.cfg.DatabaseMarks.LastRestore()
+		if restore == 0 {
+			continue
+		}
+		limit := maxReattachesPerInterval
+		for _, sess := range s.allSessions() {
+			reattached, finished := sess.advanceRepairs(restore, limit)
+			limit -= reattached
+			for account, r := range finished {
+				if err := sess.completeRepair(ctx, account, r); err != nil {
+					sess.log.Debug("failed to record a cache repair; will retry", "error", err)
+					break
+				}
+			}
+		}
+	}
+}
+
+// advanceRepairs reattaches at most limit accounts whose attach predates restore. It returns their number, and the
+// repairs that are ready to be recorded.
+func (sess *session) advanceRepairs(restore int64, limit int) (reattached int, finished map[string]*cacheRepair) {
+	finished = map[string]*cacheRepair{}
+	sess.updateStateMachine(func(now time.Time) {
+		for account, r := range sess.repairs {
+			switch {
+			case r.restore < restore:
+				if reattached < limit {
+					reattached++
+					sess.stateMachine.Fenced(now, account, r.epoch)
+				}
+			case r.isPending && sess.confirmRepair(now, account, r):
+				finished[account] = r
+			}
+		}
+	})
+	return reattached, finished
+}
+
+// confirmRepair reports whether a repair has finished, and otherwise requests a confirmation that is due. The caller
+// holds the session lock.
+func (sess *session) confirmRepair(now time.Time, account string, r *cacheRepair) bool {
+	inSync := sess.rowGroupsInSync[account]
+	if r.confirmingGroup != (cats.Group{}) || !r.isInSync(inSync, len(sess.reportedHealth[account].listFailures) > 0) {
+		return false
+	}
+	if r.confirmations >= repairConfirmations {
+		return true
+	}
+	for group := range inSync {
+		if group.RelType == "" { // The rows of any type serve.
+			r.confirmingGroup = group
+			sess.stateMachine.RequestComparison(now, account, &linkv1.Group{Type: string(group.Type)})
+			break
+		}
+	}
+	return false
+}
+
+// isInSync reports whether every row group that the database or the agent has named matches the cluster. Applications
+// are compared only after every kind was listed. An agent with list failures cannot compare all derived rows and links,
+// so then only the stored kinds are required.
+func (r *cacheRepair) isInSync(inSync map[cats.Group]bool, hasListFailures bool) bool {
+	for _, matches := range inSync {
+		if !matches {
+			return false
+		}
+	}
+	for _, stored := range r.storedGroups {
+		group := catslink.GroupFromProto(stored)
+		isDerived := group.RelType != "" || group.Type == cats.Applications || group.Type == cats.Clusters
+		if !inSync[group] && (!hasListFailures || !isDerived) {
+			return false
+		}
+	}
+	return r.hasStoredGroups && (hasListFailures || inSync[cats.Group{Type: cats.Applications}])
+}
+
+func (sess *session) completeRepair(ctx context.Context, account string, r *cacheRepair) error {
+	ctx, cancel := context.WithTimeout(ctx, repairWriteTimeout)
+	defer cancel()
+	fence := store.Fence{Account: account, HolderInstance: sess.instanceID(), Epoch: r.epoch}
+	if err := sess.service.cfg.Fences.CompleteRepair(ctx, fence, r.restore); err != nil {
+		return err
+	}
+	sess.log.Info("cache repaired after a database restore", "account", account)
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	r.isPending, r.storedGroups = false, nil
+	return nil
+}
+
+// recordStoredGroups passes the result of link.ReadGroups to the account's repair. The caller holds the session lock.
+func (sess *session) recordStoredGroups(act link.ReadGroups, groups []*linkv1.Group) {
+	if r := sess.repairs[act.Account]; r != nil && r.isPending && r.epoch == act.Epoch {
+		r.storedGroups, r.hasStoredGroups = groups, true
+	}
+}
+
+// updateRepair applies a state machine event to the account's repair. The caller holds the session lock.
+func (sess *session) updateRepair(n link.Note) {
+	switch r := sess.repairs[n.Account]; {
+	case r == nil:
+	case n.What == link.NoteDetached, n.What == link.NoteWithdrawn:
+		delete(sess.repairs, n.Account)
+	case n.What == link.NoteDiffers:
+		r.confirmations, r.confirmingGroup = 0, cats.Group{}
+	case n.What == link.NoteChecked && catslink.GroupFromProto(n.Group) == r.confirmingGroup:
+		r.confirmations, r.confirmingGroup = r.confirmations+1, cats.Group{}
+	}
+}
