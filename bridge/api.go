@@ -223,6 +223,7 @@ func (b *Bridge) newStatusAPI(accountLister statusapi.AccountLister) *statusapi.
 		Release:   release.Current().Tag(),
 		StartedAt: b.startedAt,
 		Monitor:   b.statusMonitor,
+		Repairs:   b.restoreDetector.Repairs,
 		SupportCollector: &support.Collector{
 			Config:    b.cfg,
 			Version:   b.version,

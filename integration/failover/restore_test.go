@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -107,7 +108,14 @@ func (f *restoreFixture) checkHealth(ctx context.Context, bridge int, health, co
 	if a := response.Msg.GetAccount(); a.GetHealth() != health || a.GetProblemCode() != code {
 		return fmt.Errorf("bridge %d: the account is %s (%s), want %s", bridge, a.GetHealth(), a.GetProblem(), health)
 	}
-	return nil
+	if code == "" {
+		return nil
+	}
+	status, err := admin.GetStatus(ctx, connect.NewRequest(&adminv1.GetStatusRequest{}))
+	if err == nil && !slices.Contains(status.Msg.GetProblemCodes(), code) {
+		return fmt.Errorf("bridge %d has the problems %q, want %s", bridge, status.Msg.GetProblems(), code)
+	}
+	return err
 }
 
 func (f *restoreFixture) awaitHealth(health, code string) {

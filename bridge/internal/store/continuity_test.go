@@ -20,6 +20,7 @@ func TestLastRestore(t *testing.T) {
 		"a rollout right after the backup reveals the restore": testRestoreRightAfterRollout,
 		"a backup from before the migration is detected":       testRestoreOfOlderSchema,
 		"restarts and pruning are not restores":                testRestartIsNotRestore,
+		"an attach resumes only after the repair":              testAttachAfterRestore,
 		"a mark outlives a failed check":                       testFailedMarkCheck,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, server.NewDatabase(t)) })
@@ -114,6 +115,32 @@ func testRestoreRightAfterRollout(t *testing.T, d *storetest.DB) {
 		EncryptedCommand: []byte("c"), EncryptedDetail: []byte("d")}))
 	restore()
 	expectRestores(t, d, s, 1)
+}
+
+func testAttachAfterRestore(t *testing.T, d *storetest.DB) {
+	s := d.Open(t)
+	attach := func(account string, resumeEpoch uint64, needsRepair, resumes bool) {
+		t.Helper()
+		got, err := s.AttachUnlessHeld(t.Context(),
+			store.AttachRequest{Account: account, Instance: "i", ResumeEpoch: resumeEpoch})
+		if err != nil || got.NeedsRepair != needsRepair || got.Resumed != resumes {
+			t.Fatalf("account %s: got %+v, %v", account, got, err)
+		}
+	}
+	attach("old", 0, false, false)
+	s.ReturnMark(store.Mark{Counter: "lost", Value: advanceMark(t, s).Value})
+	restore := expectRestores(t, d, s, 1)
+	complete := func(epoch uint64) {
+		fence := store.Fence{Account: "old", HolderInstance: "i", Epoch: epoch}
+		must.NoError(t, s.CompleteRepair(t.Context(), fence, restore))
+	}
+	attach("new", 0, false, false)
+	attach("newer-than-backup", 1, true, false)
+	attach("old", 1, true, false)
+	complete(1) // That epoch has ended.
+	attach("old", 2, true, false)
+	complete(3)
+	attach("old", 3, false, true)
 }
 
 func testRestoreOfOlderSchema(t *testing.T, d *storetest.DB) {

@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/continuity"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
@@ -59,6 +60,8 @@ type StatusHandler struct {
 	Log              *slog.Logger
 	// AccountLister lists the accounts that the CLI and the console show, so that the doctor agrees with them.
 	AccountLister AccountLister
+	// Repairs reads the progress of the cache repair after a database restore.
+	Repairs func(context.Context) continuity.Repairs
 }
 
 // AccountLister lists all accounts with their health.
@@ -90,7 +93,7 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 		bridgeProblems = []doctor.Finding{
 			{Code: reasoncode.Degraded, Text: `the bridge is degraded; ask an operator to run "fairlead doctor"`}}
 	}
-	problems := slices.Concat(bridgeProblems, s.Monitor.AccountProblems(visibility))
+	problems := slices.Concat(bridgeProblems, s.Monitor.AccountProblems(visibility), s.repairProblems(ctx, visibility))
 	if !visibility.IsLimited() {
 		for _, f := range doctor.SharedTokenFindings(s.Trust.Tokens().SharedTokens(), time.Now()) {
 			problems = append(problems, doctor.Finding{Code: f.Code, Text: f.Text + ". To fix this, " + f.Fix})
