@@ -185,11 +185,11 @@ bench-watchcheck: bin/bench ## Benchmark the cost of a watch check for a real AP
 	@bin/bench watchcheck $(ARGS)
 
 .PHONY: bench-accounts
-bench-accounts: bin/bench ## Benchmark Clouddriver startup and memory with 2,000 accounts on fake API servers (ARGS="-accounts 200")
+bench-accounts: bin/bench ## Benchmark Clouddriver startup and new accounts with 2,000 accounts on fake API servers (ARGS="-accounts 200")
 	@bin/bench accounts $(ARGS)
 
 .PHONY: bench-fleet
-bench-fleet: bin/bench bin/agent-fleet ## Benchmark 2,000 agents with 5,000 accounts on three bridges (ARGS="-agents 200 -accounts 500")
+bench-fleet: bin/bench ## Benchmark 2,000 full clusters through Clouddriver, Gate, Fiat and Orca (ARGS=-quick takes five minutes)
 	@bin/bench fleet $(ARGS)
 
 .PHONY: bench-rollouts

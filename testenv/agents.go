@@ -2,6 +2,7 @@ package testenv
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,16 +17,37 @@ func (e *Env) JoinAgent(ctx context.Context, cluster int, account string, permis
 	if cluster < 0 || cluster >= len(e.Clusters) {
 		return 0, fmt.Errorf("no cluster %d: they count from 0 to %d", cluster, len(e.Clusters)-1)
 	}
-	first, err := e.findProcess("agent", 0)
-	if err != nil {
-		return 0, err
-	}
 	kubeconfig, err := serviceAccountKubeconfig(ctx, e.Clusters[cluster].Kubeconfig, e.Clusters[cluster].Namespace,
 		"fairlead-agent")
 	if err != nil {
 		return 0, err
 	}
-	token, pin, err := createEnrollmentToken(ctx, e.Bridges[0], []string{account})
+	agent := &agentComponent{bridgeAddress: e.Bridges[0].Agents, account: account, permissions: permissions}
+	return e.joinAgent(ctx, agent, e.Clusters[cluster].Name, kubeconfig)
+}
+
+// JoinAgentWithAccounts is like JoinAgent, but the agent serves the given entries of kubernetes.accounts, and connects
+// through the environment's Network if there is one.
+func (e *Env) JoinAgentWithAccounts(ctx context.Context, accounts []any) (int, error) {
+	if len(accounts) == 0 || len(e.Bridges) == 0 {
+		return 0, errors.New("an agent needs at least one account and a bridge")
+	}
+	agent := &agentComponent{bridgeAddress: e.Bridges[0].Agents, configure: func(config map[string]any) {
+		config["kubernetes"] = map[string]any{"accounts": accounts}
+	}}
+	if e.Network != nil {
+		agent.bridgeAddress = e.Network.Address
+	}
+	return e.joinAgent(ctx, agent, "", nil)
+}
+
+// joinAgent assigns the agent's name, files and ports, and starts the agent.
+func (e *Env) joinAgent(ctx context.Context, agent *agentComponent, cluster string, kubeconfig []byte) (int, error) {
+	first, err := e.findProcess("agent", 0)
+	if err != nil {
+		return 0, err
+	}
+	token, pin, err := createEnrollmentToken(ctx, e.Bridges[0], agent.accountNames())
 	if err != nil {
 		return 0, err
 	}
@@ -35,10 +57,8 @@ func (e *Env) JoinAgent(ctx context.Context, cluster int, account string, permis
 	}
 	n := len(e.Agents)
 	name := processName("agent", n)
-	agent := &agentComponent{
-		name: name, dir: filepath.Join(e.dir, name), log: filepath.Join(e.dir, "logs", name+".log"), port: ports[0],
-		metricsPort: ports[1], bridgeAddress: e.Bridges[0].Agents, account: account, permissions: permissions,
-	}
+	agent.name, agent.dir, agent.log = name, filepath.Join(e.dir, name), filepath.Join(e.dir, "logs", name+".log")
+	agent.port, agent.metricsPort = ports[0], ports[1]
 	spec, err := agent.install(first.Args[0], token, pin, kubeconfig)
 	if err != nil {
 		return 0, err
@@ -48,7 +68,7 @@ func (e *Env) JoinAgent(ctx context.Context, cluster int, account string, permis
 	if err != nil {
 		return 0, err
 	}
-	info := agent.info(e.Clusters[cluster].Name, p.PID)
+	info := agent.info(cluster, p.PID)
 	if err := e.update(ctx, func(env *Env) { env.Agents = append(env.Agents, info) }); err != nil {
 		return 0, err
 	}

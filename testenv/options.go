@@ -109,6 +109,8 @@ type Options struct {
 	// JavaArgs are additional JVM arguments for Clouddriver. The defaults favor a small heap and a quick start over
 	// request speed.
 	JavaArgs []string `json:"java,omitempty"`
+	// ServiceJavaArgs are additional JVM arguments for "fiat", "front50", "orca" and "gate".
+	ServiceJavaArgs map[string][]string `json:"-"`
 	// Database is one of DatabaseKinds. The default is DefaultDatabase.
 	Database string `json:"databaseKind,omitempty"`
 	// Cache is SQLCache, which is the default, or RedisCache. With RedisCache, Clouddriver uses only Redis, and the

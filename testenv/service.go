@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/fairlead/fairlead/testenv/internal/build"
 	"github.com/fairlead/fairlead/testenv/internal/process"
@@ -89,7 +90,7 @@ func (u *launcher) startService(ctx context.Context, s *Service, settings map[st
 	if u.options.ConfigureService != nil {
 		u.options.ConfigureService(s.name, settings)
 	}
-	spec, err := installService(s.name, dir, java, s.distribution, settings)
+	spec, err := installService(s.name, dir, java, s.distribution, settings, u.options.ServiceJavaArgs[s.name]...)
 	if err != nil {
 		return err
 	}
@@ -119,8 +120,8 @@ func (u *launcher) startServiceRedis(ctx context.Context) error {
 
 // installService writes the files that a Spinnaker service reads to dir. It returns the service's process, without
 // its log file and health check.
-func installService(name, dir, java string, distribution *build.Distribution, settings map[string]any) (process.Spec,
-	error) {
+func installService(name, dir, java string, distribution *build.Distribution, settings map[string]any,
+	javaArgs ...string) (process.Spec, error) {
 	for _, directory := range []string{"config", "plugins", "tmp", "work"} {
 		if err := os.MkdirAll(filepath.Join(dir, directory), 0o700); err != nil {
 			return process.Spec{}, err
@@ -134,7 +135,7 @@ func installService(name, dir, java string, distribution *build.Distribution, se
 		return process.Spec{}, err
 	}
 	arguments := filepath.Join(dir, "java.args")
-	err = os.WriteFile(arguments, []byte(javaArgumentFile([]string{
+	err = os.WriteFile(arguments, []byte(javaArgumentFile(slices.Concat([]string{
 		"-Xms256m", "-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData",
 		"-Djava.io.tmpdir=" + filepath.Join(dir, "tmp"),
 		// The service also reads ~/.spinnaker, which must not be the user's.
@@ -142,7 +143,6 @@ func installService(name, dir, java string, distribution *build.Distribution, se
 		// The AWS SDKs on the class path must not query the instance metadata service.
 		"-Dcom.amazonaws.sdk.disableEc2Metadata=true", "-Daws.disableEc2Metadata=true",
 		"-Dspring.config.additional-location=file:" + filepath.Join(dir, "config") + "/",
-		"-cp", distribution.ClassPath, distribution.Main,
-	})), 0o600)
+	}, javaArgs, []string{"-cp", distribution.ClassPath, distribution.Main}))), 0o600)
 	return process.Spec{Name: name, Dir: filepath.Join(dir, "work"), Args: []string{java, "@" + arguments}}, err
 }

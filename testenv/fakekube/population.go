@@ -16,6 +16,8 @@ type Population struct {
 	Pods int
 	// Namespaces is the number of namespaces to spread the applications over. The default is 10.
 	Namespaces int
+	// NamespacePrefix is the prefix of the namespace names. The default is "team".
+	NamespacePrefix string
 	// Bytes is the approximate JSON size of each object, excluding its managedFields.
 	Bytes int
 	// Application is the Spinnaker application of all objects. If it is empty, each application uses its own name.
@@ -50,14 +52,18 @@ func (c *Cluster) Populate(p Population) []*Application {
 	if p.Prefix == "" {
 		p.Prefix = "app"
 	}
+	if p.NamespacePrefix == "" {
+		p.NamespacePrefix = "team"
+	}
 	for i := range p.Namespaces {
-		c.mustPut("namespaces", "", fmt.Sprintf("team-%d", i), []byte(`{"status":{"phase":"Active"}}`))
+		c.mustPut("namespaces", "", fmt.Sprintf("%s-%d", p.NamespacePrefix, i),
+			[]byte(`{"status":{"phase":"Active"}}`))
 	}
 	var list []*Application
 	for i := range p.Applications {
 		a := &Application{
 			Cluster:              c,
-			Namespace:            fmt.Sprintf("team-%d", i%p.Namespaces),
+			Namespace:            fmt.Sprintf("%s-%d", p.NamespacePrefix, i%p.Namespaces),
 			Name:                 fmt.Sprintf("%s%d", p.Prefix, i),
 			objectBytes:          p.Bytes,
 			podTemplate:          p.Pod,
@@ -99,6 +105,26 @@ func (a *Application) RemovePod(i int) {
 	a.Cluster.Delete("pods", a.Namespace, a.Pods[i])
 	a.Pods[i] = a.Pods[len(a.Pods)-1]
 	a.Pods = a.Pods[:len(a.Pods)-1]
+}
+
+// AddNetworkPolicy creates a NetworkPolicy that selects the application's pods.
+func (a *Application) AddNetworkPolicy() {
+	a.Cluster.CreateFromTemplate("networkpolicies", a.Namespace, a.Name, func(dst []byte, s State) []byte {
+		return fmt.Appendf(a.appendMetadata(dst, s, "", ""),
+			`"spec":{"podSelector":{"matchLabels":{"app":%q}},"policyTypes":["Ingress"],`+
+				`"ingress":[{"from":[{"podSelector":{}}],"ports":[{"port":8080,"protocol":"TCP"}]}]}}`, a.Name)
+	})
+}
+
+// Remove deletes all objects of the application.
+func (a *Application) Remove() {
+	for _, plural := range []string{"networkpolicies", "services", "deployments"} {
+		a.Cluster.Delete(plural, a.Namespace, a.Name)
+	}
+	a.Cluster.Delete("replicasets", a.Namespace, a.ReplicaSet())
+	for len(a.Pods) > 0 {
+		a.RemovePod(0)
+	}
 }
 
 // appendMetadata appends the opening brace and the metadata of an object. labels and owner are JSON fragments that

@@ -29,12 +29,16 @@ type response struct {
 
 func (c *Cluster) newResponse(w http.ResponseWriter, r *http.Request, resource Resource, req *request,
 	connection net.Conn) *response {
+	size := 32 << 10
+	if req.verb == "watch" && resource.Plural != "pods" {
+		size = 1 << 10 // A large fleet has tens of thousands of watches, and most are idle.
+	}
 	return &response{
 		cluster:    c,
 		ctx:        r.Context(),
 		connection: connection,
 		writer:     w,
-		buffer:     bufio.NewWriterSize(w, 32<<10),
+		buffer:     bufio.NewWriterSize(w, size),
 		resource:   resource,
 		request:    req,
 		fault:      c.faults.match(resource.Plural, req.verb, false),

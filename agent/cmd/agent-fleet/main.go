@@ -2,7 +2,6 @@
 // part of a release.
 //
 //	agent-fleet FILE...           run one agent for each configuration file
-//	agent-fleet resting -help     run thousands of agents with idle fake clusters
 //	agent-fleet simulated -help   run agents with simulated clusters whose Deployments can be updated
 package main
 
@@ -23,9 +22,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	runCommand, arguments := run, os.Args[1:]
-	if len(arguments) > 0 && arguments[0] == "resting" {
-		runCommand, arguments = runIdleAgents, arguments[1:]
-	} else if len(arguments) > 0 && arguments[0] == "simulated" {
+	if len(arguments) > 0 && arguments[0] == "simulated" {
 		runCommand, arguments = runSimulatedAgents, arguments[1:]
 	}
 	err := runCommand(ctx, arguments)

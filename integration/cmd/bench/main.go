@@ -31,11 +31,11 @@ var benchmarks = []struct {
 	{"operations", "many operations at once beside kubectl processes", operations.Run},
 	{"cache", "the caching's figures on a fleet of fake API servers", cache.Run},
 	{"watchcheck", "the API server's cost of a watch check, beside a full list", watchcheck.Run},
-	{"accounts", "two thousand accounts: Clouddriver's start, one more, memory", accounts.Run},
+	{"accounts", "two thousand accounts: Clouddriver's startup, and adding one more", accounts.Run},
 	{"release", "a release of five applications to groups through Orca, beside built-in stages", release.Run},
 	{"rollouts", "100 concurrent rollouts, each to 100 of 1,000 simulated clusters", rollouts.Run},
 	{"search", "the console's search and application pages with 500,000 cached resources", search.Run},
-	{"fleet", "two thousand agents with five thousand accounts at three bridges", fleet.Run},
+	{"fleet", "2,000 clusters with a million resources, through Clouddriver, Gate, Fiat and Orca", fleet.Run},
 	{"failover", "three bridges and hundreds of agents when parts of them go away", failover.Run},
 }
 

@@ -1,7 +1,7 @@
-// Package accounts measures what many accounts cost Clouddriver: the extra time until a cold start lists them, the time
-// until a new account is available (added in the agent configuration or through the API), and the memory for their
-// clusters' custom resources. The API servers are fakes (testenv/fakekube), because no machine can run two thousand
-// real ones. The agent, bridge, MariaDB and Clouddriver are real.
+// Package accounts measures what many accounts cost Clouddriver: the extra time until a cold start lists them, and the
+// time until a new account is available (added in the agent configuration or through the API). The API servers are
+// fakes (testenv/fakekube), because no machine can run two thousand real ones. The agent, bridge, MariaDB and
+// Clouddriver are real.
 package accounts
 
 import (
@@ -16,13 +16,12 @@ import (
 
 // options holds the command-line flags.
 type options struct {
-	clouddriver                 string
-	accounts, neverReached      int
-	disconnectedRatio           float64
-	stockAccounts               int
-	crdAccounts, crdsPerAccount int
-	rounds                      int
-	dynamicAccounts             int
+	clouddriver            string
+	accounts, neverReached int
+	disconnectedRatio      float64
+	stockAccounts          int
+	rounds                 int
+	dynamicAccounts        int
 }
 
 // Run runs the benchmark with the given command-line arguments and prints the results.
@@ -35,8 +34,6 @@ func Run(ctx context.Context, arguments []string) error {
 	flags.IntVar(&s.neverReached, "never", 50, "how many of them were never reached")
 	flags.IntVar(&s.stockAccounts, "stock", 50, "stock accounts that are loaded beside, without an agent; 0: none")
 	flags.IntVar(&s.dynamicAccounts, "dynamic", 200, "accounts that are added at run time, each by a call of its own")
-	flags.IntVar(&s.crdAccounts, "crd.accounts", 200, "accounts whose clusters have custom resource definitions")
-	flags.IntVar(&s.crdsPerAccount, "crd.each", 100, "definitions of each")
 	flags.IntVar(&s.rounds, "rounds", 3,
 		"starts of Clouddriver for its own time and for each state, of which the median counts")
 	if err := flags.Parse(arguments); err != nil {
@@ -52,7 +49,7 @@ func run(ctx context.Context, s options) (err error) {
 	}
 	defer func() { err = p.close(err) }()
 	for _, scenario := range []func(context.Context) error{p.measureBaselineStart, p.measureStockStart,
-		p.measureColdStarts, p.measureAddAccount, p.measureDynamicAccounts, p.measureCRDMemory} {
+		p.measureColdStarts, p.measureAddAccount, p.measureDynamicAccounts} {
 		if err := scenario(ctx); err != nil {
 			return err
 		}

@@ -2,13 +2,11 @@ package accounts
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -57,7 +55,7 @@ func (p *fixture) setUp(ctx context.Context) (err error) {
 	if p.fleet, err = setup.StartClusters(ctx, &p.cleanups); err != nil {
 		return err
 	}
-	first, err := p.newAccount("first", nil)
+	first, err := p.newAccount("first")
 	if err != nil {
 		return err
 	}
@@ -96,12 +94,9 @@ func (p *fixture) close(err error) error { return errors.Join(err, p.cleanups.Ru
 
 // newAccount creates a cluster with one application and returns its account entry. Only one kind is cached, so that two
 // thousand accounts fit on one machine. This makes no difference to Clouddriver.
-func (p *fixture) newAccount(name string, fill func(*fakekube.Cluster)) (map[string]any, error) {
+func (p *fixture) newAccount(name string) (map[string]any, error) {
 	c := p.fleet.Add(name)
 	c.Populate(fakekube.Population{Applications: 1, Pods: 1, Namespaces: 3, Bytes: 1024})
-	if fill != nil {
-		fill(c)
-	}
 	content, err := c.Kubeconfig()
 	if err != nil {
 		return nil, err
@@ -163,24 +158,6 @@ func (p *fixture) awaitBridge(ctx context.Context, accounts, reached int) error 
 	})
 }
 
-// removeOtherAccounts removes the accounts that are not connected and whose names do not start with prefix.
-func (p *fixture) removeOtherAccounts(ctx context.Context, prefix string) error {
-	resp, err := p.admin.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
-	if err != nil {
-		return err
-	}
-	for _, a := range resp.Msg.GetAccounts() {
-		if strings.HasPrefix(a.GetName(), prefix) || a.GetState() == "connected" {
-			continue
-		}
-		if _, err := p.admin.RemoveAccount(ctx,
-			connect.NewRequest(&adminv1.RemoveAccountRequest{Name: a.GetName()})); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // checkAccountCount returns an error unless Clouddriver lists exactly want accounts.
 func (p *fixture) checkAccountCount(ctx context.Context, want int) error {
 	names, err := p.env.REST().Accounts(ctx)
@@ -222,18 +199,4 @@ func (p *fixture) medianStartTime(ctx context.Context, accounts int) (time.Durat
 	slices.Sort(all)
 	logf("starts with %d accounts: %v", accounts, all)
 	return all[len(all)/2], nil
-}
-
-func newCRD(n int) (name string, content []byte, resource fakekube.Resource) {
-	r := fakekube.Resource{
-		Group:   "bench.example.com",
-		Version: "v1",
-		Kind:    fmt.Sprintf("Thing%d", n),
-		Plural:  fmt.Sprintf("thing%ds", n),
-		Custom:  true,
-	}
-	content, _ = json.Marshal(map[string]any{"spec": map[string]any{"group": r.Group, "scope": "Namespaced",
-		"names":    map[string]any{"kind": r.Kind, "plural": r.Plural},
-		"versions": []any{map[string]any{"name": r.Version, "served": true, "storage": true}}}})
-	return r.Plural + "." + r.Group, content, r
 }

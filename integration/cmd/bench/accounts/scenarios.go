@@ -4,11 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strconv"
-	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -16,7 +12,6 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/fairlead/fairlead/testenv"
-	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
 // These are the targets of the scenarios.
@@ -52,7 +47,7 @@ func (p *fixture) measureStockStart(ctx context.Context) error {
 	}
 	var accounts []any
 	for n := range p.stockAccounts {
-		entry, err := p.newAccount(fmt.Sprintf("stock-%03d", n), nil)
+		entry, err := p.newAccount(fmt.Sprintf("stock-%03d", n))
 		if err != nil {
 			return err
 		}
@@ -82,14 +77,14 @@ func (p *fixture) measureStockStart(ctx context.Context) error {
 func (p *fixture) measureColdStarts(ctx context.Context) error {
 	logf("%d clusters are made", p.accounts)
 	for n := range p.accounts - p.neverReached {
-		entry, err := p.newAccount(fmt.Sprintf("fleet-%04d", n), nil)
+		entry, err := p.newAccount(fmt.Sprintf("fleet-%04d", n))
 		if err != nil {
 			return err
 		}
 		p.servedAccounts = append(p.servedAccounts, entry)
 	}
 	for n := range p.neverReached {
-		entry, err := p.newAccount(fmt.Sprintf("late-%04d", n), nil)
+		entry, err := p.newAccount(fmt.Sprintf("late-%04d", n))
 		if err != nil {
 			return err
 		}
@@ -192,7 +187,7 @@ func (p *fixture) measureAddAccount(ctx context.Context) error {
 	}
 	var slowest time.Duration
 	for n := range 5 {
-		entry, err := p.newAccount(fmt.Sprintf("added-%d", n), nil)
+		entry, err := p.newAccount(fmt.Sprintf("added-%d", n))
 		if err != nil {
 			return err
 		}
@@ -225,114 +220,4 @@ func (p *fixture) measureAddAccount(ctx context.Context) error {
 	return nil
 }
 
-// measureCRDMemory compares Clouddriver's memory use for accounts with custom resource definitions and for the same
-// number of accounts without them.
-func (p *fixture) measureCRDMemory(ctx context.Context) error {
-	read := func(prefix string, fill func(*fakekube.Cluster)) (heap, resident float64, err error) {
-		var accounts []any
-		for n := range p.crdAccounts {
-			entry, err := p.newAccount(fmt.Sprintf("%s-%03d", prefix, n), fill)
-			if err != nil {
-				return 0, 0, err
-			}
-			accounts = append(accounts, entry)
-		}
-		if err := p.declareAccounts(accounts); err != nil {
-			return 0, 0, err
-		}
-		// Disconnected accounts are not removed automatically.
-		if err := p.removeOtherAccounts(ctx, prefix+"-"); err != nil {
-			return 0, 0, err
-		}
-		if err := p.awaitBridge(ctx, p.crdAccounts, p.crdAccounts); err != nil {
-			return 0, 0, err
-		}
-		if err := p.env.Stop(ctx, "clouddriver", 0, false); err != nil {
-			return 0, 0, err
-		}
-		if _, err := p.startClouddriver(ctx, p.crdAccounts); err != nil {
-			return 0, 0, err
-		}
-		return p.clouddriverMemory(ctx)
-	}
-	logf("%d accounts without custom resource definitions", p.crdAccounts)
-	heap, resident, err := read("plain", nil)
-	if err != nil {
-		return err
-	}
-	logf("%d accounts with %d custom resource definitions", p.crdAccounts, p.crdsPerAccount)
-	heapWith, residentWith, err := read("custom", func(c *fakekube.Cluster) {
-		for n := range p.crdsPerAccount {
-			name, content, resource := newCRD(n)
-			c.Define(resource)
-			if err := c.Put("customresourcedefinitions", "", name, content); err != nil {
-				panic(err)
-			}
-		}
-	})
-	if err != nil {
-		return err
-	}
-	what := fmt.Sprintf("Clouddriver with %d accounts of %d custom resource definitions", p.crdAccounts, p.crdsPerAccount)
-	p.record(result{
-		name:     what + ": heap after a collection",
-		measured: formatMiB(heapWith),
-		baseline: "without definitions: " + formatMiB(heap),
-		ratio:    fmt.Sprintf("%.2f×", heapWith/heap),
-	})
-	p.record(result{
-		name:     what + ": resident",
-		measured: formatMiB(residentWith),
-		baseline: "without definitions: " + formatMiB(resident),
-		ratio:    fmt.Sprintf("%.2f×", residentWith/resident),
-	})
-	return nil
-}
-
-var heapUsedPattern = regexp.MustCompile(`used (\d+)K`)
-
-// clouddriverMemory returns Clouddriver's heap size after a garbage collection and its resident memory, in MiB.
-func (p *fixture) clouddriverMemory(ctx context.Context) (heap, resident float64, err error) {
-	pid := p.env.Clouddriver.PID
-	java, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
-	if err != nil {
-		return 0, 0, err
-	}
-	jcmd := filepath.Join(filepath.Dir(java), "jcmd")
-	runJcmd := func(command string) (string, error) {
-		out, err := exec.CommandContext(ctx, jcmd, strconv.Itoa(pid), command).CombinedOutput()
-		if err != nil {
-			err = fmt.Errorf("%s %s: %w: %s", jcmd, command, err, out)
-		}
-		return string(out), err
-	}
-	if _, err := runJcmd("GC.run"); err != nil {
-		return 0, 0, err
-	}
-	text, err := runJcmd("GC.heap_info")
-	if err != nil {
-		return 0, 0, err
-	}
-	generations := strings.Split(text, "Metaspace")[0]
-	for _, found := range heapUsedPattern.FindAllStringSubmatch(generations, -1) {
-		kib, err := strconv.Atoi(found[1])
-		if err != nil {
-			return 0, 0, err
-		}
-		heap += float64(kib) / 1024
-	}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0, 0, err
-	}
-	for l := range strings.Lines(string(status)) {
-		if kib, ok := strings.CutPrefix(l, "VmRSS:"); ok {
-			n, err := strconv.Atoi(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(kib), "kB")))
-			return heap, float64(n) / 1024, err
-		}
-	}
-	return heap, 0, fmt.Errorf("no VmRSS of process %d", pid)
-}
-
 func formatSeconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
-func formatMiB(mebibyte float64) string    { return fmt.Sprintf("%.0f MiB", mebibyte) }

@@ -19,8 +19,6 @@ type bench struct {
 	withoutProxy bool
 	// allKinds enables caching of all kinds instead of only the default ones.
 	allKinds bool
-	// javaArgs are the JVM arguments for Clouddriver.
-	javaArgs []string
 	// profileDir is the directory for profiles. If it is empty, profiling is disabled.
 	profileDir string
 }

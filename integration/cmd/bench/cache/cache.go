@@ -1,7 +1,7 @@
 // Package cache benchmarks caching: cache lag, the cost of writes compared with raw upserts of the same rows, the cost
-// of a restart and of a change, the agent's memory use, and the cost of Clouddriver's reads compared with the built-in
-// provider's rows. The API servers are fakes (testenv/fakekube), because no machine can run a hundred real ones. The
-// agent, bridge, database and Clouddriver are real, and the pods are recorded from a real cluster.
+// of a restart and of a change, and the agent's memory use. The API servers are fakes (testenv/fakekube), because no
+// machine can run a hundred real ones. The agent, bridge and database are real, and the pods are recorded from a real
+// cluster.
 // The flag -databases selects the servers.
 package cache
 
@@ -22,7 +22,6 @@ import (
 
 // options holds the command-line flags.
 type options struct {
-	clouddriver string
 	// coldAccounts is the number of accounts in the cold scenario, and coldObjects is the number of resources in each.
 	coldAccounts, coldObjects int
 	lagAccounts               int
@@ -31,9 +30,6 @@ type options struct {
 	replicas                  int
 	memorySizes               string
 	settleDelay               time.Duration
-	readAccounts, readGroups  int
-	readRounds                int
-	readTime                  time.Duration
 	// programs replaces the current builds of the bridge and the agent.
 	programs map[string]string
 	// databases lists the kinds of servers on which each scenario runs.
@@ -52,7 +48,6 @@ var scenarios = []struct {
 	{"lag", "from a change in a cluster to its row, at percentages of the raw upsert rate", measureCacheLag},
 	{"memory", "resident memory of the agent", measureMemory},
 	{"growth", "ten times as much as usual, beside the usual", measureGrowth},
-	{"reads", "Clouddriver's views of one large application, beside the same content in stock's rows", measureReads},
 }
 
 // Run runs the benchmark with the given command-line arguments and prints the results.
@@ -65,8 +60,6 @@ func Run(ctx context.Context, arguments []string) error {
 	}
 	run := flags.String("run", "", "only figures whose names match: "+strings.Join(names, ", "))
 	output := flags.String("o", "table", "table or json")
-	flags.StringVar(&s.clouddriver, "clouddriver", testenv.DefaultClouddriver,
-		"version of Clouddriver for views, or none")
 	flags.IntVar(&s.coldAccounts, "cold.accounts", 20, "accounts of figure cold")
 	flags.IntVar(&s.coldObjects, "cold.objects", 5000, "objects of each of them")
 	flags.IntVar(&s.lagAccounts, "lag.accounts", 50, "busy accounts of figure lag")
@@ -77,11 +70,6 @@ func Run(ctx context.Context, arguments []string) error {
 		"accounts × objects of each for figure memory")
 	flags.DurationVar(&s.settleDelay, "memory.settle", 4*time.Minute,
 		"how long an agent is left alone before its memory is read: Go collects at least every two minutes")
-	flags.IntVar(&s.readAccounts, "reads.accounts", 100, "accounts of figure reads")
-	flags.IntVar(&s.readGroups, "reads.groups", 10_000, "server groups over all of them")
-	flags.IntVar(&s.readRounds, "reads.rounds", 40, "requests of each view, if there is time")
-	flags.DurationVar(&s.readTime, "reads.time", 5*time.Minute,
-		fmt.Sprintf("how long each of the two layouts is read, if it was read %d times by then", minReads))
 	flags.Func("programs", "directory with another fairlead-bridge and fairlead-agent", func(dir string) error {
 		dir, err := filepath.Abs(dir)
 		s.programs = map[string]string{

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/recorded"
 	"github.com/fairlead/fairlead/integration/figure"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/testenv/fakekube"
@@ -19,12 +20,12 @@ const podsPerApplication = 17
 // a ReplicaSet, a Service and 17 pods.
 func populationOf(objects int) fakekube.Population {
 	return fakekube.Population{Applications: max(objects/20, 1), Pods: podsPerApplication, Bytes: objectBytes,
-		Pod: recordedPod}
+		Pod: recorded.Pod}
 }
 
 // measureColdStart measures the time to fill an empty cache, and then the cost of restarts.
 func measureColdStart(ctx context.Context, b *bench) (err error) {
-	p, err := b.newFixture(ctx, b.coldAccounts, noClouddriver,
+	p, err := b.newFixture(ctx, b.coldAccounts,
 		func(_ int, c *fakekube.Cluster) { c.Populate(populationOf(b.coldObjects)) })
 	if err != nil {
 		return err

@@ -40,16 +40,16 @@ type fixture struct {
 }
 
 // newFixture starts an environment with the given number of accounts. It first calls fill to populate each cluster.
-func (b *bench) newFixture(ctx context.Context, accounts int, clouddriver string,
+func (b *bench) newFixture(ctx context.Context, accounts int,
 	fill func(i int, c *fakekube.Cluster)) (*fixture, error) {
 	p := &fixture{bench: b}
-	if err := p.setUp(ctx, accounts, clouddriver, fill); err != nil {
+	if err := p.setUp(ctx, accounts, fill); err != nil {
 		return nil, errors.Join(err, p.close())
 	}
 	return p, nil
 }
 
-func (p *fixture) setUp(ctx context.Context, accounts int, clouddriver string,
+func (p *fixture) setUp(ctx context.Context, accounts int,
 	fill func(i int, c *fakekube.Cluster)) error {
 	dir, err := os.MkdirTemp("", "fairlead-bench-cache-")
 	if err != nil {
@@ -79,11 +79,10 @@ func (p *fixture) setUp(ctx context.Context, accounts int, clouddriver string,
 	p.bench.Logf("%d accounts with %d objects; bridge, agent and database start", accounts, p.objectCount())
 	p.env, err = testenv.Up(ctx, testenv.Options{
 		Dir:            filepath.Join(dir, "env"),
-		Clouddriver:    clouddriver,
+		Clouddriver:    testenv.NoClouddriver,
 		WithoutCluster: true,
 		DiesWithParent: true,
 		Programs:       p.bench.programs,
-		JavaArgs:       p.bench.javaArgs,
 		Database:       p.bench.database,
 		DatabaseArgs:   p.bench.databaseArguments(),
 		ConfigureBridge: func(config map[string]any) {
@@ -200,8 +199,6 @@ func (p *fixture) rowsChanged(ctx context.Context) (bodies, links int64, err err
 	}
 	return bodies, links, err
 }
-
-const noClouddriver = testenv.NoClouddriver
 
 func isCacheTable(table string) bool { return strings.HasPrefix(table, "cats_v1_") }
 func isLinkTable(table string) bool  { return isCacheTable(table) && strings.HasSuffix(table, "_rel") }

@@ -103,7 +103,7 @@ func measureGrowth(ctx context.Context, b *bench) error {
 // measureFillCost returns the cost for a starting agent to fill an empty cache: the CPU time of the agent, bridge and
 // database in seconds, and the peak memory of the agent and bridge in MiB.
 func (b *bench) measureFillCost(ctx context.Context, f fleetSpec) (cpu, memory float64, err error) {
-	p, err := b.newFixture(ctx, f.accounts, noClouddriver, f.populate)
+	p, err := b.newFixture(ctx, f.accounts, f.populate)
 	if err != nil {
 		return 0, 0, err
 	}

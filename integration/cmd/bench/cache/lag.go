@@ -8,6 +8,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/lag"
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/recorded"
 	"github.com/fairlead/fairlead/integration/figure"
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/fakekube"
@@ -26,8 +28,8 @@ func measureCacheLag(ctx context.Context, b *bench) (err error) {
 	b.withoutProxy = true
 	defer func() { b.withoutProxy = false }()
 	var busy, probes []*fakekube.Application
-	p, err := b.newFixture(ctx, 1+b.lagAccounts, noClouddriver, func(i int, c *fakekube.Cluster) {
-		probes = append(probes, c.Populate(fakekube.Population{Prefix: "probe", Applications: 1, Pod: recordedPod})...)
+	p, err := b.newFixture(ctx, 1+b.lagAccounts, func(i int, c *fakekube.Cluster) {
+		probes = append(probes, c.Populate(fakekube.Population{Prefix: "probe", Applications: 1, Pod: recorded.Pod})...)
 		if i > 0 {
 			busy = append(busy, c.Populate(populationOf(lagObjects))...)
 		}
@@ -65,7 +67,7 @@ func (p *fixture) measureLoad(ctx context.Context, name string, rate float64,
 	var lags []float64
 	var g errgroup.Group
 	g.Go(func() (err error) {
-		lags, err = p.probeLag(ctx, probes, end)
+		lags, err = lag.Measure(ctx, p.db, lag.PollInterval, probes, end)
 		return err
 	})
 	churnCtx, stop := context.WithDeadline(ctx, end)

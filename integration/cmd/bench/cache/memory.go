@@ -85,7 +85,7 @@ type memoryUsage struct{ steady, peak, anonymous, anonymousPeak float64 }
 // For an agent without resources, the peak is measured from its start.
 func (b *bench) agentMemory(ctx context.Context, accounts, objects int) (m memoryUsage, err error) {
 	var clearFaults []func()
-	p, err := b.newFixture(ctx, accounts, noClouddriver, func(_ int, c *fakekube.Cluster) {
+	p, err := b.newFixture(ctx, accounts, func(_ int, c *fakekube.Cluster) {
 		if objects > 0 {
 			c.Populate(populationOf(objects))
 			for _, plural := range []string{"pods", "deployments", "replicasets", "services"} {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/recorded"
 	"github.com/fairlead/fairlead/integration/figure"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/testenv/fakekube"
@@ -14,14 +15,14 @@ import (
 func measurePodReplacement(ctx context.Context, b *bench) (err error) {
 	sets := []int{10, b.replicas}
 	var applications []*fakekube.Application
-	p, err := b.newFixture(ctx, 1, noClouddriver, func(_ int, c *fakekube.Cluster) {
+	p, err := b.newFixture(ctx, 1, func(_ int, c *fakekube.Cluster) {
 		for _, pods := range sets {
 			applications = append(applications, c.Populate(fakekube.Population{
 				Prefix:       fmt.Sprintf("set%d-", pods),
 				Applications: 1,
 				Pods:         pods,
 				Bytes:        objectBytes,
-				Pod:          recordedPod,
+				Pod:          recorded.Pod,
 			})...)
 		}
 	})

@@ -1,7 +1,8 @@
-// Package fleet measures what thousands of agents cost three bridges: when idle, when everything starts at the same
-// time, and when a bridge is killed. The bridges, MariaDB and the network proxy are separate processes. The agents'
-// sessions are real and run in one process ("agent-fleet resting", see agent/cmd/agent-fleet). Their clusters are idle
-// fakes.
+// Package fleet measures a whole Spinnaker with thousands of full clusters. The API servers are fakes in this process
+// (testenv/fakekube). The agents, two bridges, the database, Clouddriver, Gate, Fiat, Front50 and Orca are real.
+//
+// Every timed response is validated. A failed phase does not stop the run, but fails it, as does an objective that was
+// missed or not measured. README.md describes the method.
 package fleet
 
 import (
@@ -11,147 +12,124 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
-
-	_ "github.com/go-sql-driver/mysql" // the database
 
 	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
 	"github.com/fairlead/fairlead/integration/figure"
-	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/testenv"
 )
 
+// referenceAccounts is the size of the first step, with which the objectives compare the full fleet.
+const referenceAccounts = 20
+
+// options holds the command-line flags.
+type options struct {
+	accounts, teamClusters, tabs int
+	heapMiB, databaseMiB         int
+	churnRate                    float64
+	quick                        bool
+	phases                       []string
+	dir                          string
+	keepPeriod                   time.Duration
+}
+
+// bench is the state of a run. Only one phase runs at a time.
 type bench struct {
 	figure.Report
+	options
 
-	// dynamic is how many of the accounts are dynamic.
-	agents, accounts, dynamic int
+	cleanups setup.Cleanups
+	env      *testenv.Env
+	db       *sql.DB
+	clusters *clusters
+	results  results
+	// isBaseline is true while Clouddriver runs with fastReads turned off.
+	isBaseline bool
+	// warmPID is the last Clouddriver process that was warmed up.
+	warmPID int
+}
 
-	idlePeriod time.Duration
-	dir        string
-	env        *testenv.Env
-	db         *sql.DB
-	pin        string
-	fleet      *exec.Cmd
-	// emptyUsage is the usage of the bridges without agents.
-	emptyUsage []bridgeUsage
-	baseline   tlsBaseline
+func parseOptions(arguments []string) (options, error) {
+	var o options
+	flags := flag.NewFlagSet("bench fleet", flag.ExitOnError)
+	flags.IntVar(&o.accounts, "accounts", 0, "number of accounts (default 2000, or 50 with -quick)")
+	flags.BoolVar(&o.quick, "quick", false, "use a small fleet, with short warm-ups and measurements")
+	flags.IntVar(&o.teamClusters, "team-clusters", 25, "number of clusters in which each team application runs")
+	flags.IntVar(&o.tabs, "tabs", 50, "number of open Deck tabs")
+	flags.Float64Var(&o.churnRate, "churn", 0.1, "changes per second for each account")
+	flags.IntVar(&o.heapMiB, "heap", 4096, "Clouddriver's heap, in MiB")
+	flags.IntVar(&o.databaseMiB, "database", 4096, "the database's buffer pool, in MiB")
+	phases := flags.String("phases", "load,kill,baseline", "comma-separated phases to run on the full fleet")
+	flags.StringVar(&o.dir, "dir", "", "directory for data and logs, which is not deleted (default temporary)")
+	flags.DurationVar(&o.keepPeriod, "keep", 0, "keep the fleet for this long, and read phases from standard input")
+	if err := flags.Parse(arguments); err != nil {
+		return o, err
+	}
+	if o.accounts == 0 {
+		o.accounts = 2000
+		if o.quick {
+			o.accounts = 50
+		}
+	}
+	o.phases = strings.FieldsFunc(*phases, func(r rune) bool { return r == ',' })
+	switch {
+	case flags.NArg() > 0:
+		return o, fmt.Errorf("unexpected argument %q", flags.Arg(0))
+	case o.accounts < referenceAccounts:
+		return o, fmt.Errorf("-accounts is %d, but must be at least %d", o.accounts, referenceAccounts)
+	case min(o.teamClusters, o.tabs, o.heapMiB, o.databaseMiB) < 1 || o.churnRate <= 0:
+		return o, errors.New("-team-clusters, -tabs, -churn, -heap and -database must be positive")
+	}
+	return o, nil
+}
+
+// scale returns the duration of a warm-up or a measurement, which -quick shortens.
+func (o *options) scale(d time.Duration) time.Duration {
+	if o.quick {
+		return d / 4
+	}
+	return d
 }
 
 // Run runs the benchmark with the given command-line arguments and prints the results.
 func Run(ctx context.Context, arguments []string) (err error) {
-	flags := flag.NewFlagSet("bench fleet", flag.ExitOnError)
 	b := &bench{}
-	flags.IntVar(&b.agents, "agents", 2000, "agents")
-	flags.IntVar(&b.accounts, "accounts", 5000, "accounts over all agents")
-	flags.IntVar(&b.dynamic, "dynamic", 0, "how many of the accounts are added at run time, without a zone")
-	flags.DurationVar(&b.idlePeriod, "idle", time.Minute, "how long nothing happens")
-	if err := flags.Parse(arguments); err != nil {
+	if b.options, err = parseOptions(arguments); err != nil {
 		return err
 	}
-	if b.agents < 1 || b.dynamic < 0 || b.accounts-b.dynamic < b.agents {
-		return fmt.Errorf("-agents=%d -accounts=%d -dynamic=%d: each agent needs an account that is not dynamic",
-			b.agents, b.accounts, b.dynamic)
-	}
-	if b.dir, err = os.MkdirTemp("", "fairlead-bench-fleet-"); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(b.dir)) }()
-	b.Figure = "fleet"
-	b.Logf("three bridges and MariaDB start")
-	if b.env, err = testenv.Up(ctx, testenv.Options{
-		Dir:            filepath.Join(b.dir, "env"),
-		Clouddriver:    testenv.NoClouddriver,
-		WithoutCluster: true,
-		DiesWithParent: true,
-		Bridges:        3,
-		Network:        true,
-		MemoryLimits:   map[string]int{testenv.BridgeProgram: setup.BridgeMemoryLimitMiB << 20},
-		ConfigureAgent: func(config map[string]any) { // this agent only provides the connection settings
-			config["kubernetes"].(map[string]any)["accounts"] = []any{
-				map[string]any{"name": "none", "kubeconfigContents": unreachableKubeconfig},
-			}
-		},
-	}); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, b.env.Down(context.WithoutCancel(ctx))) }()
-	if b.db, err = sql.Open("mysql", b.env.MySQL.DSN); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, b.db.Close()) }()
-	if err := b.prepare(ctx); err != nil {
-		return err
-	}
-	defer b.stopFleet()
-	for _, measure := range []func(context.Context) error{b.measureStartup, b.addDynamicAccounts, b.measureIdle,
-		b.measureBridgeKill} {
-		if err := measure(ctx); err != nil {
+	for _, command := range b.phases {
+		if _, err := b.findPhase(command); err != nil {
 			return err
 		}
 	}
-	b.PrintTable(fmt.Sprintf("%d agents with %d accounts at three bridges", b.agents, b.accounts))
-	return nil
-}
-
-// prepare creates a token for the fleet, stops the environment's own agent, and takes the baseline measurements.
-func (b *bench) prepare(ctx context.Context) error {
-	if _, err := setup.WriteFleetToken(ctx, b.env, filepath.Join(b.dir, "token")); err != nil {
+	debug.SetGCPercent(50) // The fakes share the machine's memory with five JVMs and the database.
+	defer func() { err = errors.Join(err, b.cleanups.Run()) }()
+	if err := b.runPhase(ctx, "start", b.start); err != nil {
 		return err
 	}
-	var err error
-	if b.pin, err = setup.ReadCAPin(b.env); err != nil {
-		return err
-	}
-	if err := b.env.Stop(ctx, "agent", 0, false); err != nil {
-		return err
-	}
-	if b.emptyUsage, err = b.sampleUsage(ctx); err != nil {
-		return err
-	}
-	b.Logf("a server that does nothing but TLS has the same agents")
-	b.baseline, err = measureTLSBaseline(ctx, b.agents)
-	return err
-}
-
-// startFleet starts the process that runs all agents.
-func (b *bench) startFleet() (err error) {
-	b.fleet, err = setup.StartAgents(b.dir, "resting",
-		"-address="+b.env.Network.Address, "-pin="+b.pin, "-token-file="+filepath.Join(b.dir, "token"),
-		fmt.Sprintf("-agents=%d", b.agents), fmt.Sprintf("-accounts=%d", b.accounts-b.dynamic))
-	return err
-}
-
-func (b *bench) stopFleet() {
-	if b.fleet != nil {
-		_ = b.fleet.Process.Kill() // the process may have exited
-		_ = b.fleet.Wait()
-	}
-}
-
-// awaitConnected waits until the given number of accounts have a session on any bridge except excludedBridge.
-func (b *bench) awaitConnected(ctx context.Context, accounts int, excludedBridge string) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
-	defer cancel()
-	for {
-		var n int
-		err := b.db.QueryRowContext(ctx,
-			"SELECT COUNT(DISTINCT account) FROM fairlead_session WHERE bridge <> ? AND account LIKE 'fleet-%'",
-			excludedBridge).Scan(&n)
-		if err != nil || n >= accounts {
-			return err
-		}
-		if err := backoff.Sleep(ctx, 100*time.Millisecond); err != nil {
-			return fmt.Errorf("%d of %d accounts are connected: %w", n, accounts, err)
+	errs := []error{b.runPhase(ctx, "empty", b.measureEmptyStage)}
+	steps := slices.DeleteFunc([]int{referenceAccounts, 100, 500}, func(n int) bool { return n >= b.accounts })
+	for _, size := range append(steps, b.accounts) {
+		grow := func(ctx context.Context) error { return b.grow(ctx, size) }
+		for _, run := range []phase{grow, b.measureReads, b.measureUsage} {
+			errs = append(errs, b.runPhase(ctx, strconv.Itoa(size), run))
 		}
 	}
+	for _, command := range append(b.phases, "check") {
+		errs = append(errs, b.runCommand(ctx, command))
+	}
+	errs = append(errs, ctx.Err())
+	if b.keepPeriod > 0 {
+		b.serveCommands(ctx, os.Stdin)
+	}
+	return errors.Join(errs...)
 }
 
-// recordElapsed records the time since began, together with its target and baseline in seconds.
-func (b *bench) recordElapsed(began time.Time, what string, target, baseline float64) {
-	took := time.Since(began).Seconds()
-	b.Record(figure.Measurement{Description: what, Value: took, Unit: "s", Baseline: baseline, Target: fmt.Sprintf("≤ %g s", target),
-		Met: figure.AtMost(took, target)})
+// record prints a measurement without an objective.
+func (b *bench) record(description string, value float64, unit string) {
+	b.Record(figure.Measurement{Description: description, Value: value, Unit: unit})
 }

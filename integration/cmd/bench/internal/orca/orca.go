@@ -33,7 +33,11 @@ const (
 type object = map[string]any
 
 // Client calls Orca's REST API.
-type Client struct{ REST testenv.REST }
+type Client struct {
+	REST testenv.REST
+	// IsGate reports whether REST calls Gate instead of Orca.
+	IsGate bool
+}
 
 // Span holds Orca's start and end times, in Unix milliseconds.
 type Span struct{ StartTime, EndTime int64 }
@@ -95,8 +99,12 @@ func (o *Client) Start(ctx context.Context, stages ...object) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, executionTimeout)
 	defer cancel()
+	route := "/orchestrate"
+	if o.IsGate {
+		route = "/pipelines/start"
+	}
 	var response struct{ Ref string }
-	err := o.REST.Do(ctx, http.MethodPost, "/orchestrate", object{
+	err := o.REST.Do(ctx, http.MethodPost, route, object{
 		"application": Application, "name": "bench", "id": rand.Text(), "limitConcurrent": false, "stages": stages,
 		"trigger": object{"type": "manual", "user": "bench@example.test"},
 	}, &response)

@@ -1,7 +1,9 @@
-package cache
+// Package lag measures the time from a change in a fake cluster until it is readable in Clouddriver's tables.
+package lag
 
 import (
 	"context"
+	"database/sql"
 	"slices"
 	"strings"
 	"time"
@@ -12,25 +14,29 @@ import (
 )
 
 const (
-	// probeInterval is how often a pod is created and the table is polled. Each lag is too high by up to this much.
-	probeInterval = 20 * time.Millisecond
+	// PollInterval is how often the table is polled. Each lag is too high by up to this much.
+	PollInterval = 20 * time.Millisecond
 	// accountProbeInterval is the minimum time between the pods of one account, so that a quiet account stays quiet.
 	accountProbeInterval = 100 * time.Millisecond
 	// maxPolledPods limits a poll to the oldest missing pods, so that polling does not slow down a lagging cache.
 	maxPolledPods = 100
+	// drainTimeout limits the wait for the last pod.
+	drainTimeout = 5 * time.Minute
 )
 
-// probeLag creates pods in the applications in turn until end, and returns the seconds until each pod could be read
-// from the database. Unlike the agent's own metric, that includes the time for which an event waits in its watch.
-func (p *fixture) probeLag(ctx context.Context, apps []*fakekube.Application, end time.Time) ([]float64, error) {
-	ctx, cancel := context.WithDeadline(ctx, end.Add(waitTimeout))
+// Measure creates pods in the applications in turn until end, at least minInterval apart, and returns the seconds until
+// each pod could be read from the database. Unlike the agent's own metric, that includes the time for which an event
+// waits in its watch.
+func Measure(ctx context.Context, db *sql.DB, minInterval time.Duration, apps []*fakekube.Application,
+	end time.Time) ([]float64, error) {
+	ctx, cancel := context.WithDeadline(ctx, end.Add(drainTimeout))
 	defer cancel()
-	interval := max(probeInterval, accountProbeInterval/time.Duration(len(apps)))
+	interval := max(minInterval, accountProbeInterval/time.Duration(len(apps)))
 	var lags []float64
 	var missing []any
-	createdAt, next := map[string]time.Time{}, time.Now().Add(probeInterval)
-	for range wake.Every(ctx, probeInterval) {
-		stored, err := p.findPods(ctx, missing[:min(len(missing), maxPolledPods)])
+	createdAt, next := map[string]time.Time{}, time.Now().Add(PollInterval)
+	for range wake.Every(ctx, PollInterval) {
+		stored, err := findPods(ctx, db, missing[:min(len(missing), maxPolledPods)])
 		if err != nil {
 			return nil, err
 		}
@@ -55,11 +61,11 @@ func (p *fixture) probeLag(ctx context.Context, apps []*fakekube.Application, en
 }
 
 // findPods returns those of the row IDs that are in the cache.
-func (p *fixture) findPods(ctx context.Context, ids []any) (stored []string, err error) {
+func findPods(ctx context.Context, db *sql.DB, ids []any) (stored []string, err error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	rows, err := p.db.QueryContext(ctx,
+	rows, err := db.QueryContext(ctx,
 		"SELECT id FROM cats_v1_pod WHERE id IN (?"+strings.Repeat(",?", len(ids)-1)+")", ids...)
 	if err != nil {
 		return nil, err

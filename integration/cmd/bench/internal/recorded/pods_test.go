@@ -1,4 +1,4 @@
-package cache
+package recorded
 
 import (
 	"encoding/json"
@@ -12,12 +12,12 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-func TestRecordedPod_ReplacesRecordedIdentity(t *testing.T) {
+func TestPod_ReplacesRecordedIdentity(t *testing.T) {
 	containers := map[string]bool{}
 	for n := range 100 {
 		id := strconv.Itoa(n)
 		app := &fakekube.Application{Name: "shop", ReplicaSetUID: "owner-" + id}
-		text := recordedPod(app, n)(nil, fakekube.State{Namespace: "team", Name: "p", UID: id, Version: 7})
+		text := Pod(app, n)(nil, fakekube.State{Namespace: "team", Name: "p", UID: id, Version: 7})
 		var pod corev1.Pod
 		must.NoError(t, json.Unmarshal(text, &pod))
 		owner := pod.OwnerReferences[0]

@@ -1,4 +1,5 @@
-package cache
+// Package recorded renders the pods of fake clusters from pods that were recorded in a real cluster.
+package recorded
 
 import (
 	"crypto/sha256"
@@ -100,9 +101,9 @@ var podTemplates = sync.OnceValue(func() (pods [][][]podPart) {
 	return pods
 })
 
-// recordedPod returns the template of an application's nth pod. The application determines the recorded pod. The
+// Pod returns the template of an application's nth pod. The application determines the recorded pod. The
 // template begins at the nth recorded state, and each change moves it to the next.
-func recordedPod(a *fakekube.Application, n int) fakekube.Template {
+func Pod(a *fakekube.Application, n int) fakekube.Template {
 	appSeed := hashText(a.ReplicaSetUID)
 	states := podTemplates()[appSeed%uint64(len(podTemplates()))]
 	return func(dst []byte, s fakekube.State) []byte {

@@ -1,0 +1,133 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/proto/cats"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/testenv"
+)
+
+// A step starts at least minAgentsPerStep agents, so that both bridges have accounts in a small fleet.
+const (
+	maxAccountsPerAgent = 50
+	minAgentsPerStep    = 2
+)
+
+// grow adds accounts until the fleet has the given size, and measures their first sync.
+func (b *bench) grow(ctx context.Context, size int) error {
+	var accounts []any
+	resources := b.clusters.resources
+	for len(b.clusters.names) < size {
+		cluster, err := b.clusters.add()
+		if err != nil {
+			return err
+		}
+		file := filepath.Join(b.dir, cluster.Name+".kubeconfig")
+		if err := setup.WriteKubeconfig(cluster, file); err != nil {
+			return err
+		}
+		accounts = append(accounts,
+			object{"name": cluster.Name, "kubeconfigFile": file, "permissions": testenv.DefaultPermissions()})
+	}
+	resources = b.clusters.resources - resources
+	b.Logf("adding %d accounts, for a total of %d resources", len(accounts), b.clusters.resources)
+	began, recordCPU := time.Now(), b.trackCPU("first sync")
+	for chunk := range slices.Chunk(accounts, min(maxAccountsPerAgent, max(len(accounts)/minAgentsPerStep, 1))) {
+		if _, err := b.env.JoinAgentWithAccounts(ctx, chunk); ctx.Err() != nil {
+			return ctx.Err()
+		} else if err != nil {
+			b.Logf("an agent is not ready: %v", err) // The next wait fails unless the agent is only slow.
+		}
+	}
+	if err := b.awaitHealthy(ctx, b.env.Bridges); err != nil {
+		return err
+	}
+	b.record(fmt.Sprintf("first sync of %d more accounts", len(accounts)), time.Since(began).Seconds(), "s")
+	b.record("first sync rate", float64(resources)/time.Since(began).Seconds(), "resources/s")
+	recordCPU()
+	if err := b.awaitAccounts(ctx, b.env.Fiat.REST(testenv.DeveloperUser),
+		"/authorize/"+testenv.DeveloperUser+"/accounts"); err != nil {
+		return errors.Join(err, b.recordFiatSyncs(began))
+	}
+	b.record("onboarding, until Fiat also grants all accounts", time.Since(began).Seconds(), "s")
+	return b.recordFiatSyncs(began)
+}
+
+// accountNames returns the names of all accounts, including the target of the pipelines.
+func (b *bench) accountNames() []string {
+	return append([]string{b.env.Clusters[0].Account}, b.clusters.names...)
+}
+
+// awaitAccounts waits until the list at path has an item for each account.
+func (b *bench) awaitAccounts(ctx context.Context, client *testenv.REST, path string) error {
+	return b.poll(ctx, setupTimeout, func(ctx context.Context) error {
+		_, err := b.accountsRequest(path).send(ctx, client)
+		return err
+	})
+}
+
+// awaitHealthy waits until every account is healthy and cached by one of the bridges.
+func (b *bench) awaitHealthy(ctx context.Context, bridges []testenv.Bridge) error {
+	want := len(b.accountNames())
+	return b.poll(ctx, setupTimeout+time.Duration(want)*time.Second, func(ctx context.Context) error {
+		healthy, err := healthyAccounts(ctx, bridges)
+		if err == nil && len(healthy) != want {
+			err = fmt.Errorf("%d of %d accounts are healthy and cached", len(healthy), want)
+		}
+		return err
+	})
+}
+
+// healthyAccounts returns the healthy accounts whose kinds are all in sync on one of the bridges. A bridge lists kinds
+// only for the accounts that it caches.
+func healthyAccounts(ctx context.Context, bridges []testenv.Bridge) (map[string]bool, error) {
+	healthy := map[string]bool{}
+	for _, bridge := range bridges {
+		admin, err := bridge.AdminClient()
+		if err != nil {
+			return nil, err
+		}
+		list, err := admin.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+		if err != nil {
+			return nil, err
+		}
+		for _, a := range list.Msg.GetAccounts() {
+			isMissing := func(kind cats.Type) bool { return !slices.Contains(a.GetKindsLive(), string(kind)) }
+			if a.GetHealth() == "healthy" && len(a.GetKindsPending()) == 0 &&
+				!slices.ContainsFunc(cats.DefaultTypes(), isMissing) {
+				healthy[a.GetName()] = true
+			}
+		}
+	}
+	return healthy, nil
+}
+
+// poll calls check until it succeeds, rarely enough to add little load, and logs the progress of a long wait.
+func (b *bench) poll(ctx context.Context, timeout time.Duration, check func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	began, logged := time.Now(), time.Now()
+	for {
+		err := check(ctx)
+		if err == nil {
+			return nil
+		}
+		if time.Since(logged) > 30*time.Second {
+			b.Logf("waiting: %v", err)
+			logged = time.Now()
+		}
+		if stopped := backoff.Sleep(ctx, min(max(time.Since(began)/20, time.Second/2), 5*time.Second)); stopped != nil {
+			return fmt.Errorf("%w: %w", stopped, err)
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/testenv"
+)
+
+const (
+	// A new Clouddriver process serves views for warmUpPeriod before a measurement, or for up to twice as long until it
+	// has served warmUpRequests.
+	warmUpPeriod   = time.Minute
+	warmUpRequests = 5000
+	// minSamples is how often a request is sent, regardless of how long that takes.
+	minSamples = 3
+)
+
+// readTimes holds sums of median latencies in milliseconds. Zero means that a sum was not measured.
+type readTimes struct{ tiny, platform float64 }
+
+func (c *clusters) views(application string, names ...string) (requests []request) {
+	for _, name := range names {
+		requests = append(requests, c.view(application, name))
+	}
+	return requests
+}
+
+func (c *clusters) allViews(application string) []request {
+	return c.views(application, "application", "clusters", "serverGroups", "serverGroupManagers", "loadBalancers")
+}
+
+// measureReads times requests to Clouddriver, one at a time, with the headers that Gate sends.
+func (b *bench) measureReads(ctx context.Context) error {
+	c, user := b.clusters, b.env.RESTAs(testenv.DeveloperUser)
+	user.Header.Set("X-Spinnaker-Accounts", strings.Join(b.accountNames(), ","))
+	errs := []error{b.warmUp(ctx, user)}
+	measure := func(client *testenv.REST, period time.Duration, requests ...request) float64 {
+		sum, err := b.measureRequests(ctx, client, b.scale(period), requests)
+		errs = append(errs, err)
+		return sum
+	}
+	var times readTimes
+	if times.tiny = measure(user, 10*time.Second, c.allViews(tiny)...); times.tiny > 0 {
+		b.record("tiny, five views", times.tiny, "ms")
+	}
+	measure(user, 2*time.Second, search(tiny, "securityGroups", c.sizes[tiny].policies))
+	measure(user, 2*time.Second, search(tiny, "serverGroups", c.sizes[tiny].workloads))
+	measure(b.env.REST(), 3*time.Second, b.applicationsRequest("/applications?restricted=false&expand=true"),
+		b.applicationsRequest("/applications?restricted=false&expand=false"))
+	times.platform = measure(user, 12*time.Second, c.views(platform, "serverGroupManagers", "loadBalancers")...)
+	if times.platform > 0 {
+		b.record("platform, two refreshed views", times.platform, "ms")
+		b.record("platform, two refreshed views, per account", times.platform/float64(len(c.names)), "ms")
+	}
+	measure(user, 3*time.Second, c.views(platform, "clusters", "serverGroups")...)
+	if b.isBaseline {
+		b.results.baseline = times
+		return errors.Join(errs...)
+	}
+	if len(c.names) == referenceAccounts {
+		b.results.reference = times
+	}
+	if len(c.names) == b.accounts {
+		b.results.full = times
+	}
+	return errors.Join(errs...)
+}
+
+// warmUp lets the JIT compile the views, without reading platform. It also outlasts the permissions that Clouddriver
+// cached before the fleet grew, so it ignores invalid responses until those have expired.
+func (b *bench) warmUp(ctx context.Context, user *testenv.REST) error {
+	period, maxPeriod := permissionsTTL, permissionsTTL
+	if b.warmPID != b.env.Clouddriver.PID {
+		period, b.warmPID = max(period, b.scale(warmUpPeriod)), b.env.Clouddriver.PID
+		maxPeriod = b.scale(2 * warmUpPeriod)
+	}
+	requests := append(slices.Repeat(b.clusters.allViews(tiny), 20), b.clusters.allViews(teamName(0))...)
+	n := 0
+	for began := time.Now(); time.Since(began) < period || n < warmUpRequests && time.Since(began) < maxPeriod; n++ {
+		mustSucceed := time.Since(began) > permissionsTTL || ctx.Err() != nil
+		if _, err := requests[n%len(requests)].send(ctx, user); err != nil && mustSucceed {
+			return err
+		}
+	}
+	b.Logf("warmed up with %d requests", n)
+	return ctx.Err()
+}
+
+// measureRequests sends the requests in turn for the period, and returns the sum of their medians. The first round is
+// reported separately.
+func (b *bench) measureRequests(ctx context.Context, client *testenv.REST, period time.Duration,
+	requests []request) (sum float64, err error) {
+	samples := make([][]float64, len(requests))
+	for began := time.Now(); len(samples[0]) <= minSamples || time.Since(began) < period; {
+		for i, r := range requests {
+			result, err := r.send(ctx, client)
+			if err != nil {
+				return 0, err
+			}
+			samples[i] = append(samples[i], result.milliseconds)
+		}
+	}
+	for i, r := range requests {
+		first, rest := samples[i][0], samples[i][1:]
+		median := percentile(rest, 0.5)
+		b.record(fmt.Sprintf("%s (first %.0f ms), median of %d", r.path, first, len(rest)), median, "ms")
+		sum += median
+	}
+	return sum, nil
+}
+
+// measureBaseline times Clouddriver's own reads of the same rows. It leaves fastReads turned off.
+func (b *bench) measureBaseline(ctx context.Context) error {
+	b.results.baseline = readTimes{}
+	if err := b.restartClouddriver(ctx, "", false); err != nil {
+		return err
+	}
+	return b.measureReads(ctx)
+}
+
+// percentile returns the q-quantile of values, or 0 if there are none.
+func percentile(values []float64, q float64) float64 {
+	if len(values) == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(values))[min(int(q*float64(len(values))), len(values)-1)]
+}
