@@ -18,13 +18,16 @@ const (
 	platform = "platform"
 )
 
-// With platform's ten resources, these values give each cluster 500 cached resources.
+// With platform's ten resources, these values give each cluster 501 cached resources. Pods are per workload, and no
+// workload has more than batchPods.
 const (
-	teamsPerCluster  = 10
-	workloadsPerTeam = 4
-	podsPerWorkload  = 9
-	workloadBytes    = 3000
-	crdsPerCluster   = 100
+	teamsPerCluster = 10
+	teamWorkloads   = 2
+	teamPods        = 3
+	batchWorkloads  = 30
+	batchPods       = 9
+	workloadBytes   = 3000
+	crdsPerCluster  = 100
 )
 
 // One change in podReplacementOdds replaces a pod, and one in workloadChangeOdds adds or removes a workload.
@@ -67,8 +70,9 @@ func (c *clusters) add() (*fakekube.Cluster, error) {
 		c.install(cluster, tiny, 2, 2)
 	}
 	for team := range teamsPerCluster {
-		c.install(cluster, teamName(n/c.teamClusters*teamsPerCluster+team), workloadsPerTeam, podsPerWorkload)
+		c.install(cluster, teamName(n/c.teamClusters*teamsPerCluster+team), teamWorkloads, teamPods)
 	}
+	c.install(cluster, fmt.Sprintf("batch%04d", n/c.teamClusters), batchWorkloads, batchPods)
 	if n%10 == 0 {
 		c.probes = append(c.probes, cluster.Populate(population("probe", 1, 0))...)
 	}
@@ -140,7 +144,7 @@ func (c *clusters) churn(ctx context.Context, rate float64) {
 // changePod updates or replaces a pod. Every pod is equally likely, regardless of the size of its workload.
 func (c *clusters) changePod(random *rand.Rand) {
 	for {
-		w, i := c.workloads[random.IntN(len(c.workloads))], random.IntN(podsPerWorkload)
+		w, i := c.workloads[random.IntN(len(c.workloads))], random.IntN(batchPods)
 		switch {
 		case i >= len(w.Pods):
 			continue

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/integration/cmd/bench/internal/lag"
+	"github.com/fairlead/fairlead/integration/figure"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -124,7 +125,24 @@ func (b *bench) measureLoad(ctx context.Context) error {
 			percentile(samples, 0.5), "ms")
 	}
 	b.record("failed pages", float64(len(tabs.errs)), "pages")
-	return errors.Join(warmUpErr, lagErr, err, firstErrors(tabs.errs), b.measureUsage(ctx))
+	if len(tabs.errs) > 0 {
+		err = errors.Join(err, firstErrors(tabs.errs), b.poll(ctx, setupTimeout, b.checkClouddriverIdle))
+	}
+	return errors.Join(warmUpErr, lagErr, err, b.measureUsage(ctx))
+}
+
+// checkClouddriverIdle returns an error while Clouddriver uses more than half a core. It keeps working on requests that
+// have timed out, which would distort the next phase.
+func (b *bench) checkClouddriverIdle(ctx context.Context) error {
+	const period = 2 * time.Second
+	before := figure.CPUSeconds(b.env.Clouddriver.PID)
+	if err := backoff.Sleep(ctx, period); err != nil {
+		return err
+	}
+	if cores := (figure.CPUSeconds(b.env.Clouddriver.PID) - before) / period.Seconds(); cores > 0.5 {
+		return fmt.Errorf("the Clouddriver process still uses %.1f cores", cores)
+	}
+	return nil
 }
 
 func (b *bench) measureLag(ctx context.Context, end time.Time) error {
