@@ -52,7 +52,9 @@ func take(t testing.TB, dsn, tablePrefix string) (restore func()) {
 		var owners string
 		must.NoError(t, db.QueryRowContext(t.Context(), `SELECT string_agg(format('ALTER TABLE %I.%I OWNER TO %I;',
  schemaname, tablename, tableowner), '') FROM pg_tables WHERE tablename`+like).Scan(&owners))
-		dump := "DROP TABLE " + tables + ";\n" + testenv.DumpPostgres(t, dsn, tablePrefix+"*") + owners
+		// Dump only the listed tables, because a bridge may have created another since.
+		pattern := "(" + strings.ReplaceAll(tables, ",", "|") + ")"
+		dump := "DROP TABLE " + tables + ";\n" + testenv.DumpPostgres(t, dsn, pattern) + owners
 		must.NoError(t, os.WriteFile(file, []byte(dump), 0o600))
 		return func() { testenv.RestorePostgres(t, dsn, file) }
 	}
