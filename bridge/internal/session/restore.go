@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -18,8 +19,10 @@ import (
 
 const (
 	repairInterval = 500 * time.Millisecond
-	// maxReattachesPerInterval leaves database connections for other work while thousands of accounts are repaired.
-	maxReattachesPerInterval = 50
+	// maxActiveRepairs keeps the queue for database connections short while thousands of accounts need a repair. A
+	// repair stops counting after repairSlotTimeout, so that unreachable clusters cannot block the others.
+	maxActiveRepairs  = 100
+	repairSlotTimeout = 30 * time.Second
 	// repairWriteTimeout limits the write that completes one repair.
 	repairWriteTimeout = 10 * time.Second
 	// repairConfirmations is the number of extra comparisons that end a repair. Only an agent's digest reveals a row
@@ -55,16 +58,16 @@ func (s *Service) runRepairs(ctx context.Context) {
 	if s.cfg.DatabaseMarks == nil || s.cfg.IsPolling {
 		return
 	}
+	startedAt := map[string]time.Time{}
 	for range wake.Every(ctx, repairInterval) {
 		restore := s.cfg.DatabaseMarks.LastRestore()
 		if restore == 0 {
 			continue
 		}
-		limit := maxReattachesPerInterval
+		maps.DeleteFunc(startedAt, func(_ string, at time.Time) bool { return time.Since(at) > repairSlotTimeout })
 		for _, sess := range s.allSessions() {
-			reattached, finished := sess.advanceRepairs(restore, limit)
-			limit -= reattached
-			for account, r := range finished {
+			for account, r := range sess.advanceRepairs(restore, startedAt) {
+				delete(startedAt, account)
 				if err := sess.completeRepair(ctx, account, r); err != nil {
 					sess.log.Debug("failed to record a cache repair; will retry", "error", err)
 					break
@@ -74,16 +77,16 @@ func (s *Service) runRepairs(ctx context.Context) {
 	}
 }
 
-// advanceRepairs reattaches at most limit accounts whose attach predates restore. It returns their number, and the
-// repairs that are ready to be recorded.
-func (sess *session) advanceRepairs(restore int64, limit int) (reattached int, finished map[string]*cacheRepair) {
+// advanceRepairs reattaches accounts whose attach predates restore, and adds them to startedAt, which holds the
+// bridge's active repairs. It returns the repairs that are ready to be recorded.
+func (sess *session) advanceRepairs(restore int64, startedAt map[string]time.Time) (finished map[string]*cacheRepair) {
 	finished = map[string]*cacheRepair{}
 	sess.updateStateMachine(func(now time.Time) {
 		for account, r := range sess.repairs {
 			switch {
 			case r.restore < restore:
-				if reattached < limit {
-					reattached++
+				if len(startedAt) < maxActiveRepairs {
+					startedAt[account] = now
 					sess.stateMachine.Fenced(now, account, r.epoch)
 				}
 			case r.isPending && sess.confirmRepair(now, account, r):
@@ -91,7 +94,7 @@ func (sess *session) advanceRepairs(restore int64, limit int) (reattached int, f
 			}
 		}
 	})
-	return reattached, finished
+	return finished
 }
 
 // confirmRepair reports whether a repair has finished, and otherwise requests a confirmation that is due. The caller
