@@ -26,15 +26,13 @@ func (e *Env) JoinAgent(ctx context.Context, cluster int, account string, permis
 	return e.joinAgent(ctx, agent, e.Clusters[cluster].Name, kubeconfig)
 }
 
-// JoinAgentWithAccounts is like JoinAgent, but the agent serves the given entries of kubernetes.accounts, and connects
-// through the environment's Network if there is one.
-func (e *Env) JoinAgentWithAccounts(ctx context.Context, accounts []any) (int, error) {
-	if len(accounts) == 0 || len(e.Bridges) == 0 {
-		return 0, errors.New("an agent needs at least one account and a bridge")
+// JoinConfiguredAgent is like JoinAgent, but configure must supply the accounts, as with Options.WithoutCluster. The
+// agent connects through the environment's Network if there is one.
+func (e *Env) JoinConfiguredAgent(ctx context.Context, configure func(config map[string]any)) (int, error) {
+	if len(e.Bridges) == 0 {
+		return 0, errors.New("this environment has no bridge")
 	}
-	agent := &agentComponent{bridgeAddress: e.Bridges[0].Agents, configure: func(config map[string]any) {
-		config["kubernetes"] = map[string]any{"accounts": accounts}
-	}}
+	agent := &agentComponent{bridgeAddress: e.Bridges[0].Agents, configure: configure}
 	if e.Network != nil {
 		agent.bridgeAddress = e.Network.Address
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 )
@@ -70,8 +71,15 @@ func (o *object) withVersion(version int64, revisionDelta int) *object {
 
 // metadata returns the metadata of the object as JSON.
 func (o *object) metadata() json.RawMessage {
+	content := o.appendTo(nil)
+	// Watch checks list the metadata of every object, so avoid parsing the rest.
+	if rest, ok := bytes.CutPrefix(content, []byte(`{"metadata":`)); ok {
+		if value, err := jsontext.NewDecoder(bytes.NewBuffer(rest)).ReadValue(); err == nil {
+			return json.RawMessage(value)
+		}
+	}
 	var m struct{ Metadata json.RawMessage }
-	_ = json.Unmarshal(o.appendTo(nil), &m)
+	_ = json.Unmarshal(content, &m)
 	return m.Metadata
 }
 

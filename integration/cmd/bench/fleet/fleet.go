@@ -34,6 +34,7 @@ type options struct {
 	quick                        bool
 	phases                       []string
 	dir                          string
+	watchCheckInterval           time.Duration
 	keepPeriod                   time.Duration
 }
 
@@ -63,6 +64,8 @@ func parseOptions(arguments []string) (options, error) {
 	flags.Float64Var(&o.churnRate, "churn", 0.1, "changes per second for each account")
 	flags.IntVar(&o.heapMiB, "heap", 4096, "Clouddriver's heap, in MiB")
 	flags.IntVar(&o.databaseMiB, "database", 4096, "the database's buffer pool, in MiB")
+	flags.DurationVar(&o.watchCheckInterval, "watch-check", 30*time.Minute,
+		"interval between the agents' watch checks, which is 2m in a real installation")
 	phases := flags.String("phases", "load,kill,baseline", "comma-separated phases to run on the full fleet")
 	flags.StringVar(&o.dir, "dir", "", "directory for data and logs, which is not deleted (default temporary)")
 	flags.DurationVar(&o.keepPeriod, "keep", 0, "keep the fleet for this long, and read phases from standard input")

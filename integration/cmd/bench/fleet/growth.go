@@ -43,7 +43,9 @@ func (b *bench) grow(ctx context.Context, size int) error {
 	b.Logf("adding %d accounts, for a total of %d resources", len(accounts), b.clusters.resources)
 	began, recordCPU := time.Now(), b.trackCPU("first sync")
 	for chunk := range slices.Chunk(accounts, min(maxAccountsPerAgent, max(len(accounts)/minAgentsPerStep, 1))) {
-		if _, err := b.env.JoinAgentWithAccounts(ctx, chunk); ctx.Err() != nil {
+		if _, err := b.env.JoinConfiguredAgent(ctx, func(config object) {
+			config["kubernetes"] = object{"accounts": chunk, "watchCheckSeconds": int(b.watchCheckInterval.Seconds())}
+		}); ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {
 			b.Logf("an agent is not ready: %v", err) // The next wait fails unless the agent is only slow.
