@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 )
@@ -74,8 +73,9 @@ func (o *object) metadata() json.RawMessage {
 	content := o.appendTo(nil)
 	// Watch checks list the metadata of every object, so avoid parsing the rest.
 	if rest, ok := bytes.CutPrefix(content, []byte(`{"metadata":`)); ok {
-		if value, err := jsontext.NewDecoder(bytes.NewBuffer(rest)).ReadValue(); err == nil {
-			return json.RawMessage(value)
+		var value json.RawMessage
+		if json.NewDecoder(bytes.NewReader(rest)).Decode(&value) == nil {
+			return value
 		}
 	}
 	var m struct{ Metadata json.RawMessage }
