@@ -47,7 +47,8 @@ func (b *bench) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	stop := startBackground(context.WithoutCancel(ctx), func(ctx context.Context) { b.clusters.churn(ctx, b.churnRate) })
+	stop := startBackground(context.WithoutCancel(ctx),
+		func(ctx context.Context) { b.clusters.churn(ctx, b.churnRate) })
 	b.cleanups.Add(func() error { stop(); return nil })
 	b.printAddresses()
 	return nil
