@@ -100,7 +100,8 @@ func newKindsFixture(t *testing.T, version string) kindsFixture {
 
 func (f kindsFixture) definitions() dynamic.ResourceInterface {
 	return f.client.Resource(
-		schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"})
+		schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1",
+			Resource: "customresourcedefinitions"})
 }
 
 func (f kindsFixture) defineKind(t *testing.T, kind, scope string) {
@@ -148,7 +149,8 @@ func (f kindsFixture) testOperations(t *testing.T, account, scope string) {
 		namespace = "kube-public"
 	}
 	deploy := testenv.Deploy(account, "kinds",
-		map[string]any{"apiVersion": customGroup + "/v1", "kind": "Widget", "metadata": map[string]any{"name": account}})
+		map[string]any{"apiVersion": customGroup + "/v1", "kind": "Widget",
+			"metadata": map[string]any{"name": account}})
 	deploy["deployManifest"].(map[string]any)["namespaceOverride"] = "kube-public"
 	run(deploy)
 	run(testenv.Op{"patchManifest": map[string]any{"account": account, "location": namespace, "manifestName": name,

@@ -13,7 +13,8 @@ import (
 
 func newAccountWithKinds(name string, namespaced bool) call.Account {
 	return call.Account{
-		Declaration: &linkv1.Account{Name: name, CustomResources: []*linkv1.CustomResource{{KubernetesKind: "crontab"}}},
+		Declaration: &linkv1.Account{Name: name,
+			CustomResources: []*linkv1.CustomResource{{KubernetesKind: "crontab"}}},
 		ClusterInfo: &linkv1.Facts{CustomResources: []*linkv1.CustomResource{
 			{KubernetesKind: "CronTab.example.com"}, {KubernetesKind: "Widget.example.com", Namespaced: namespaced},
 		}},
@@ -42,7 +43,8 @@ func TestWatchAccounts_SharesUndeclaredKindsIfSupported(t *testing.T) {
 
 func TestWatchAccounts_SendsDeltasBetweenCompleteLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, b, rescoped := newAccountWithKinds("a", true), newAccountWithKinds("b", true), newAccountWithKinds("b", false)
+		a, b := newAccountWithKinds("a", true), newAccountWithKinds("b", true)
+		rescoped := newAccountWithKinds("b", false)
 		edited := newAccountWithKinds("a", true)
 		edited.Declaration.Environment = "production"
 		r := newFakeRegistry(a)
