@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"path/filepath"
 	"slices"
 	"time"
@@ -43,6 +44,9 @@ func (b *bench) grow(ctx context.Context, size int) error {
 	b.Logf("adding %d accounts, for a total of %d resources", len(accounts), b.clusters.resources)
 	began, recordCPU := time.Now(), b.trackCPU("first sync")
 	for chunk := range slices.Chunk(accounts, min(maxAccountsPerAgent, max(len(accounts)/minAgentsPerStep, 1))) {
+		if err := b.advanceLoadBalancer(ctx); err != nil {
+			return err
+		}
 		if _, err := b.env.JoinConfiguredAgent(ctx, func(config object) {
 			config["kubernetes"] = object{"accounts": chunk, "watchCheckSeconds": int(b.watchCheckInterval.Seconds())}
 		}); ctx.Err() != nil {
@@ -63,6 +67,16 @@ func (b *bench) grow(ctx context.Context, size int) error {
 	}
 	b.record("onboarding, until Fiat also grants all accounts", time.Since(began).Seconds(), "s")
 	return b.recordFiatSyncs(began)
+}
+
+// advanceLoadBalancer skips a turn of the round robin. A starting agent connects twice, to enroll and for its session,
+// so all sessions would otherwise reach the same one of the two bridges.
+func (b *bench) advanceLoadBalancer(ctx context.Context) error {
+	connection, err := (&net.Dialer{}).DialContext(ctx, "tcp", b.env.Network.Address)
+	if err != nil {
+		return err
+	}
+	return connection.Close()
 }
 
 // accountNames returns the names of all accounts, including the target of the pipelines.

@@ -64,7 +64,7 @@ func (b *bench) prepareKill(ctx context.Context) (int, error) {
 		case len(served) < b.accounts/3:
 			err = b.rebalanceAgents(ctx)
 		case !served[b.env.Clusters[0].Account]:
-			err = b.env.Restart(ctx, "agent", 0, false)
+			err = errors.Join(b.advanceLoadBalancer(ctx), b.env.Restart(ctx, "agent", 0, false))
 		default:
 			return len(served), nil
 		}
