@@ -235,7 +235,8 @@ func TestWriter_WithRealServer(t *testing.T) {
 func TestWriter_SupportsLowercaseTableNames(t *testing.T) {
 	server := storetest.StartMySQL(t, "--lower-case-table-names=1")
 	for name, test := range map[string]func(*testing.T, *storetest.Server, *storetest.DB){"groups": testStoredGroups,
-		"removal": testRemove, "leftovers": testSweepLeftovers} {
+		"removal": testRemove, "leftovers": testSweepLeftovers, "revisions": testRevisions,
+		"index values": testIndexValues} {
 		t.Run(name, func(t *testing.T) { test(t, server, server.NewDatabase(t)) })
 	}
 }

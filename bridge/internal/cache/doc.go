@@ -14,7 +14,9 @@
 //   - A row that cannot be stored is rejected and reported, and the rest of its write is stored.
 //   - Transient failures are retried indefinitely. The queue is bounded in bytes and count, and Submit blocks while it
 //     is full.
-//   - Writing the same state again changes no row.
+//   - Writing the same state again changes no cached row.
+//   - A transaction updates the revisions of everything that it writes, except for applications. Clouddriver's plugin
+//     reuses what it has read for as long as the revisions are the same.
 //
 // The writer keeps no copy of the cached resources, only its queue, table names and quota counters.
 //

@@ -81,6 +81,7 @@ func (w *Writer) newPutRowItem(account string, row *linkv1.Row) (writeItem, erro
 	}
 	hash := sha256.Sum256(body)
 	it.isPut, it.row.BodyHash, it.row.Body = true, hex.EncodeToString(hash[:]), string(body)
+	it.row.IndexValue = indexValue(key.Type, it.row.ID)
 	return it, nil
 }
 

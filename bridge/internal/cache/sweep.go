@@ -211,6 +211,9 @@ func (w *Writer) RemoveAccount(ctx context.Context, account string) (deleted int
 			return deleted, fmt.Errorf("cannot remove account %q: %w", account, err)
 		}
 	}
+	if err := w.opts.Store.DeleteRevisions(ctx, store.Fence{Account: account, Epoch: epoch}); err != nil {
+		return deleted, err
+	}
 	w.removals.record(account, epoch)
 	return deleted, nil
 }

@@ -83,17 +83,20 @@ var typesWithLowercaseNames = func() map[cats.Type]bool {
 // row or link, only the last is kept. The tasks of an account must therefore be in order.
 func (w *Writer) tableChanges(tasks []*writeTask, fenced map[string]bool) []store.TableChange {
 	last := map[string]*writeItem{}
+	revisions := map[cats.Type][]store.RevisionKey{}
 	order := make([]string, 0, len(tasks))
 	for _, t := range tasks {
 		if fenced[t.account] {
 			continue
 		}
 		for i := range t.items {
-			id := t.items[i].identity()
+			it := &t.items[i]
+			revisions[it.typ] = it.appendRevisionKeys(revisions[it.typ], t.account)
+			id := it.identity()
 			if _, seen := last[id]; !seen {
 				order = append(order, id)
 			}
-			last[id] = &t.items[i]
+			last[id] = it
 		}
 	}
 	byType := map[cats.Type]*store.TableChange{}
@@ -104,6 +107,7 @@ func (w *Writer) tableChanges(tasks []*writeTask, fenced map[string]bool) []stor
 			c = &store.TableChange{
 				RowTable:             w.rowTable(it.typ),
 				LinkTable:            w.linkTable(it.typ),
+				Revisions:            revisions[it.typ],
 				IDsMayCollide:        !typesWithLowercaseNames[it.typ],
 				EvictedByClouddriver: it.typ == cats.Applications,
 			}

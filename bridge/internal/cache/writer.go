@@ -193,6 +193,7 @@ func (w *Writer) Run(ctx context.Context) error {
 	for range maxDigestQueries {
 		group.Go(func() error { return w.digestBatcher.run(ctx, w.opts.Store) })
 	}
+	group.Go(func() error { w.runBackfill(ctx); return nil })
 	err := group.Wait()
 	w.queue.stop()
 	w.digestBatcher.stop()

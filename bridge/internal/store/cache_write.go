@@ -15,6 +15,8 @@ type Row struct {
 	// BodyHash is the SHA-256 of Body, in lowercase hex.
 	BodyHash string
 	Body     string
+	// IndexValue is the application column of a new row. An empty value is stored as NULL.
+	IndexValue string
 }
 
 // Link is a row of a _rel table of Clouddriver's cache.
@@ -36,6 +38,8 @@ type TableChange struct {
 	RowsToDelete      []Row // only ID and CachingAgent are used
 	LinksToPut        []Link
 	LinkUUIDsToDelete []string // the UUIDs of the links to delete
+	// Revisions lists the parts of the cache that the changes affect. It may have duplicates.
+	Revisions []RevisionKey
 	// IDsMayCollide is true if MySQL's collation may treat distinct IDs of this type as equal. Rows that cannot be
 	// stored for that reason are reported in CacheWriteResult.CollidedRows.
 	IDsMayCollide bool
@@ -84,12 +88,14 @@ func (s *Store) WriteCache(ctx context.Context, fences []Fence,
 		slices.SortFunc(tables, func(a, b TableChange) int {
 			return strings.Compare(a.RowTable+a.LinkTable, b.RowTable+b.LinkTable)
 		})
+		var revisions []RevisionKey
 		for i := range tables {
+			revisions = append(revisions, tables[i].Revisions...)
 			if err := s.applyTableChange(ctx, tx, &tables[i], &result); err != nil {
 				return err
 			}
 		}
-		return nil
+		return updateRevisions(ctx, tx, revisions)
 	}
 	err := retryDuringEviction(ctx, func() error { return s.runTransaction(ctx, write) })
 	return result, err
@@ -200,7 +206,7 @@ func putCacheRows(ctx context.Context, tx *sql.Tx, table string, rows []Row, res
 			n++
 		}
 		text := putRowsStmt.renderInline(table, n, size+n*rowOverheadBytes, func(text *strings.Builder, i int) {
-			writeTuple(text, rows[i].ID, rows[i].CachingAgent, rows[i].BodyHash, rows[i].Body)
+			writeRowTuple(text, &rows[i])
 		})
 		unchanged, err := upsertAndCountUnchanged(ctx, tx, text, n)
 		if err != nil {

@@ -145,7 +145,8 @@ func testAttachAfterRestore(t *testing.T, d *storetest.DB) {
 
 func testRestoreOfOlderSchema(t *testing.T, d *storetest.DB) {
 	agent := advanceMark(t, d.Open(t))
-	// Such a dump replaces the list of migrations, but leaves the table of marks in place.
+	// Such a dump replaces the list of migrations and the fences, but leaves the table of marks in place.
+	d.Exec(t, "ALTER TABLE fairlead_fence DROP COLUMN tracked_epoch")
 	d.Exec(t, "DELETE FROM fairlead_schema WHERE version_id >= 44")
 	d.Exec(t, "ALTER TABLE fairlead_fence DROP COLUMN repaired")
 	s := d.Open(t)

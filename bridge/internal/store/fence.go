@@ -112,9 +112,14 @@ func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) 
 		result.Resumed = req.Instance != "" && holder == req.Instance && req.ResumeEpoch > 0 &&
 			stored == req.ResumeEpoch && wasPolling == req.IsPolling && !result.NeedsRepair
 		result.Epoch = max(stored, req.ResumeEpoch) + 1
+		// Revisions cover an epoch only if Clouddriver does not write the account's rows itself.
+		var trackedEpoch uint64
+		if req.Instance != "" && !req.IsPolling {
+			trackedEpoch = result.Epoch
+		}
 		_, err := tx.ExecContext(ctx,
-			`UPDATE fairlead_fence SET epoch = ?, holder = ?, polling = ?, repaired = ? WHERE account = ?`,
-			result.Epoch, req.Instance, req.IsPolling, repaired, req.Account)
+			`UPDATE fairlead_fence SET epoch = ?, tracked_epoch = ?, holder = ?, polling = ?, repaired = ?
+ WHERE account = ?`, result.Epoch, trackedEpoch, req.Instance, req.IsPolling, repaired, req.Account)
 		return err
 	})
 	if err != nil {

@@ -25,6 +25,22 @@ func (s statement) renderInline(table string, n, size int, write func(text *stri
 // writeTuple writes a parenthesized tuple of values, followed by the database's current time.
 func writeTuple(text *strings.Builder, values ...string) {
 	text.WriteByte('(')
+	finishTuple(text, values...)
+}
+
+// writeRowTuple writes the tuple of putRowsStmt.
+func writeRowTuple(text *strings.Builder, row *Row) {
+	text.WriteByte('(')
+	if row.IndexValue == "" {
+		text.WriteString("NULL")
+	} else {
+		writeLiteral(text, row.IndexValue)
+	}
+	text.WriteByte(',')
+	finishTuple(text, row.ID, row.CachingAgent, row.BodyHash, row.Body)
+}
+
+func finishTuple(text *strings.Builder, values ...string) {
 	for _, v := range values {
 		writeLiteral(text, v)
 		text.WriteByte(',')

@@ -20,8 +20,9 @@ const (
  ON t.id = k.id AND t.agent = k.agent FOR UPDATE OF t NOWAIT`
 	postgresDeleteRowsSQL = `DELETE FROM {table} AS t USING unnest(?::text[], ?::text[]) AS k (id, agent)
  WHERE t.id = k.id AND t.agent = k.agent`
-	postgresPutRowsSQL = `INSERT INTO {table} AS t (id, agent, body_hash, body, last_updated)
- SELECT *, (SELECT ` + nowExpression + `) FROM unnest(?::text[], ?::text[], ?::text[], ?::text[])
+	postgresPutRowsSQL = `INSERT INTO {table} AS t (id, agent, body_hash, body, application, last_updated)
+ SELECT id, agent, body_hash, body, NULLIF(application, ''), (SELECT ` + nowExpression + `)
+ FROM unnest(?::text[], ?::text[], ?::text[], ?::text[], ?::text[]) AS v (id, agent, body_hash, body, application)
  ON CONFLICT (id, agent) DO UPDATE SET body_hash = excluded.body_hash, body = excluded.body,
  last_updated = IF(t.body_hash = excluded.body_hash, t.last_updated, excluded.last_updated)
  WHERE t.body_hash <> excluded.body_hash OR t.body <> excluded.body`
@@ -57,7 +58,7 @@ func applyPostgresTableChange(ctx context.Context, tx *sql.Tx, t *TableChange, r
 		return err
 	}
 	putRows, err := execColumns(ctx, tx, postgresPutRowsSQL, t.RowTable, t.RowsToPut,
-		func(r Row) []string { return []string{r.ID, r.CachingAgent, r.BodyHash, r.Body} })
+		func(r Row) []string { return []string{r.ID, r.CachingAgent, r.BodyHash, r.Body, r.IndexValue} })
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,8 @@ var (
 	// byte. They also keep last_updated if the body is the same, so that the row does not change at all.
 	putRowsStmt = statement{
 		name: "put rows", indexName: "PRIMARY",
-		text: `INSERT INTO {table} (id, agent, body_hash, body, last_updated) VALUES {list} ON DUPLICATE KEY UPDATE
+		text: `INSERT INTO {table} (application, id, agent, body_hash, body, last_updated) VALUES {list}
+ ON DUPLICATE KEY UPDATE
  last_updated = IF(body_hash = VALUES(body_hash) OR NOT ` + exactKeyMatchCondition + `, last_updated, VALUES(last_updated)),
  body = IF(` + exactKeyMatchCondition + `, VALUES(body), body),
  body_hash = IF(` + exactKeyMatchCondition + `, VALUES(body_hash), body_hash)`,

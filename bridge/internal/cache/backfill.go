@@ -1,0 +1,64 @@
+package cache
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/proto/cats"
+)
+
+const (
+	backfillInterval = 30 * time.Second
+	// maxBackfillRows limits the rows of one type that one Backfill call updates.
+	maxBackfillRows = 20_000
+)
+
+// runBackfill calls Backfill periodically until ctx is done.
+func (w *Writer) runBackfill(ctx context.Context) {
+	for backoff.Sleep(ctx, backfillInterval) == nil {
+		if err := w.Backfill(ctx); err != nil && ctx.Err() == nil && !store.IsUnavailable(err) {
+			w.opts.Log.Warn("cannot prepare the cache for fast reads; will retry", "error", err)
+		}
+	}
+}
+
+// Backfill prepares the cache for the plugin's fast reads. It indexes the rows that agent accounts have kept from an
+// older bridge or from the built-in provider. Reads are correct without it, but slower.
+func (w *Writer) Backfill(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
+	defer cancel()
+	fences, err := w.opts.Store.TrackedFences(ctx)
+	if err != nil {
+		return err
+	}
+	err = w.opts.Store.ShareRevisions(ctx)
+	for t := range keySlots {
+		err = errors.Join(err, w.indexRows(ctx, t, fences))
+	}
+	return err
+}
+
+func (w *Writer) indexRows(ctx context.Context, t cats.Type, fences map[string]store.Fence) error {
+	byFence, count := map[store.Fence][]store.Row{}, 0
+	err := w.opts.Store.ScanUnindexedRows(ctx, w.rowTable(t), func(row store.Row) bool {
+		account, _, err := cats.ParseID(row.ID)
+		row.IndexValue = indexValue(t, row.ID)
+		if fence, isTracked := fences[account]; err == nil && isTracked && row.IndexValue != "" {
+			byFence[fence] = append(byFence[fence], row)
+			count++
+		}
+		return count < maxBackfillRows
+	})
+	if err != nil {
+		return err
+	}
+	for fence, rows := range byFence {
+		if err := w.opts.Store.IndexRows(ctx, fence, keySlots[t], w.rowTable(t), rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
