@@ -219,8 +219,8 @@ func SortBySeverity(list []Finding) {
 
 func allChecks() []check {
 	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), selfChecks(), cacheModeChecks(),
-		cacheProbeChecks(), dialectChecks(), groupChecks(), replacementChecks(), spinnakerChecks(), headerChecks(),
-		tokenChecks(), endpointChecks())
+		cacheProbeChecks(), fastReadChecks(), dialectChecks(), groupChecks(), replacementChecks(), spinnakerChecks(),
+		headerChecks(), tokenChecks(), endpointChecks())
 }
 
 const databaseTimeout = 15 * time.Second

@@ -6,6 +6,8 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
+const unsupportedReleaseFix = "upgrade Fairlead, or use a Spinnaker release that docs/reference/support-matrix.md lists"
+
 // selfChecks returns the check that shows the result of the plugin's own startup checks.
 func selfChecks() []check {
 	return []check{{
@@ -21,12 +23,11 @@ func selfChecks() []check {
 			return ""
 		},
 		run: func(_ context.Context, env *checkInput) (findings []Finding) {
-			const fix = "upgrade Fairlead, or use a Spinnaker release that docs/reference/support-matrix.md lists"
 			if text := env.Plugin.SelfCheck.GetError(); text != "" {
-				findings = errorFinding(reasoncode.Failed, text, fix)
+				findings = errorFinding(reasoncode.Failed, text, unsupportedReleaseFix)
 			}
 			for _, text := range env.Plugin.SelfCheck.GetWarnings() {
-				findings = append(findings, warningFinding(reasoncode.Degraded, text, fix)...)
+				findings = append(findings, warningFinding(reasoncode.Degraded, text, unsupportedReleaseFix)...)
 			}
 			return findings
 		},

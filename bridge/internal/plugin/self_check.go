@@ -30,6 +30,8 @@ func (t *selfCheckTracker) record(reported *clouddriverv1.SelfCheck, now time.Ti
 		CommandsVerified: reported.GetCommandsVerified(),
 		FiatEnabled:      reported.FiatEnabled,
 		MysqlOnlySyntax:  reported.MysqlOnlySyntax,
+		ReadPath:         reported.GetReadPath(),
+		ReadPathError:    truncate.Bytes(reported.GetReadPathError(), maxSelfCheckTextBytes),
 		Cache:            truncate.Bytes(reported.GetCache(), maxSelfCheckTextBytes),
 		Error:            truncate.Bytes(reported.GetError(), maxSelfCheckTextBytes),
 	}
@@ -50,10 +52,12 @@ func (t *selfCheckTracker) record(reported *clouddriverv1.SelfCheck, now time.Ti
 func selfCheckSeverity(result *clouddriverv1.SelfCheck) int {
 	switch {
 	case result.GetError() != "":
-		return 4
+		return 5
 	case len(result.GetWarnings()) > 0:
-		return 3
+		return 4
 	case result.GetOrcaError() != "":
+		return 3
+	case result.GetReadPathError() != "":
 		return 2
 	case result.GetCommandsVerified():
 		return 1

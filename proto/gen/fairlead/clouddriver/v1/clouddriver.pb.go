@@ -32,6 +32,70 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// ReadPath is the code with which a Clouddriver reads cached views. All values but FAST mean Clouddriver's own code.
+type ReadPath int32
+
+const (
+	// The plugin is older or still starting, or the cache is not in SQL.
+	ReadPath_READ_PATH_UNSPECIFIED ReadPath = 0
+	ReadPath_READ_PATH_FAST        ReadPath = 1
+	// The plugin's setting fastReads is false.
+	ReadPath_READ_PATH_DISABLED ReadPath = 2
+	// This Clouddriver lacks a class or field that fast reads need.
+	ReadPath_READ_PATH_UNSUPPORTED ReadPath = 3
+	// Clouddriver cannot read the cache's revisions from its database.
+	ReadPath_READ_PATH_UNAVAILABLE ReadPath = 4
+	// A recent fast read failed, and Clouddriver's own code then succeeded.
+	ReadPath_READ_PATH_FAILING ReadPath = 5
+)
+
+// Enum value maps for ReadPath.
+var (
+	ReadPath_name = map[int32]string{
+		0: "READ_PATH_UNSPECIFIED",
+		1: "READ_PATH_FAST",
+		2: "READ_PATH_DISABLED",
+		3: "READ_PATH_UNSUPPORTED",
+		4: "READ_PATH_UNAVAILABLE",
+		5: "READ_PATH_FAILING",
+	}
+	ReadPath_value = map[string]int32{
+		"READ_PATH_UNSPECIFIED": 0,
+		"READ_PATH_FAST":        1,
+		"READ_PATH_DISABLED":    2,
+		"READ_PATH_UNSUPPORTED": 3,
+		"READ_PATH_UNAVAILABLE": 4,
+		"READ_PATH_FAILING":     5,
+	}
+)
+
+func (x ReadPath) Enum() *ReadPath {
+	p := new(ReadPath)
+	*p = x
+	return p
+}
+
+func (x ReadPath) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ReadPath) Descriptor() protoreflect.EnumDescriptor {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[0].Descriptor()
+}
+
+func (ReadPath) Type() protoreflect.EnumType {
+	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[0]
+}
+
+func (x ReadPath) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ReadPath.Descriptor instead.
+func (ReadPath) EnumDescriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{0}
+}
+
 type UserAccess_Source int32
 
 const (
@@ -69,11 +133,11 @@ func (x UserAccess_Source) String() string {
 }
 
 func (UserAccess_Source) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[0].Descriptor()
+	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[1].Descriptor()
 }
 
 func (UserAccess_Source) Type() protoreflect.EnumType {
-	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[0]
+	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[1]
 }
 
 func (x UserAccess_Source) Number() protoreflect.EnumNumber {
@@ -121,11 +185,11 @@ func (x Health_State) String() string {
 }
 
 func (Health_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[1].Descriptor()
+	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[2].Descriptor()
 }
 
 func (Health_State) Type() protoreflect.EnumType {
-	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[1]
+	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[2]
 }
 
 func (x Health_State) Number() protoreflect.EnumNumber {
@@ -3187,7 +3251,11 @@ type SelfCheck struct {
 	// Whether Clouddriver writes its cache with syntax that MySQL accepts and MariaDB does not. Unset if unknown.
 	MysqlOnlySyntax *bool `protobuf:"varint,6,opt,name=mysql_only_syntax,json=mysqlOnlySyntax,proto3,oneof" json:"mysql_only_syntax,omitempty"`
 	// Why the plugin cannot read executions from Orca, or empty if it can. Unset until the plugin has tried.
-	OrcaError     *string `protobuf:"bytes,7,opt,name=orca_error,json=orcaError,proto3,oneof" json:"orca_error,omitempty"`
+	OrcaError *string `protobuf:"bytes,7,opt,name=orca_error,json=orcaError,proto3,oneof" json:"orca_error,omitempty"`
+	// The code that reads cached views.
+	ReadPath ReadPath `protobuf:"varint,8,opt,name=read_path,json=readPath,proto3,enum=fairlead.clouddriver.v1.ReadPath" json:"read_path,omitempty"`
+	// Why fast reads are unsupported, unavailable or failing.
+	ReadPathError string `protobuf:"bytes,9,opt,name=read_path_error,json=readPathError,proto3" json:"read_path_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3267,6 +3335,20 @@ func (x *SelfCheck) GetMysqlOnlySyntax() bool {
 func (x *SelfCheck) GetOrcaError() string {
 	if x != nil && x.OrcaError != nil {
 		return *x.OrcaError
+	}
+	return ""
+}
+
+func (x *SelfCheck) GetReadPath() ReadPath {
+	if x != nil {
+		return x.ReadPath
+	}
+	return ReadPath_READ_PATH_UNSPECIFIED
+}
+
+func (x *SelfCheck) GetReadPathError() string {
+	if x != nil {
+		return x.ReadPathError
 	}
 	return ""
 }
@@ -4291,7 +4373,7 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x06row_id\x18\x03 \x01(\tR\x05rowId\"C\n" +
 	"\x10CacheProbeResult\x12\x19\n" +
 	"\bprobe_id\x18\x01 \x01(\tR\aprobeId\x12\x14\n" +
-	"\x05found\x18\x02 \x01(\bR\x05found\"\xb3\x02\n" +
+	"\x05found\x18\x02 \x01(\bR\x05found\"\x9b\x03\n" +
 	"\tSelfCheck\x12+\n" +
 	"\x11commands_verified\x18\x01 \x01(\bR\x10commandsVerified\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1a\n" +
@@ -4300,7 +4382,9 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\ffiat_enabled\x18\x05 \x01(\bH\x00R\vfiatEnabled\x88\x01\x01\x12/\n" +
 	"\x11mysql_only_syntax\x18\x06 \x01(\bH\x01R\x0fmysqlOnlySyntax\x88\x01\x01\x12\"\n" +
 	"\n" +
-	"orca_error\x18\a \x01(\tH\x02R\torcaError\x88\x01\x01B\x0f\n" +
+	"orca_error\x18\a \x01(\tH\x02R\torcaError\x88\x01\x01\x12>\n" +
+	"\tread_path\x18\b \x01(\x0e2!.fairlead.clouddriver.v1.ReadPathR\breadPath\x12&\n" +
+	"\x0fread_path_error\x18\t \x01(\tR\rreadPathErrorB\x0f\n" +
 	"\r_fiat_enabledB\x14\n" +
 	"\x12_mysql_only_syntaxB\r\n" +
 	"\v_orca_error\"\xf2\x01\n" +
@@ -4311,7 +4395,14 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x12accounts_connected\x18\x04 \x01(\rR\x11accountsConnected\x12\x1a\n" +
 	"\bproblems\x18\x05 \x03(\tR\bproblems\x12D\n" +
 	"\vcache_probe\x18\x06 \x01(\v2#.fairlead.clouddriver.v1.CacheProbeR\n" +
-	"cacheProbe2\x88\x0e\n" +
+	"cacheProbe*\x9e\x01\n" +
+	"\bReadPath\x12\x19\n" +
+	"\x15READ_PATH_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0eREAD_PATH_FAST\x10\x01\x12\x16\n" +
+	"\x12READ_PATH_DISABLED\x10\x02\x12\x19\n" +
+	"\x15READ_PATH_UNSUPPORTED\x10\x03\x12\x19\n" +
+	"\x15READ_PATH_UNAVAILABLE\x10\x04\x12\x15\n" +
+	"\x11READ_PATH_FAILING\x10\x052\x88\x0e\n" +
 	"\x12ClouddriverService\x12^\n" +
 	"\aExecute\x12'.fairlead.clouddriver.v1.ExecuteRequest\x1a(.fairlead.clouddriver.v1.ExecuteResponse0\x01\x12^\n" +
 	"\aRollout\x12'.fairlead.clouddriver.v1.RolloutRequest\x1a(.fairlead.clouddriver.v1.RolloutResponse0\x01\x12_\n" +
@@ -4342,150 +4433,152 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescData
 }
 
-var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
-	(UserAccess_Source)(0),                  // 0: fairlead.clouddriver.v1.UserAccess.Source
-	(Health_State)(0),                       // 1: fairlead.clouddriver.v1.Health.State
-	(*ExecuteRequest)(nil),                  // 2: fairlead.clouddriver.v1.ExecuteRequest
-	(*UserAccess)(nil),                      // 3: fairlead.clouddriver.v1.UserAccess
-	(*HealthCheck)(nil),                     // 4: fairlead.clouddriver.v1.HealthCheck
-	(*Health)(nil),                          // 5: fairlead.clouddriver.v1.Health
-	(*RolloutLink)(nil),                     // 6: fairlead.clouddriver.v1.RolloutLink
-	(*ValidateManifestsRequest)(nil),        // 7: fairlead.clouddriver.v1.ValidateManifestsRequest
-	(*ValidateManifestsResponse)(nil),       // 8: fairlead.clouddriver.v1.ValidateManifestsResponse
-	(*Planning)(nil),                        // 9: fairlead.clouddriver.v1.Planning
-	(*ExecuteResponse)(nil),                 // 10: fairlead.clouddriver.v1.ExecuteResponse
-	(*Exit)(nil),                            // 11: fairlead.clouddriver.v1.Exit
-	(*RolloutRequest)(nil),                  // 12: fairlead.clouddriver.v1.RolloutRequest
-	(*RolloutResponse)(nil),                 // 13: fairlead.clouddriver.v1.RolloutResponse
-	(*SaveTaskRequest)(nil),                 // 14: fairlead.clouddriver.v1.SaveTaskRequest
-	(*SaveTaskResponse)(nil),                // 15: fairlead.clouddriver.v1.SaveTaskResponse
-	(*SyncTasksRequest)(nil),                // 16: fairlead.clouddriver.v1.SyncTasksRequest
-	(*SyncTasksResponse)(nil),               // 17: fairlead.clouddriver.v1.SyncTasksResponse
-	(*AbandonRolloutRequest)(nil),           // 18: fairlead.clouddriver.v1.AbandonRolloutRequest
-	(*AbandonRolloutResponse)(nil),          // 19: fairlead.clouddriver.v1.AbandonRolloutResponse
-	(*ReportTaskPollsRequest)(nil),          // 20: fairlead.clouddriver.v1.ReportTaskPollsRequest
-	(*ReportTaskPollsResponse)(nil),         // 21: fairlead.clouddriver.v1.ReportTaskPollsResponse
-	(*ListOverdueStagesRequest)(nil),        // 22: fairlead.clouddriver.v1.ListOverdueStagesRequest
-	(*ListOverdueStagesResponse)(nil),       // 23: fairlead.clouddriver.v1.ListOverdueStagesResponse
-	(*ReportStageRequest)(nil),              // 24: fairlead.clouddriver.v1.ReportStageRequest
-	(*ReportStageResponse)(nil),             // 25: fairlead.clouddriver.v1.ReportStageResponse
-	(*GetDeckViewRequest)(nil),              // 26: fairlead.clouddriver.v1.GetDeckViewRequest
-	(*WatchAccountsRequest)(nil),            // 27: fairlead.clouddriver.v1.WatchAccountsRequest
-	(*WatchAccountsResponse)(nil),           // 28: fairlead.clouddriver.v1.WatchAccountsResponse
-	(*CustomKindSet)(nil),                   // 29: fairlead.clouddriver.v1.CustomKindSet
-	(*Capture)(nil),                         // 30: fairlead.clouddriver.v1.Capture
-	(*NoticeAccountRequest)(nil),            // 31: fairlead.clouddriver.v1.NoticeAccountRequest
-	(*NoticeAccountResponse)(nil),           // 32: fairlead.clouddriver.v1.NoticeAccountResponse
-	(*ReportAccountsRequest)(nil),           // 33: fairlead.clouddriver.v1.ReportAccountsRequest
-	(*Credentials)(nil),                     // 34: fairlead.clouddriver.v1.Credentials
-	(*ReportAccountsResponse)(nil),          // 35: fairlead.clouddriver.v1.ReportAccountsResponse
-	(*MissingFiles)(nil),                    // 36: fairlead.clouddriver.v1.MissingFiles
-	(*ReportBuiltInAccountsRequest)(nil),    // 37: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	(*BuiltInAccount)(nil),                  // 38: fairlead.clouddriver.v1.BuiltInAccount
-	(*ReportBuiltInAccountsResponse)(nil),   // 39: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	(*HoldNewAccountsRequest)(nil),          // 40: fairlead.clouddriver.v1.HoldNewAccountsRequest
-	(*HoldNewAccountsResponse)(nil),         // 41: fairlead.clouddriver.v1.HoldNewAccountsResponse
-	(*Account)(nil),                         // 42: fairlead.clouddriver.v1.Account
-	(*GetStatusRequest)(nil),                // 43: fairlead.clouddriver.v1.GetStatusRequest
-	(*CacheProbe)(nil),                      // 44: fairlead.clouddriver.v1.CacheProbe
-	(*CacheProbeResult)(nil),                // 45: fairlead.clouddriver.v1.CacheProbeResult
-	(*SelfCheck)(nil),                       // 46: fairlead.clouddriver.v1.SelfCheck
-	(*GetStatusResponse)(nil),               // 47: fairlead.clouddriver.v1.GetStatusResponse
-	(*Health_Notice)(nil),                   // 48: fairlead.clouddriver.v1.Health.Notice
-	(*Health_CacheRow)(nil),                 // 49: fairlead.clouddriver.v1.Health.CacheRow
-	(*RolloutRequest_Command)(nil),          // 50: fairlead.clouddriver.v1.RolloutRequest.Command
-	(*RolloutRequest_Plan)(nil),             // 51: fairlead.clouddriver.v1.RolloutRequest.Plan
-	(*RolloutResponse_PlanRequest)(nil),     // 52: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	(*RolloutResponse_Result)(nil),          // 53: fairlead.clouddriver.v1.RolloutResponse.Result
-	(*RolloutResponse_Section)(nil),         // 54: fairlead.clouddriver.v1.RolloutResponse.Section
-	(*RolloutResponse_Output)(nil),          // 55: fairlead.clouddriver.v1.RolloutResponse.Output
-	(*SyncTasksResponse_Claim)(nil),         // 56: fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	(*ListOverdueStagesResponse_Stage)(nil), // 57: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	nil,                                     // 58: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	nil,                                     // 59: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	nil,                                     // 60: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*structpb.Struct)(nil),                 // 61: google.protobuf.Struct
-	(*GetDeckViewResponse)(nil),             // 62: fairlead.clouddriver.v1.GetDeckViewResponse
+	(ReadPath)(0),                           // 0: fairlead.clouddriver.v1.ReadPath
+	(UserAccess_Source)(0),                  // 1: fairlead.clouddriver.v1.UserAccess.Source
+	(Health_State)(0),                       // 2: fairlead.clouddriver.v1.Health.State
+	(*ExecuteRequest)(nil),                  // 3: fairlead.clouddriver.v1.ExecuteRequest
+	(*UserAccess)(nil),                      // 4: fairlead.clouddriver.v1.UserAccess
+	(*HealthCheck)(nil),                     // 5: fairlead.clouddriver.v1.HealthCheck
+	(*Health)(nil),                          // 6: fairlead.clouddriver.v1.Health
+	(*RolloutLink)(nil),                     // 7: fairlead.clouddriver.v1.RolloutLink
+	(*ValidateManifestsRequest)(nil),        // 8: fairlead.clouddriver.v1.ValidateManifestsRequest
+	(*ValidateManifestsResponse)(nil),       // 9: fairlead.clouddriver.v1.ValidateManifestsResponse
+	(*Planning)(nil),                        // 10: fairlead.clouddriver.v1.Planning
+	(*ExecuteResponse)(nil),                 // 11: fairlead.clouddriver.v1.ExecuteResponse
+	(*Exit)(nil),                            // 12: fairlead.clouddriver.v1.Exit
+	(*RolloutRequest)(nil),                  // 13: fairlead.clouddriver.v1.RolloutRequest
+	(*RolloutResponse)(nil),                 // 14: fairlead.clouddriver.v1.RolloutResponse
+	(*SaveTaskRequest)(nil),                 // 15: fairlead.clouddriver.v1.SaveTaskRequest
+	(*SaveTaskResponse)(nil),                // 16: fairlead.clouddriver.v1.SaveTaskResponse
+	(*SyncTasksRequest)(nil),                // 17: fairlead.clouddriver.v1.SyncTasksRequest
+	(*SyncTasksResponse)(nil),               // 18: fairlead.clouddriver.v1.SyncTasksResponse
+	(*AbandonRolloutRequest)(nil),           // 19: fairlead.clouddriver.v1.AbandonRolloutRequest
+	(*AbandonRolloutResponse)(nil),          // 20: fairlead.clouddriver.v1.AbandonRolloutResponse
+	(*ReportTaskPollsRequest)(nil),          // 21: fairlead.clouddriver.v1.ReportTaskPollsRequest
+	(*ReportTaskPollsResponse)(nil),         // 22: fairlead.clouddriver.v1.ReportTaskPollsResponse
+	(*ListOverdueStagesRequest)(nil),        // 23: fairlead.clouddriver.v1.ListOverdueStagesRequest
+	(*ListOverdueStagesResponse)(nil),       // 24: fairlead.clouddriver.v1.ListOverdueStagesResponse
+	(*ReportStageRequest)(nil),              // 25: fairlead.clouddriver.v1.ReportStageRequest
+	(*ReportStageResponse)(nil),             // 26: fairlead.clouddriver.v1.ReportStageResponse
+	(*GetDeckViewRequest)(nil),              // 27: fairlead.clouddriver.v1.GetDeckViewRequest
+	(*WatchAccountsRequest)(nil),            // 28: fairlead.clouddriver.v1.WatchAccountsRequest
+	(*WatchAccountsResponse)(nil),           // 29: fairlead.clouddriver.v1.WatchAccountsResponse
+	(*CustomKindSet)(nil),                   // 30: fairlead.clouddriver.v1.CustomKindSet
+	(*Capture)(nil),                         // 31: fairlead.clouddriver.v1.Capture
+	(*NoticeAccountRequest)(nil),            // 32: fairlead.clouddriver.v1.NoticeAccountRequest
+	(*NoticeAccountResponse)(nil),           // 33: fairlead.clouddriver.v1.NoticeAccountResponse
+	(*ReportAccountsRequest)(nil),           // 34: fairlead.clouddriver.v1.ReportAccountsRequest
+	(*Credentials)(nil),                     // 35: fairlead.clouddriver.v1.Credentials
+	(*ReportAccountsResponse)(nil),          // 36: fairlead.clouddriver.v1.ReportAccountsResponse
+	(*MissingFiles)(nil),                    // 37: fairlead.clouddriver.v1.MissingFiles
+	(*ReportBuiltInAccountsRequest)(nil),    // 38: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	(*BuiltInAccount)(nil),                  // 39: fairlead.clouddriver.v1.BuiltInAccount
+	(*ReportBuiltInAccountsResponse)(nil),   // 40: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	(*HoldNewAccountsRequest)(nil),          // 41: fairlead.clouddriver.v1.HoldNewAccountsRequest
+	(*HoldNewAccountsResponse)(nil),         // 42: fairlead.clouddriver.v1.HoldNewAccountsResponse
+	(*Account)(nil),                         // 43: fairlead.clouddriver.v1.Account
+	(*GetStatusRequest)(nil),                // 44: fairlead.clouddriver.v1.GetStatusRequest
+	(*CacheProbe)(nil),                      // 45: fairlead.clouddriver.v1.CacheProbe
+	(*CacheProbeResult)(nil),                // 46: fairlead.clouddriver.v1.CacheProbeResult
+	(*SelfCheck)(nil),                       // 47: fairlead.clouddriver.v1.SelfCheck
+	(*GetStatusResponse)(nil),               // 48: fairlead.clouddriver.v1.GetStatusResponse
+	(*Health_Notice)(nil),                   // 49: fairlead.clouddriver.v1.Health.Notice
+	(*Health_CacheRow)(nil),                 // 50: fairlead.clouddriver.v1.Health.CacheRow
+	(*RolloutRequest_Command)(nil),          // 51: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),             // 52: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil),     // 53: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Result)(nil),          // 54: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Section)(nil),         // 55: fairlead.clouddriver.v1.RolloutResponse.Section
+	(*RolloutResponse_Output)(nil),          // 56: fairlead.clouddriver.v1.RolloutResponse.Output
+	(*SyncTasksResponse_Claim)(nil),         // 57: fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	(*ListOverdueStagesResponse_Stage)(nil), // 58: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	nil,                                     // 59: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	nil,                                     // 60: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	nil,                                     // 61: fairlead.clouddriver.v1.Credentials.FilesEntry
+	(*structpb.Struct)(nil),                 // 62: google.protobuf.Struct
+	(*GetDeckViewResponse)(nil),             // 63: fairlead.clouddriver.v1.GetDeckViewResponse
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
-	9,  // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
-	4,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
-	3,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	0,  // 3: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
-	1,  // 4: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
-	48, // 5: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
-	49, // 6: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
-	6,  // 7: fairlead.clouddriver.v1.Health.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	61, // 8: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
-	11, // 9: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
-	5,  // 10: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
-	50, // 11: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
-	51, // 12: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
-	3,  // 13: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	57, // 14: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	52, // 15: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	53, // 16: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
-	56, // 17: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	57, // 18: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	3,  // 19: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	42, // 20: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	30, // 21: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	58, // 22: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	59, // 23: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	61, // 24: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
-	34, // 25: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	60, // 26: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
-	36, // 27: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
-	38, // 28: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
-	61, // 29: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
-	42, // 30: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	61, // 31: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
-	46, // 32: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
-	45, // 33: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
-	44, // 34: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
-	55, // 35: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
-	54, // 36: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
-	6,  // 37: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	29, // 38: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
-	2,  // 39: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	12, // 40: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
-	14, // 41: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
-	16, // 42: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
-	18, // 43: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
-	7,  // 44: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
-	20, // 45: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
-	22, // 46: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
-	24, // 47: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
-	26, // 48: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
-	27, // 49: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	40, // 50: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	31, // 51: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	33, // 52: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	37, // 53: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	43, // 54: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	10, // 55: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	13, // 56: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
-	15, // 57: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
-	17, // 58: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
-	19, // 59: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
-	8,  // 60: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
-	21, // 61: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
-	23, // 62: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
-	25, // 63: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
-	62, // 64: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
-	28, // 65: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	41, // 66: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	32, // 67: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	35, // 68: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	39, // 69: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	47, // 70: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	55, // [55:71] is the sub-list for method output_type
-	39, // [39:55] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	10, // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
+	5,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
+	4,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	1,  // 3: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
+	2,  // 4: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
+	49, // 5: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
+	50, // 6: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
+	7,  // 7: fairlead.clouddriver.v1.Health.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	62, // 8: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
+	12, // 9: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
+	6,  // 10: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
+	51, // 11: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	52, // 12: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	4,  // 13: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	58, // 14: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	53, // 15: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	54, // 16: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	57, // 17: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	58, // 18: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	4,  // 19: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	43, // 20: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	31, // 21: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
+	59, // 22: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	60, // 23: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	62, // 24: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	35, // 25: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
+	61, // 26: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	37, // 27: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
+	39, // 28: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
+	62, // 29: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
+	43, // 30: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	62, // 31: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	47, // 32: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
+	46, // 33: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
+	0,  // 34: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
+	45, // 35: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
+	56, // 36: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	55, // 37: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
+	7,  // 38: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	30, // 39: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
+	3,  // 40: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	13, // 41: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	15, // 42: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
+	17, // 43: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
+	19, // 44: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
+	8,  // 45: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
+	21, // 46: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	23, // 47: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
+	25, // 48: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
+	27, // 49: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
+	28, // 50: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	41, // 51: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	32, // 52: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	34, // 53: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	38, // 54: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	44, // 55: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	11, // 56: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	14, // 57: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	16, // 58: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
+	18, // 59: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
+	20, // 60: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
+	9,  // 61: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
+	22, // 62: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	24, // 63: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
+	26, // 64: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
+	63, // 65: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
+	29, // 66: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	42, // 67: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	33, // 68: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	36, // 69: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	40, // 70: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	48, // 71: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	56, // [56:72] is the sub-list for method output_type
+	40, // [40:56] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -4509,7 +4602,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   1,

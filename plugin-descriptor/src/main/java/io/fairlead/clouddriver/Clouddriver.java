@@ -9,6 +9,7 @@ import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinitionSource;
 import com.netflix.spinnaker.credentials.definition.CredentialsParser;
 import com.netflix.spinnaker.kork.plugins.api.spring.PrivilegedSpringPlugin;
+import io.fairlead.clouddriver.reads.CacheDatabase;
 import java.lang.reflect.Constructor;
 import java.lang.reflect.Field;
 import java.lang.reflect.InvocationTargetException;
@@ -25,6 +26,8 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jooq.DSLContext;
+import org.jooq.SQLDialect;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.core.ResolvableType;
 import org.springframework.util.ClassUtils;
@@ -41,9 +44,10 @@ import org.springframework.util.ReflectionUtils;
  *          clouddriver  JobExecutor, JobRequest, JobResult, JobExecutionException, ReaderConsumer, AtomicOperation,
  *                       OperationEvent, Task, Status, TaskRepository, JobProvider, JobStatus, JobState
  *          cats         Provider, ProviderRegistry, ProviderCache, Agent, CachingAgent, AgentDataType, AgentExecution,
- *                       CacheResult, CacheData
+ *                       CacheResult, CacheData, Cache
  *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment, ProxyFactory
- *          others       Jackson's ObjectMapper, slf4j with its MDC, jOOQ's DSLContext and execute listeners, OkHttp
+ *          others       Jackson's ObjectMapper, slf4j with its MDC, jOOQ's DSLContext and execute listeners, OkHttp,
+ *                       Caffeine
  * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its
  *                       ManagedAccount (created by Jackson; getPermissions, getRequiredGroupMembership),
  *                       KubernetesNamedAccountCredentials (created with
@@ -67,7 +71,11 @@ import org.springframework.util.ReflectionUtils;
  *                       AtomicOperationConverter (convertOperation), ManifestController (its field manifestProvider,
  *                       and its getManifest), KubernetesManifestContainer (builder, getEvents, getMoniker), Moniker
  *                       (setApp), Manifest.Status (unavailable), SearchController (its field searchProviders),
- *                       SearchProvider (search), SearchResultSet (its accessors)
+ *                       SearchProvider (search), SearchResultSet (its accessors), KubernetesCacheUtils (its field
+ *                       cache), the Kubernetes view providers (the methods that FastReads lists) and their models
+ *                       (getAccount)
+ *          cats         SqlProviderCache (its field backingStore), SqlCache (its fields jooq and sqlNames), SqlNames
+ *                       (resourceTableName, relTableName)
  *          Fiat         FiatStatus (isEnabled), FiatPermissionEvaluator (getPermission), UserPermission.View (isAdmin,
  *                       isLegacyFallback, getRoles), Role.View (getName)
  *          Kubernetes   V1Job (getStatus, setStatus), V1JobStatus (setSucceeded, addConditionsItem), V1JobCondition
@@ -101,6 +109,12 @@ final class Clouddriver {
   static final String MANIFEST_CONTROLLER = KUBERNETES + "controllers.ManifestController";
   static final String MANIFEST_PROVIDER = KUBERNETES + "caching.view.provider.KubernetesManifestProvider";
   static final String MANIFEST_CONTAINER = KUBERNETES + "caching.view.model.KubernetesManifestContainer";
+  private static final String VIEWS = KUBERNETES + "caching.view.provider.Kubernetes";
+  static final String CACHE_UTILS = VIEWS + "CacheUtils";
+  static final Set<String> VIEW_PROVIDERS = Set.of(VIEWS + "ApplicationProvider", VIEWS + "ClusterProvider",
+      VIEWS + "LoadBalancerProvider", VIEWS + "SecurityGroupProvider", VIEWS + "ServerGroupManagerProvider");
+  /** Users can disable this provider. */
+  static final String SEARCH_PROVIDER = VIEWS + "SearchProvider";
   static final String FIAT_STATUS = "com.netflix.spinnaker.fiat.shared.FiatStatus";
   static final String FIAT_EVALUATOR = "com.netflix.spinnaker.fiat.shared.FiatPermissionEvaluator";
   static final String JOB_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.JobController";
@@ -359,6 +373,28 @@ final class Clouddriver {
   boolean hasCacheRow(String type, String id) {
     return !beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME)
         .existingIdentifiers(type, new ArrayList<>(List.of(id))).isEmpty();
+  }
+
+  /** Returns the database of the SQL cache. */
+  CacheDatabase cacheDatabase() {
+    Object cache = readField(beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME), "backingStore");
+    Object names = readField(cache, "sqlNames");
+    Method rowTable = ClassUtils.getMethod(names.getClass(), "resourceTableName", String.class);
+    Method linkTable = ClassUtils.getMethod(names.getClass(), "relTableName", String.class);
+    DSLContext jooq = (DSLContext) readField(cache, "jooq");
+    return new CacheDatabase(jooq.configuration().connectionProvider(),
+        jooq.configuration().dialect().family() == SQLDialect.POSTGRES,
+        type -> (String) ReflectionUtils.invokeMethod(rowTable, names, type),
+        type -> (String) ReflectionUtils.invokeMethod(linkTable, names, type));
+  }
+
+  private static Object readField(Object target, String name) {
+    Field field = ReflectionUtils.findField(target.getClass(), name);
+    if (field == null) {
+      throw new IllegalStateException(target.getClass().getName() + " has no field " + name);
+    }
+    ReflectionUtils.makeAccessible(field);
+    return ReflectionUtils.getField(field, target);
   }
 
   /** Returns the application of a cached Kubernetes resource, or null if the resource is not cached. */

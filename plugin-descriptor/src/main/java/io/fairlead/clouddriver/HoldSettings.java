@@ -34,19 +34,9 @@ final class HoldSettings {
 
   static HoldSettings read(Environment env) {
     Duration timeout = readTimeout(env);
-    return new HoldSettings(readEnabled(env), timeout, env.containsProperty(PREFIX + "timeout") ? timeout : MAX_TIMEOUT,
+    return new HoldSettings(Settings.readBoolean(env, PREFIX + "enabled"), timeout,
+        env.containsProperty(PREFIX + "timeout") ? timeout : MAX_TIMEOUT,
         (int) Settings.readPositiveLong(env, PREFIX + "max-concurrent", DEFAULT_CONCURRENT, MAX_CONCURRENT));
-  }
-
-  private static boolean readEnabled(Environment env) {
-    String value = env.getProperty(PREFIX + "enabled", "true").trim();
-    if (value.equalsIgnoreCase("false")) {
-      return false;
-    }
-    if (!value.equalsIgnoreCase("true")) {
-      log.error("Fairlead: {}enabled is \"{}\" but must be true or false; using true", PREFIX, value);
-    }
-    return true;
   }
 
   private static Duration readTimeout(Environment env) {

@@ -37,6 +37,9 @@ final class Hooks implements BeanPostProcessor {
   private final OperationInputs inputs = new OperationInputs(account -> accounts().isGroup(account));
   private final SelfCheck selfCheck = new SelfCheck();
   private final CacheProbe cacheProbe = new CacheProbe();
+  private final ReadInterceptor reads = new ReadInterceptor(Clouddriver.CACHE_UTILS, Clouddriver.VIEW_PROVIDERS,
+      System::currentTimeMillis, selfCheck::setReadPath);
+  private final boolean usesFastReads;
   private final Predicate<String> isAgentAccount = account -> accounts().contains(account);
   private final UserAccess userAccess = new UserAccess(account -> accounts().isGroup(account));
   private final Set<String> missingControllers = ConcurrentHashMap.newKeySet();
@@ -49,6 +52,7 @@ final class Hooks implements BeanPostProcessor {
     Environment environment = beans.getBean(Environment.class);
     this.settings = Settings.read(environment);
     this.selfCheck.setCache(Preconditions.findCache(environment));
+    this.usesFastReads = Settings.readBoolean(environment, Settings.PREFIX + "fastReads") && selfCheck.usesSqlCache();
     this.bridge = new BridgeClient(settings);
     this.kinds = createAccountKinds();
     this.leases = new TaskLeases(bridge);
@@ -84,6 +88,14 @@ final class Hooks implements BeanPostProcessor {
       // Lookups start after Clouddriver has created all beans, so that they cannot interfere with its startup.
       registerBean("fairleadCacheProbe", SmartInitializingSingleton.class,
           () -> () -> cacheProbe.enable(clouddriver::hasCacheRow));
+    }
+    if (usesFastReads) {
+      registerBean("fairleadReads", ReadInterceptor.class, () -> reads);
+      registerBean("fairleadReadsStarter", SmartInitializingSingleton.class,
+          () -> () -> reads.start(clouddriver::cacheDatabase, () -> accounts().snapshot().accounts.keySet(),
+              ReadInterceptor.CHECK_INTERVAL));
+    } else if (selfCheck.usesSqlCache()) {
+      selfCheck.setReadPath(ReadInterceptor.ReadPath.DISABLED, "");
     }
     // Add the post-processor directly, not as a bean, so that it sees every bean.
     beans.addBeanPostProcessor(this);
@@ -132,8 +144,8 @@ final class Hooks implements BeanPostProcessor {
         selfCheck.addWarning("the plugin cannot extend " + type + ", so rollouts fail when Clouddriver restarts");
       } else if (type.equals(Clouddriver.MANIFEST_CONTROLLER)) {
         propagateUser(bean, "requestQueue");
-        new StatusInterceptor(limiter, isAgentAccount)
-            .installForManifests(bean, new DeckStatus(clouddriver::cachedApplication));
+        new StatusInterceptor(limiter, isAgentAccount).installForManifests(bean,
+            new DeckStatus((kind, id) -> reads.isTableMissing(kind) ? null : clouddriver.cachedApplication(kind, id)));
         if (!new DeckViews(bridge, userAccess).install(bean)) {
           selfCheck.addWarning("the plugin cannot extend " + type + ", so Deck shows no rollouts or banners");
         }
@@ -174,7 +186,10 @@ final class Hooks implements BeanPostProcessor {
       if (Clouddriver.isLoader(bean)) {
         return new SerialLoader<>((AbstractCredentialsLoader<?>) bean, accounts());
       }
-      return Clouddriver.isRepository(bean) ? beans.getBean(AccountStorageProxy.class).wrap(bean) : bean;
+      if (Clouddriver.isRepository(bean)) {
+        return beans.getBean(AccountStorageProxy.class).wrap(bean);
+      }
+      return usesFastReads ? reads.wrap(bean) : bean;
     });
   }
 

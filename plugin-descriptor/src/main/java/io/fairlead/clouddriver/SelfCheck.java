@@ -41,6 +41,7 @@ final class SelfCheck {
   private volatile Boolean mysqlOnlySyntax;
   /** This is null until the plugin has tried to reach Orca. */
   private volatile String orcaError;
+  private volatile Map<String, String> readPath = Map.of();
 
   /** Reports whether a command belongs to the check, and records that it has reached the executor. */
   static boolean intercept(List<String> command) {
@@ -104,6 +105,11 @@ final class SelfCheck {
     this.orcaError = orcaError;
   }
 
+  /** Records which code reads cached views, and why fast reads do not. */
+  void setReadPath(ReadInterceptor.ReadPath path, String reason) {
+    readPath = Map.of("readPath", "READ_PATH_" + path, "readPathError", reason);
+  }
+
   boolean usesSqlCache() {
     return cache.equals(Preconditions.SQL_CACHE);
   }
@@ -122,6 +128,7 @@ final class SelfCheck {
     Map<String, Object> result = new HashMap<>(
         Map.of("commandsVerified", commandsVerified, "error", Objects.toString(error, ""), "warnings", warnings(),
             "cache", cache, "fiatEnabled", fiatEnabled));
+    result.putAll(readPath);
     if (mysqlOnlySyntax != null) {
       result.put("mysqlOnlySyntax", mysqlOnlySyntax);
     }

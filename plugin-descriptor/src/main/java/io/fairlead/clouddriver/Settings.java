@@ -19,7 +19,7 @@ import org.springframework.core.env.PropertySource;
 final class Settings {
   static final String PREFIX = "spinnaker.extensibility.plugins.Fairlead.Bridge.config.";
   private static final List<String> KEYS = List.of("bridge", "secretFile", "certificateFile", "keyFile", "caFile",
-      "stateDir", "startTimeoutSeconds", "holds.enabled", "holds.timeout", "holds.max-concurrent");
+      "stateDir", "startTimeoutSeconds", "fastReads", "holds.enabled", "holds.timeout", "holds.max-concurrent");
   private static final String DEFAULT_BRIDGE = "http://127.0.0.1:9092";
   private static final Logger log = LoggerFactory.getLogger(Settings.class);
 
@@ -105,6 +105,18 @@ final class Settings {
 
   private static boolean isLoopback(String host) {
     return host.equalsIgnoreCase("localhost") || host.matches("127(\\.\\d{1,3}){3}") || host.equals("[::1]");
+  }
+
+  /** Reads a boolean whose default is true. */
+  static boolean readBoolean(Environment env, String key) {
+    String value = env.getProperty(key, "true").trim();
+    if (value.equalsIgnoreCase("false")) {
+      return false;
+    }
+    if (!value.equalsIgnoreCase("true")) {
+      log.error("Fairlead: {} is \"{}\" but must be true or false; using true", key, value);
+    }
+    return true;
   }
 
   /** Reads a positive integer. {@code max} keeps durations in nanoseconds from overflowing a long. */

@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver;
 
 import java.util.function.BiFunction;
+import java.util.function.Predicate;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.springframework.aop.framework.ProxyFactory;
 
@@ -15,10 +16,20 @@ final class Subclasses {
 
   /** Returns a proxy in which an interceptor handles the calls of one method. */
   static Object around(Object target, String method, Interceptor interceptor) {
+    return create(target, call -> call.getMethod().getName().equals(method)
+        ? interceptor.intercept(call.getArguments(), call::proceed) : call.proceed());
+  }
+
+  /** Returns a proxy in which a handler replaces the methods whose names match. */
+  static Object replaceMethods(Object target, Predicate<String> names, Proxies.Handler handler) {
+    return create(target, call -> names.test(call.getMethod().getName())
+        ? handler.handle(call.getMethod(), call.getArguments()) : call.proceed());
+  }
+
+  private static Object create(Object target, MethodInterceptor interceptor) {
     ProxyFactory factory = new ProxyFactory(target);
     factory.setProxyTargetClass(true);
-    factory.addAdvice((MethodInterceptor) call -> call.getMethod().getName().equals(method)
-        ? interceptor.intercept(call.getArguments(), call::proceed) : call.proceed());
+    factory.addAdvice(interceptor);
     return factory.getProxy(target.getClass().getClassLoader());
   }
 

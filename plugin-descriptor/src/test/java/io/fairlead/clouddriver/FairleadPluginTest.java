@@ -36,6 +36,7 @@ class FairleadPluginTest {
   /** Matches the classes that only the hooks for Jobs, polls and the order of tasks, and the Orca client use. */
   static final Pattern OPTIONAL = Pattern.compile(
       "com\\.netflix\\.spinnaker\\.clouddriver\\.model\\.Job.*|org\\.(aopalliance|jooq|springframework\\.aop)\\..*"
+          + "|com\\.github\\.benmanes\\.caffeine\\..*|com\\.netflix\\.spinnaker\\.cats\\.cache\\.Cache"
           + "|okhttp3\\..*|com\\.fasterxml\\.jackson\\..*\\.(JsonProperty|JsonProcessingException)");
 
   /** Starts the plugin in a Clouddriver that lacks the hidden classes, and returns Clouddriver's beans. */

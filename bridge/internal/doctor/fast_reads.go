@@ -1,0 +1,43 @@
+package doctor
+
+import (
+	"context"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+)
+
+// fastReadChecks returns the check that shows which code reads cached views.
+func fastReadChecks() []check {
+	const fallback = "Clouddriver reads cached views with its own, slower code: "
+	return []check{{
+		name:           "fast-reads",
+		successMessage: "Clouddriver reads cached views with the plugin's fast reads",
+		skipReason: func(env *checkInput) string {
+			switch {
+			case env.Plugin == nil:
+				return requiresBridge
+			case env.Plugin.SelfCheck.GetReadPath() == clouddriverv1.ReadPath_READ_PATH_DISABLED:
+				return fallback + "the plugin's setting fastReads is false"
+			case env.Plugin.SelfCheck.GetReadPath() == clouddriverv1.ReadPath_READ_PATH_UNSPECIFIED:
+				return "no plugin has reported fast reads; they need the SQL cache and plugin 0.5.0 or later"
+			}
+			return ""
+		},
+		run: func(_ context.Context, env *checkInput) []Finding {
+			var fix string
+			switch env.Plugin.SelfCheck.GetReadPath() {
+			case clouddriverv1.ReadPath_READ_PATH_FAST:
+				return nil
+			case clouddriverv1.ReadPath_READ_PATH_UNSUPPORTED:
+				fix = unsupportedReleaseFix
+			case clouddriverv1.ReadPath_READ_PATH_UNAVAILABLE:
+				fix = "check that Clouddriver can reach the bridge's database, and grant its user SELECT on " +
+					"fairlead_cache_revision and fairlead_fence"
+			default:
+				fix = `search Clouddriver's log for "fast read failed"`
+			}
+			return warningFinding(reasoncode.Degraded, fallback+env.Plugin.SelfCheck.GetReadPathError(), fix)
+		},
+	}}
+}

@@ -1,0 +1,32 @@
+package doctor
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+)
+
+func TestFastReads_NamesTheActivePath(t *testing.T) {
+	for _, c := range []struct {
+		path      clouddriverv1.ReadPath
+		level     Level
+		text, fix string
+	}{
+		{clouddriverv1.ReadPath_READ_PATH_UNSPECIFIED, Skipped, "no plugin has reported", ""},
+		{clouddriverv1.ReadPath_READ_PATH_FAST, OK, "with the plugin's fast reads", ""},
+		{clouddriverv1.ReadPath_READ_PATH_DISABLED, Skipped, "fastReads is false", ""},
+		{clouddriverv1.ReadPath_READ_PATH_UNSUPPORTED, Warning, "slower code: the cause", "upgrade Fairlead"},
+		{clouddriverv1.ReadPath_READ_PATH_UNAVAILABLE, Warning, "slower code: the cause", "SELECT"},
+		{clouddriverv1.ReadPath_READ_PATH_FAILING, Warning, "slower code: the cause", "log"},
+		{99, Warning, "slower code: the cause", "log"},
+	} {
+		findings := Run(t.Context(), &Target{
+			Plugin: &PluginStatus{SelfCheck: &clouddriverv1.SelfCheck{ReadPath: c.path, ReadPathError: "the cause"}}})
+		got := findings[slices.IndexFunc(findings, func(f Finding) bool { return f.Check == "fast-reads" })]
+		if got.Level != c.level || !strings.Contains(got.Text, c.text) || !strings.Contains(got.Fix, c.fix) {
+			t.Errorf("%s: got %+v, want %+v", c.path, got, c)
+		}
+	}
+}

@@ -1,0 +1,162 @@
+package io.fairlead.clouddriver;
+
+import com.netflix.spinnaker.cats.cache.Cache;
+import io.fairlead.clouddriver.reads.CacheDatabase;
+import io.fairlead.clouddriver.reads.FastReads;
+import java.lang.reflect.Field;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.ConcurrentSkipListSet;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
+import java.util.function.LongSupplier;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import org.springframework.util.ReflectionUtils;
+
+/** Routes Clouddriver's Kubernetes views to {@link FastReads}, and back to Clouddriver's code whenever those fail. */
+final class ReadInterceptor implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(ReadInterceptor.class);
+  static final Duration CHECK_INTERVAL = Duration.ofSeconds(5);
+  /** How long a failed read is reported. At most one failure is logged in that time. */
+  private static final Duration FAILURE_TTL = Duration.ofMinutes(1);
+
+  /** The values of the protocol's {@code ReadPath}. */
+  enum ReadPath { FAST, DISABLED, UNSUPPORTED, UNAVAILABLE, FAILING }
+
+  private final String cacheUtilsClass;
+  private final Set<String> providerClasses;
+  private final LongSupplier clockMillis;
+  private final BiConsumer<ReadPath, String> reporter;
+  private final Set<String> missingBeans = new ConcurrentSkipListSet<>();
+  private final ScheduledExecutorService checker = Executors.newSingleThreadScheduledExecutor(task -> {
+    Thread thread = new Thread(task, "fairlead-fast-reads");
+    thread.setDaemon(true);
+    return thread;
+  });
+  private volatile Object cacheUtils;
+  /** This is null until Clouddriver has started, and in an unsupported release. */
+  private volatile FastReads reads;
+  private volatile boolean isAvailable;
+  private ReadPath reportedPath;
+  private String failure;
+  private long failedAtMillis;
+
+  ReadInterceptor(String cacheUtilsClass, Set<String> providerClasses, LongSupplier clockMillis,
+      BiConsumer<ReadPath, String> reporter) {
+    this.cacheUtilsClass = cacheUtilsClass;
+    this.providerClasses = providerClasses;
+    this.clockMillis = clockMillis;
+    this.reporter = reporter;
+    missingBeans.add(cacheUtilsClass);
+    missingBeans.addAll(providerClasses);
+  }
+
+  /** Returns a proxy for a view provider, and any other bean unchanged. */
+  Object wrap(Object bean) {
+    String type = bean.getClass().getName();
+    Object result = bean;
+    if (type.equals(cacheUtilsClass)) {
+      cacheUtils = bean;
+    } else if (providerClasses.contains(type) || type.equals(Clouddriver.SEARCH_PROVIDER)) {
+      try {
+        result = Subclasses.replaceMethods(bean, FastReads::serves, (method, arguments) ->
+            callProvider(method.getName(), arguments, () -> ReflectionUtils.invokeMethod(method, bean, arguments)));
+      } catch (RuntimeException | LinkageError e) {
+        log.warn("Fairlead: cannot extend {}", type, e);
+        return bean;
+      }
+    }
+    missingBeans.remove(type);
+    return result;
+  }
+
+  /** Enables fast reads. Call it after Clouddriver has created all beans. */
+  void start(Supplier<CacheDatabase> database, Supplier<Set<String>> agentAccounts, Duration checkInterval) {
+    if (!missingBeans.isEmpty()) {
+      report(ReadPath.UNSUPPORTED, "the plugin cannot extend " + missingBeans.iterator().next());
+      return;
+    }
+    try {
+      Field field = cacheUtils.getClass().getDeclaredField("cache");
+      field.setAccessible(true);
+      Cache cache = (Cache) field.get(cacheUtils);
+      reads = new FastReads(database.get(), agentAccounts, clockMillis, cache::filterIdentifiers);
+      field.set(cacheUtils, Proxies.wrap(Cache.class, (method, arguments) ->
+          reads.callCache(method.getName(), arguments, () -> ReflectionUtils.invokeMethod(method, cache, arguments))));
+    } catch (ReflectiveOperationException | RuntimeException | LinkageError e) {
+      report(ReadPath.UNSUPPORTED, "the plugin cannot extend the SQL cache of this Clouddriver (" + e + ")");
+      return;
+    }
+    check();
+    checker.scheduleWithFixedDelay(this::check, checkInterval.toMillis(), checkInterval.toMillis(),
+        TimeUnit.MILLISECONDS);
+  }
+
+  /** Reports whether a type is known to have no table. */
+  boolean isTableMissing(String type) {
+    return reads != null && reads.isTableMissing(type);
+  }
+
+  private Object callProvider(String method, Object[] arguments, Supplier<Object> original) {
+    if (!isAvailable) {
+      return original.get();
+    }
+    try {
+      return reads.callProvider(method, Arrays.asList(arguments), original);
+    } catch (RuntimeException | LinkageError e) {
+      Object result = original.get(); // If this throws too, fast reads are not the cause.
+      recordFailure(method, e);
+      return result;
+    }
+  }
+
+  private synchronized void recordFailure(String method, Throwable cause) {
+    if (failure == null) {
+      failure = "a fast read failed in " + method + " (" + cause.getClass().getSimpleName() + ")";
+      failedAtMillis = clockMillis.getAsLong();
+      log.warn("Fairlead: {}, so Clouddriver's own code served the request", failure, cause);
+    }
+  }
+
+  private synchronized String recentFailure() {
+    if (clockMillis.getAsLong() - failedAtMillis > FAILURE_TTL.toMillis()) {
+      failure = null;
+    }
+    return failure;
+  }
+
+  /** Checks the database, and reports the active path. */
+  void check() {
+    try {
+      reads.checkDatabase();
+    } catch (RuntimeException | LinkageError e) {
+      isAvailable = false;
+      report(ReadPath.UNAVAILABLE, "cannot read cache revisions: " + e.getMessage());
+      return;
+    }
+    isAvailable = true;
+    String recent = recentFailure();
+    report(recent == null ? ReadPath.FAST : ReadPath.FAILING, Objects.toString(recent, ""));
+  }
+
+  private synchronized void report(ReadPath path, String error) {
+    if (path != reportedPath && path == ReadPath.FAST) {
+      log.info("Fairlead: fast reads are active");
+    } else if (path != reportedPath && path != ReadPath.FAILING) {
+      log.warn("Fairlead: fast reads are inactive: {}", error);
+    }
+    reportedPath = path;
+    reporter.accept(path, error);
+  }
+
+  @Override
+  public void close() {
+    checker.shutdownNow();
+  }
+}

@@ -1,0 +1,111 @@
+package io.fairlead.clouddriver.reads;
+
+import java.nio.charset.StandardCharsets;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.zip.CRC32;
+
+/**
+ * The revisions that one request has read. The bridge divides each account's rows into slots, and changes a slot's
+ * revision in the transaction that changes its rows or links. bridge/internal/cache/revision.go defines the slots.
+ */
+final class Revisions {
+  static final int CLUSTER_KEYS_SLOT = 1025, NETWORK_POLICY_KEYS_SLOT = 1026;
+  private static final int SCOPE_SLOT_COUNT = 1024, ACCOUNT_SLOT = 1024;
+  /** Limits how long a write that bypassed the bridges, such as a manual edit, can remain unseen. */
+  private static final Duration RESULT_TTL = Duration.ofMinutes(30);
+  private static final String ACCOUNTS_SQL = "SELECT f.account, f.epoch, f.tracked_epoch, r.revision"
+      + " FROM fairlead_fence f LEFT JOIN fairlead_cache_revision r ON r.account = f.account AND r.slot = ";
+
+  private final SqlSession session;
+  private final Set<String> agentAccounts;
+  private final long nowMillis;
+  /** Has only the tracked accounts. */
+  private final Map<String, Long> accountVersions = new HashMap<>();
+  private final Map<Integer, Map<String, Long>> revisionsBySlot = new HashMap<>();
+
+  Revisions(SqlSession session, Set<String> agentAccounts, long nowMillis) {
+    this.session = session;
+    this.agentAccounts = agentAccounts;
+    this.nowMillis = nowMillis;
+  }
+
+  interface AccountHandler {
+    /** An account is tracked if all its writes update revisions. Otherwise an equal version proves nothing. */
+    void handle(String account, long version, boolean isTracked);
+  }
+
+  /** Throws if Clouddriver cannot read revisions. */
+  static void checkAccess(SqlSession session) {
+    session.queryStrings(ACCOUNTS_SQL + ACCOUNT_SLOT + " LIMIT 0");
+  }
+
+  static int slotOf(String id) {
+    CRC32 checksum = new CRC32();
+    checksum.update(Ids.scope(id).getBytes(StandardCharsets.UTF_8));
+    return (int) (checksum.getValue() % SCOPE_SLOT_COUNT);
+  }
+
+  /** Reads the version of one slot for each account that a bridge has ever attached. */
+  void scanAccounts(int slot, AccountHandler handler) {
+    session.query(ACCOUNTS_SQL + slot, List.of(), row -> readAccount(row, handler));
+  }
+
+  /** Reads which of the accounts are tracked. It must precede {@link #loadSlots}. */
+  void loadAccounts(Collection<String> accounts) {
+    session.queryIn(ACCOUNTS_SQL + ACCOUNT_SLOT + " WHERE f.account IN", List.of(), accounts,
+        row -> readAccount(row, (account, version, isTracked) -> {
+          if (isTracked) {
+            accountVersions.put(account, version);
+          }
+        }));
+  }
+
+  private void readAccount(ResultSet row, AccountHandler handler) throws SQLException {
+    String account = row.getString(1);
+    String epoch = row.getString(2);
+    // Each account has its own offset, so that the results of a fleet do not expire together.
+    long period = (nowMillis + mix(0, account.hashCode()) % RESULT_TTL.toMillis()) / RESULT_TTL.toMillis();
+    handler.handle(account, mix(mix(mix(0, period), Long.parseUnsignedLong(epoch)), row.getLong(4)),
+        epoch.equals(row.getString(3)) && agentAccounts.contains(account));
+  }
+
+  /** Reads the revisions of each account's slots. The first read of a slot counts, because rows follow it. */
+  void loadSlots(Map<String, Set<Integer>> slotsByAccount) {
+    Map<Integer, List<String>> unread = new HashMap<>();
+    slotsByAccount.forEach((account, slots) -> slots.forEach(slot -> {
+      if (isTracked(account)
+          && revisionsBySlot.computeIfAbsent(slot, key -> new HashMap<>()).putIfAbsent(account, 0L) == null) {
+        unread.computeIfAbsent(slot, key -> new ArrayList<>()).add(account);
+      }
+    }));
+    unread.forEach((slot, accounts) -> session.queryIn(
+        "SELECT account, revision FROM fairlead_cache_revision WHERE slot = " + slot + " AND account IN", List.of(),
+        accounts, row -> revisionsBySlot.get(slot).put(row.getString(1), row.getLong(2))));
+  }
+
+  boolean isTracked(String account) {
+    return accountVersions.containsKey(account);
+  }
+
+  /** Returns a value that changes with the rows in the loaded slots of a tracked account. */
+  long versionOf(String account, Set<Integer> slots) {
+    long version = accountVersions.get(account);
+    for (int slot : slots) {
+      version += mix(mix(0, slot), revisionsBySlot.get(slot).get(account));
+    }
+    return version;
+  }
+
+  private static long mix(long hash, long value) {
+    return new SplittableRandom(hash ^ value).nextLong();
+  }
+}

@@ -1,0 +1,125 @@
+package io.fairlead.clouddriver.reads;
+
+import com.fasterxml.jackson.databind.ObjectMapper;
+import com.netflix.spinnaker.cats.cache.CacheData;
+import java.io.IOException;
+import java.util.AbstractMap;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+
+/**
+ * Rows of one type, merged with their links as in Clouddriver's SqlCache. Links are read when a provider first asks
+ * for one, for the whole batch. An application links to resources in the whole fleet, so its links are read by type.
+ */
+final class RowBatch {
+  private static final ObjectMapper JSON = new ObjectMapper();
+
+  private final SqlSession session;
+  private final String type;
+  private final Map<String, Row> rows = new LinkedHashMap<>();
+  private final Set<String> loadedLinkTypes = new HashSet<>();
+
+  RowBatch(SqlSession session, String type, Collection<String> ids) {
+    this.session = session;
+    this.type = type;
+    if (ids.isEmpty() || !session.hasTable(type)) {
+      return;
+    }
+    Set<String> applicationBodies = new HashSet<>(); // All agent accounts store the same body.
+    session.queryIn("SELECT body FROM " + session.database.rowTable(type) + " WHERE id IN", List.of(), ids, row -> {
+      String body = row.getString(1);
+      if (!type.equals(Ids.APPLICATIONS) || applicationBodies.add(body)) {
+        addBody(body);
+      }
+    });
+  }
+
+  Collection<CacheData> rows() {
+    return Collections.unmodifiableCollection(rows.values());
+  }
+
+  /** Adds the IDs of a type that the rows are already known to refer to. */
+  void collectRelated(String relatedType, Set<String> ids) {
+    rows.values().forEach(row -> ids.addAll(row.related.getOrDefault(relatedType, List.of())));
+  }
+
+  @SuppressWarnings("unchecked")
+  private void addBody(String text) {
+    Map<String, Object> body;
+    try {
+      body = JSON.readValue(text, Map.class);
+    } catch (IOException e) { // The cause would quote the body.
+      throw new IllegalStateException("a cached row of type " + type + " is not valid JSON");
+    }
+    Row row = rows.computeIfAbsent((String) body.get("id"), Row::new);
+    ((Map<String, Object>) body.get("attributes")).forEach(row.attributes::putIfAbsent);
+    ((Map<String, List<String>>) body.get("relationships"))
+        .forEach((key, ids) -> row.relatedOfType(key.split(":", 2)[0]).addAll(ids));
+  }
+
+  private void loadLinks(String relatedType) {
+    boolean byType = type.equals(Ids.APPLICATIONS);
+    if (loadedLinkTypes.add(byType ? relatedType : "")) {
+      String sql = "SELECT id, rel_type, rel_id FROM " + session.database.linkTable(type)
+          + (byType ? " WHERE rel_type = ? AND id IN" : " WHERE id IN");
+      session.queryIn(sql, byType ? List.of(relatedType) : List.of(), rows.keySet(), link -> {
+        Row row = rows.get(link.getString(1));
+        if (row != null) { // The collation also finds IDs that differ in case.
+          row.relatedOfType(link.getString(2)).add(link.getString(3));
+        }
+      });
+    }
+  }
+
+  private final class Row implements CacheData {
+    private final String id;
+    private final Map<String, Object> attributes = new HashMap<>();
+    private final Map<String, Collection<String>> related = new HashMap<>();
+
+    Row(String id) {
+      this.id = id;
+    }
+
+    private Collection<String> relatedOfType(String relatedType) {
+      return related.computeIfAbsent(relatedType, key -> new LinkedHashSet<>());
+    }
+
+    @Override
+    public String getId() {
+      return id;
+    }
+
+    @Override
+    public int getTtlSeconds() {
+      throw new UnsupportedOperationException("fast reads have no TTLs");
+    }
+
+    @Override
+    public Map<String, Object> getAttributes() {
+      return attributes;
+    }
+
+    @Override
+    public Map<String, Collection<String>> getRelationships() {
+      return new AbstractMap<>() {
+        @Override
+        public Collection<String> get(Object relatedType) {
+          loadLinks((String) relatedType);
+          return related.get(relatedType);
+        }
+
+        @Override
+        public Set<Entry<String, Collection<String>>> entrySet() {
+          throw new UnsupportedOperationException("fast reads cannot list all relationships of a row");
+        }
+      };
+    }
+  }
+}

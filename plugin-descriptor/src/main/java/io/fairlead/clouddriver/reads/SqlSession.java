@@ -1,0 +1,86 @@
+package io.fairlead.clouddriver.reads;
+
+import java.sql.Connection;
+import java.sql.PreparedStatement;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.List;
+
+/** The queries of one request. It takes a connection for its first query, and keeps it until it is closed. */
+final class SqlSession implements AutoCloseable {
+  /** MariaDB converts lists of 1,000 values to subqueries, which are slower. */
+  private static final int MAX_LIST_SIZE = 500;
+
+  final CacheDatabase database;
+  private Connection connection;
+
+  SqlSession(CacheDatabase database) {
+    this.database = database;
+  }
+
+  interface RowHandler {
+    void handle(ResultSet row) throws SQLException;
+  }
+
+  static final class QueryException extends RuntimeException {
+    final String sqlState;
+
+    QueryException(SQLException cause) {
+      super(cause.getMessage(), cause);
+      sqlState = cause.getSQLState();
+    }
+  }
+
+  void query(String sql, List<String> arguments, RowHandler handler) {
+    if (connection == null) {
+      connection = database.connections.acquire();
+    }
+    try (PreparedStatement statement = connection.prepareStatement(sql)) {
+      for (int i = 0; i < arguments.size(); i++) {
+        statement.setString(i + 1, arguments.get(i));
+      }
+      try (ResultSet rows = statement.executeQuery()) {
+        while (rows.next()) {
+          handler.handle(rows);
+        }
+      }
+    } catch (SQLException e) {
+      throw new QueryException(e);
+    }
+  }
+
+  List<String> queryStrings(String sql, String... arguments) {
+    List<String> values = new ArrayList<>();
+    query(sql, List.of(arguments), row -> values.add(row.getString(1)));
+    return values;
+  }
+
+  /** Runs a query that ends with "IN" for batches of values. The arguments precede the values. */
+  void queryIn(String sql, List<String> arguments, Collection<String> values, RowHandler handler) {
+    List<String> sorted = new ArrayList<>(values);
+    Collections.sort(sorted); // Each batch then reads adjacent pages.
+    for (int start = 0; start < sorted.size(); start += MAX_LIST_SIZE) {
+      List<String> batch = sorted.subList(start, Math.min(start + MAX_LIST_SIZE, sorted.size()));
+      List<String> all = new ArrayList<>(arguments);
+      all.addAll(batch);
+      query(sql + " (?" + ",?".repeat(batch.size() - 1) + ")", all, handler);
+    }
+  }
+
+  boolean hasTable(String type) {
+    return database.hasTable(this, type);
+  }
+
+  /** Returns the connection to the pool. A later query takes another one. */
+  @Override
+  public void close() {
+    Connection used = connection;
+    connection = null;
+    if (used != null) {
+      database.connections.release(used);
+    }
+  }
+}

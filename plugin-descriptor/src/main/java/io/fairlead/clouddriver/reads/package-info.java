@@ -1,0 +1,15 @@
+/**
+ * Fast reads: runs Clouddriver's own Kubernetes view providers, but only on the rows that have changed.
+ *
+ * <p>Invariants:
+ * <ul>
+ *   <li>Clouddriver builds every model, and its controllers authorize every response. Nothing here knows the user.
+ *   <li>A request reuses a result only after it has read the same {@link io.fairlead.clouddriver.reads.Revisions} from
+ *       the database. Revisions are read before their rows and on the same connection, so a result is never older than
+ *       the tables, even on a read replica.
+ *   <li>Nothing is reused for an account whose writer updates no revisions, such as a built-in account.
+ *   <li>A failed query throws, so that it is never kept as an empty result. Clouddriver's code then serves the request.
+ *   <li>A thread holds at most one connection, so that requests cannot deadlock on the pool.
+ * </ul>
+ */
+package io.fairlead.clouddriver.reads;

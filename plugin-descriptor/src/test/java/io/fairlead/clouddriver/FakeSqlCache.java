@@ -1,0 +1,83 @@
+package io.fairlead.clouddriver;
+
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.fairlead.clouddriver.reads.CacheDatabase;
+import java.sql.Connection;
+import java.sql.DriverManager;
+import java.sql.PreparedStatement;
+import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Semaphore;
+import java.util.function.Consumer;
+import org.jooq.ConnectionProvider;
+
+/** Clouddriver's tables in an in-memory database, behind a pool of one connection. */
+final class FakeSqlCache implements ConnectionProvider, AutoCloseable {
+  final List<String> queries = new ArrayList<>();
+  /** Runs before each query. */
+  Consumer<String> onQuery = sql -> {};
+  private final Connection connection;
+  private final Semaphore pool = new Semaphore(1);
+  private long revision;
+
+  FakeSqlCache() throws SQLException {
+    connection = DriverManager.getConnection("jdbc:h2:mem:");
+    execute("CREATE TABLE fairlead_fence (account varchar, epoch bigint, tracked_epoch bigint)");
+    execute("CREATE TABLE fairlead_cache_revision (slot int, account varchar, revision bigint)");
+    for (String type : List.of("clusters", "pod")) {
+      createTables(type);
+    }
+  }
+
+  void createTables(String type) {
+    execute("CREATE TABLE " + type + " (id varchar, application varchar, body varchar)");
+    execute("CREATE TABLE " + type + "_rel (id varchar, rel_type varchar, rel_id varchar)");
+  }
+
+  CacheDatabase database() {
+    return new CacheDatabase(this, false, type -> type, type -> type + "_rel");
+  }
+
+  void execute(String sql, Object... arguments) {
+    try (PreparedStatement statement = connection.prepareStatement(sql)) {
+      for (int i = 0; i < arguments.length; i++) {
+        statement.setObject(i + 1, arguments[i]);
+      }
+      statement.executeUpdate();
+    } catch (SQLException e) {
+      throw new IllegalStateException(e);
+    }
+  }
+
+  void putRow(String id, String indexValue, String state) {
+    execute("MERGE INTO " + id.split(":")[2] + " KEY (id) VALUES (?, ?, ?)", id, indexValue, BridgeClient.JSON
+        .valueToTree(Map.of("id", id, "attributes", Map.of("state", state), "relationships", Map.of())).toString());
+  }
+
+  void updateRevision(String account, int slot) {
+    execute("MERGE INTO fairlead_cache_revision KEY (slot, account) VALUES (?, ?, ?)", slot, account, ++revision);
+  }
+
+  @Override
+  public Connection acquire() {
+    assertTrue(pool.tryAcquire(), "a request holds two connections, or has leaked one");
+    return Proxies.wrap(Connection.class, (method, arguments) -> {
+      queries.add((String) arguments[0]);
+      onQuery.accept((String) arguments[0]);
+      return method.invoke(connection, arguments);
+    });
+  }
+
+  @Override
+  public void release(Connection released) {
+    pool.release();
+  }
+
+  @Override
+  public void close() throws SQLException {
+    connection.close();
+  }
+}
