@@ -18,6 +18,7 @@ const (
 
 // runBackfill calls Backfill periodically until ctx is done.
 func (w *Writer) runBackfill(ctx context.Context) {
+	_ = w.opts.Store.ShareRevisions(ctx) // Backfill retries it, and reports a failure.
 	for backoff.Sleep(ctx, backfillInterval) == nil {
 		if err := w.Backfill(ctx); err != nil && ctx.Err() == nil && !store.IsUnavailable(err) {
 			w.opts.Log.Warn("cannot prepare the cache for fast reads; will retry", "error", err)

@@ -222,6 +222,8 @@ func TestWriter_WithRealServer(t *testing.T) {
 		"retries writes after failover errors":                             testFailoverErrors,
 		"recovers from a failure of any statement in a transaction":        testFaultInjection,
 		"drops connections to a read-only server":                          testReadOnlyServer,
+		"updates the revisions of what it writes":                          testRevisions,
+		"indexes new rows and those of older bridges":                      testIndexValues,
 		"recreates a dropped table":                                        testDroppedTable,
 		"a full queue blocks until space is available":                     testFullQueue,
 		"concurrent digests are correct":                                   testConcurrentDigests,
@@ -235,8 +237,7 @@ func TestWriter_WithRealServer(t *testing.T) {
 func TestWriter_SupportsLowercaseTableNames(t *testing.T) {
 	server := storetest.StartMySQL(t, "--lower-case-table-names=1")
 	for name, test := range map[string]func(*testing.T, *storetest.Server, *storetest.DB){"groups": testStoredGroups,
-		"removal": testRemove, "leftovers": testSweepLeftovers, "revisions": testRevisions,
-		"index values": testIndexValues} {
+		"removal": testRemove, "leftovers": testSweepLeftovers} {
 		t.Run(name, func(t *testing.T) { test(t, server, server.NewDatabase(t)) })
 	}
 }

@@ -95,7 +95,8 @@ func TestPostgres_SharesRevisionsWithReadersOfTheCache(t *testing.T) {
 	d := storetest.StartPostgres(t).NewDatabase(t)
 	b := newFixture(t, d, cache.Options{})
 	reader, outsider := d.NewPostgresUser(t, "cache_reader"), d.NewPostgresUser(t, "cache_outsider")
-	d.Exec(t, "GRANT SELECT ON cats_v1_resource_template TO cache_reader")
+	d.Exec(t, "CREATE ROLE cache_readers ROLE cache_reader")
+	d.Exec(t, "GRANT SELECT ON cats_v1_resource_template TO cache_readers")
 	must.NoError(t, b.writer.Backfill(t.Context()))
 	for dsn, wantAccess := range map[string]bool{reader: true, outsider: false} {
 		db, err := testenv.OpenDatabase(dsn)
@@ -107,4 +108,5 @@ func TestPostgres_SharesRevisionsWithReadersOfTheCache(t *testing.T) {
 		}
 		must.NoError(t, db.Close())
 	}
+	d.Exec(t, "DROP ROLE cache_reader") // A grant to the member would prevent this.
 }

@@ -118,12 +118,15 @@ func (s *Store) IndexRows(ctx context.Context, fence Fence, slot int, table stri
 	return nil
 }
 
-// postgresRevisionGrantsSQL returns the statements that let the readers of a table read revisions too.
+// postgresRevisionGrantsSQL returns the statements that let the readers of a table read revisions too. It names the
+// table's grantees instead of their members, because a user with its own grant could no longer be dropped.
 const postgresRevisionGrantsSQL = `SELECT format('GRANT SELECT ON fairlead_cache_revision TO %1$I;
- GRANT SELECT (account, epoch, tracked_epoch) ON fairlead_fence TO %1$I', r.rolname) FROM pg_roles r
- WHERE r.rolcanlogin AND has_table_privilege(r.oid, to_regclass(?), 'SELECT')
- AND NOT (has_table_privilege(r.oid, 'fairlead_cache_revision', 'SELECT')
- AND has_column_privilege(r.oid, 'fairlead_fence', 'tracked_epoch', 'SELECT'))`
+ GRANT SELECT (account, epoch, tracked_epoch) ON fairlead_fence TO %1$I', reader)
+ FROM (SELECT COALESCE(r.rolname, 'public') AS reader
+ FROM pg_class c CROSS JOIN aclexplode(COALESCE(c.relacl, acldefault('r', c.relowner))) a
+ LEFT JOIN pg_roles r ON r.oid = a.grantee WHERE c.oid = to_regclass(?) AND a.privilege_type = 'SELECT') AS readers
+ WHERE NOT (has_table_privilege(reader, 'fairlead_cache_revision', 'SELECT')
+ AND has_column_privilege(reader, 'fairlead_fence', 'tracked_epoch', 'SELECT'))`
 
 // ShareRevisions lets the users that can read Clouddriver's cache read its revisions. Only PostgreSQL needs that,
 // because MySQL's privileges usually cover the whole database.

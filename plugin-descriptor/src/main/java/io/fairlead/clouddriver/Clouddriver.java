@@ -73,7 +73,7 @@ import org.springframework.util.ReflectionUtils;
  *                       (setApp), Manifest.Status (unavailable), SearchController (its field searchProviders),
  *                       SearchProvider (search), SearchResultSet (its accessors), KubernetesCacheUtils (its field
  *                       cache), the Kubernetes view providers (the methods that FastReads lists) and their models
- *                       (getAccount)
+ *                       (getAccount), ModelObjectViewModelPostProcessor
  *          cats         SqlProviderCache (its field backingStore), SqlCache (its fields jooq and sqlNames), SqlNames
  *                       (resourceTableName, relTableName)
  *          Fiat         FiatStatus (isEnabled), FiatPermissionEvaluator (getPermission), UserPermission.View (isAdmin,
@@ -115,6 +115,8 @@ final class Clouddriver {
       VIEWS + "LoadBalancerProvider", VIEWS + "SecurityGroupProvider", VIEWS + "ServerGroupManagerProvider");
   /** Users can disable this provider. */
   static final String SEARCH_PROVIDER = VIEWS + "SearchProvider";
+  private static final String VIEW_POST_PROCESSOR =
+      "com.netflix.spinnaker.clouddriver.model.view.ModelObjectViewModelPostProcessor";
   static final String FIAT_STATUS = "com.netflix.spinnaker.fiat.shared.FiatStatus";
   static final String FIAT_EVALUATOR = "com.netflix.spinnaker.fiat.shared.FiatPermissionEvaluator";
   static final String JOB_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.JobController";
@@ -184,6 +186,13 @@ final class Clouddriver {
   static boolean isLoader(Object bean) {
     return bean instanceof AbstractCredentialsLoader
         && PROVIDER_NAME.equals(((AbstractCredentialsLoader<?>) bean).getCredentialsRepository().getType());
+  }
+
+  /** Reports whether a bean is an extension that modifies clusters or server groups before they are returned. */
+  static boolean isViewPostProcessor(Object bean) {
+    ClassLoader loader = bean.getClass().getClassLoader();
+    return ClassUtils.isPresent(VIEW_POST_PROCESSOR, loader)
+        && ClassUtils.resolveClassName(VIEW_POST_PROCESSOR, loader).isInstance(bean);
   }
 
   /** Reports whether a bean is the repository of stored accounts. */

@@ -92,7 +92,7 @@ final class Hooks implements BeanPostProcessor {
     if (usesFastReads) {
       registerBean("fairleadReads", ReadInterceptor.class, () -> reads);
       registerBean("fairleadReadsStarter", SmartInitializingSingleton.class,
-          () -> () -> reads.start(clouddriver::cacheDatabase, () -> accounts().snapshot().accounts.keySet(),
+          () -> () -> reads.start(clouddriver::cacheDatabase, () -> accounts().snapshot()::isAgentAccount,
               ReadInterceptor.CHECK_INTERVAL));
     } else if (selfCheck.usesSqlCache()) {
       selfCheck.setReadPath(ReadInterceptor.ReadPath.DISABLED, "");

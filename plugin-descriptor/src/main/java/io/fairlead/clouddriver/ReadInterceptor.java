@@ -7,6 +7,7 @@ import java.lang.reflect.Field;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.Executors;
@@ -14,6 +15,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 import java.util.function.LongSupplier;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -43,6 +45,7 @@ final class ReadInterceptor implements AutoCloseable {
   /** This is null until Clouddriver has started, and in an unsupported release. */
   private volatile FastReads reads;
   private volatile boolean isAvailable;
+  private volatile boolean hasPostProcessors;
   private ReadPath reportedPath;
   private String failure;
   private long failedAtMillis;
@@ -63,6 +66,8 @@ final class ReadInterceptor implements AutoCloseable {
     Object result = bean;
     if (type.equals(cacheUtilsClass)) {
       cacheUtils = bean;
+    } else if (Clouddriver.isViewPostProcessor(bean)) {
+      hasPostProcessors = true;
     } else if (providerClasses.contains(type) || type.equals(Clouddriver.SEARCH_PROVIDER)) {
       try {
         result = Subclasses.replaceMethods(bean, FastReads::serves, (method, arguments) ->
@@ -77,7 +82,7 @@ final class ReadInterceptor implements AutoCloseable {
   }
 
   /** Enables fast reads. Call it after Clouddriver has created all beans. */
-  void start(Supplier<CacheDatabase> database, Supplier<Set<String>> agentAccounts, Duration checkInterval) {
+  void start(Supplier<CacheDatabase> database, Supplier<Predicate<String>> agentAccounts, Duration checkInterval) {
     if (!missingBeans.isEmpty()) {
       report(ReadPath.UNSUPPORTED, "the plugin cannot extend " + missingBeans.iterator().next());
       return;
@@ -87,6 +92,9 @@ final class ReadInterceptor implements AutoCloseable {
       field.setAccessible(true);
       Cache cache = (Cache) field.get(cacheUtils);
       reads = new FastReads(database.get(), agentAccounts, clockMillis, cache::filterIdentifiers);
+      if (hasPostProcessors) {
+        reads.stopSharingServerGroups();
+      }
       field.set(cacheUtils, Proxies.wrap(Cache.class, (method, arguments) ->
           reads.callCache(method.getName(), arguments, () -> ReflectionUtils.invokeMethod(method, cache, arguments))));
     } catch (ReflectiveOperationException | RuntimeException | LinkageError e) {
@@ -133,14 +141,18 @@ final class ReadInterceptor implements AutoCloseable {
 
   /** Checks the database, and reports the active path. */
   void check() {
+    Optional<String> problem;
     try {
-      reads.checkDatabase();
+      problem = reads.checkDatabase();
     } catch (RuntimeException | LinkageError e) {
-      isAvailable = false;
-      report(ReadPath.UNAVAILABLE, "cannot read cache revisions: " + e.getMessage());
+      // A busy pool must not disable fast reads, because Clouddriver's own reads would keep it busy.
+      problem = isAvailable ? Optional.empty() : Optional.of(e.toString());
+    }
+    isAvailable = problem.isEmpty();
+    if (problem.isPresent()) {
+      report(ReadPath.UNAVAILABLE, "cannot read cache revisions: " + problem.get());
       return;
     }
-    isAvailable = true;
     String recent = recentFailure();
     report(recent == null ? ReadPath.FAST : ReadPath.FAILING, Objects.toString(recent, ""));
   }

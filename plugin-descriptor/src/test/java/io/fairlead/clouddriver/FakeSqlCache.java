@@ -1,5 +1,6 @@
 package io.fairlead.clouddriver;
 
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.fairlead.clouddriver.reads.CacheDatabase;
@@ -47,6 +48,7 @@ final class FakeSqlCache implements ConnectionProvider, AutoCloseable {
         statement.setObject(i + 1, arguments[i]);
       }
       statement.executeUpdate();
+      connection.commit();
     } catch (SQLException e) {
       throw new IllegalStateException(e);
     }
@@ -65,8 +67,11 @@ final class FakeSqlCache implements ConnectionProvider, AutoCloseable {
   public Connection acquire() {
     assertTrue(pool.tryAcquire(), "a request holds two connections, or has leaked one");
     return Proxies.wrap(Connection.class, (method, arguments) -> {
-      queries.add((String) arguments[0]);
-      onQuery.accept((String) arguments[0]);
+      if (method.getName().equals("prepareStatement")) {
+        assertFalse((Boolean) Clouddriver.call(connection, "getAutoCommit"), "a query runs outside a transaction");
+        queries.add((String) arguments[0]);
+        onQuery.accept((String) arguments[0]);
+      }
       return method.invoke(connection, arguments);
     });
   }

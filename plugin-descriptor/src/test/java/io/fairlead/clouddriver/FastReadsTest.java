@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 
 import com.netflix.spinnaker.cats.cache.Cache;
 import com.netflix.spinnaker.cats.cache.CacheData;
+import com.netflix.spinnaker.clouddriver.model.view.ServerGroupViewModelPostProcessor;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -87,7 +88,7 @@ class FastReadsTest {
     interceptor = createInterceptor();
     interceptor.wrap(utils);
     provider = (FakeProvider) interceptor.wrap(new FakeProvider());
-    interceptor.start(sql::database, () -> agentAccounts, Duration.ofDays(1));
+    interceptor.start(sql::database, () -> agentAccounts::contains, Duration.ofDays(1));
     assertEquals(ReadInterceptor.ReadPath.FAST, path);
     checkView("{a=[up], b=[up]}", "a", "b");
   }
@@ -220,6 +221,37 @@ class FastReadsTest {
   }
 
   @Test
+  void readsTheKeysOfPolledAccountsOnce() {
+    sql.execute("UPDATE fairlead_fence SET tracked_epoch = 0");
+    sql.execute("UPDATE clusters SET application = NULL");
+    checkApplications("[shop=2]", "shop=2");
+    sql.onQuery = query -> assertFalse(query.startsWith("SELECT id, application"), query);
+    checkApplications("[shop=2]");
+  }
+
+  @Test
+  void staysActiveWhileThePoolIsBusy() {
+    sql.onQuery = query -> {
+      throw new IllegalStateException("timeout");
+    };
+    interceptor.check();
+    sql.onQuery = query -> {};
+    checkView("{a=[up], b=[up]}");
+  }
+
+  @Test
+  void sharesNoServerGroupsWithAPostProcessor() {
+    try (ReadInterceptor other = createInterceptor()) {
+      other.wrap(utils);
+      other.wrap(Proxies.wrap(ServerGroupViewModelPostProcessor.class, (method, arguments) -> null));
+      provider = (FakeProvider) other.wrap(new FakeProvider());
+      other.start(sql::database, () -> agentAccounts::contains, Duration.ofDays(1));
+      checkView("{a=[up], b=[up]}", "a", "b");
+      checkView("{a=[up], b=[up]}", "a", "b");
+    }
+  }
+
+  @Test
   void leavesUnknownQueriesToClouddriver() {
     provider.search("*sh?p*");
     provider.getAll();
@@ -265,7 +297,7 @@ class FastReadsTest {
   void reportsAReleaseWithoutTheExpectedBeans() {
     try (ReadInterceptor other = createInterceptor()) {
       provider = (FakeProvider) other.wrap(new FakeProvider());
-      other.start(sql::database, Set::of, Duration.ofDays(1));
+      other.start(sql::database, () -> agentAccounts::contains, Duration.ofDays(1));
       assertEquals(ReadInterceptor.ReadPath.UNSUPPORTED, path);
       checkView("{}");
     }

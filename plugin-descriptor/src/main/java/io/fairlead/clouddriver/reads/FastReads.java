@@ -6,26 +6,30 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 
 /** Serves the calls of Clouddriver's view providers, and the reads that those providers make. */
 public final class FastReads {
   private static final long MAX_MODEL_BYTES = 384L << 20;
   private static final int HEAP_FRACTION = 8;
+  private static final String SCHEMA_OR_ACCESS_STATE_CLASS = "42";
+  private static final String LIST_SERVER_GROUPS = "getClusterDetails";
   /** The providers' methods whose models are kept, with the approximate heap for each row that they read. */
   private static final Map<String, Integer> BYTES_PER_ROW = Map.of(
-      "getClusterDetails", 2500, "getClusterSummaries", 800, "getApplicationLoadBalancers", 1000,
+      LIST_SERVER_GROUPS, 2500, "getClusterSummaries", 800, "getApplicationLoadBalancers", 1000,
       "getServerGroupManagersByApplication", 1000, "getAll", 2000);
   private static final String LIST_APPLICATIONS = "getApplications";
   /** The providers' methods that only get faster queries. */
   private static final Set<String> SEARCHES = Set.of("getApplication", "search");
 
   private final CacheDatabase database;
-  private final Supplier<Set<String>> agentAccounts;
+  private final Supplier<Predicate<String>> agentAccounts;
   private final LongSupplier clockMillis;
   private final BiFunction<String, String, Collection<String>> clouddriverSearch;
   private final KeySearch keys = new KeySearch();
@@ -33,9 +37,10 @@ public final class FastReads {
   private final ViewCache views =
       new ViewCache(Math.min(MAX_MODEL_BYTES, Runtime.getRuntime().maxMemory() / HEAP_FRACTION));
   private final ThreadLocal<RowSource> currentSource = new ThreadLocal<>();
+  private volatile boolean sharesServerGroups = true;
 
   /** clouddriverSearch is the original Cache.filterIdentifiers. */
-  public FastReads(CacheDatabase database, Supplier<Set<String>> agentAccounts, LongSupplier clockMillis,
+  public FastReads(CacheDatabase database, Supplier<Predicate<String>> agentAccounts, LongSupplier clockMillis,
       BiFunction<String, String, Collection<String>> clouddriverSearch) {
     this.database = database;
     this.agentAccounts = agentAccounts;
@@ -48,12 +53,24 @@ public final class FastReads {
     return BYTES_PER_ROW.containsKey(method) || method.equals(LIST_APPLICATIONS) || SEARCHES.contains(method);
   }
 
-  /** Throws if the database cannot serve fast reads. Call it periodically. */
-  public void checkDatabase() {
-    database.forgetTables();
+  /** Returns why Clouddriver cannot read revisions, or nothing. Throws if the failure may be transient. */
+  public Optional<String> checkDatabase() {
+    Optional<String> problem = Optional.empty();
     try (SqlSession session = new SqlSession(database)) {
       Revisions.checkAccess(session);
+    } catch (SqlSession.QueryException e) {
+      if (!String.valueOf(e.sqlState).startsWith(SCHEMA_OR_ACCESS_STATE_CLASS)) {
+        throw e;
+      }
+      problem = Optional.of(e.getMessage());
     }
+    database.forgetTables();
+    return problem;
+  }
+
+  /** Stops requests from sharing the models of server groups, because an extension may modify them for one user. */
+  public void stopSharingServerGroups() {
+    sharesServerGroups = false;
   }
 
   /** Returns the result of a provider's method. It may run the original method several times. */
@@ -67,7 +84,8 @@ public final class FastReads {
       }
     };
     try (SqlSession session = new SqlSession(database)) {
-      Revisions revisions = new Revisions(session, agentAccounts.get(), clockMillis.getAsLong());
+      boolean shares = sharesServerGroups || !method.equals(LIST_SERVER_GROUPS);
+      Revisions revisions = new Revisions(session, shares ? agentAccounts.get() : name -> false, clockMillis.getAsLong());
       if (method.equals(LIST_APPLICATIONS)) { // The provider ignores its argument.
         return applications.read(keys.listClusters(session, revisions), provider);
       }

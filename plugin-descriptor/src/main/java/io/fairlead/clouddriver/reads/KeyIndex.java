@@ -2,10 +2,12 @@ package io.fairlead.clouddriver.reads;
 
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Function;
 
 /**
  * Keeps the IDs of one table in memory, and reads an account's IDs again only when they may have changed. It covers
@@ -59,8 +61,8 @@ final class KeyIndex {
         changed.putIfAbsent(account, 0L); // Rows can outlive their fence, for example after a reinstall.
       }
     });
-    Map<String, List<String>> found = accounts == null || changed.size() * SCAN_RATIO > previous.size()
-        ? scanTable(session, changed.keySet()) : readAccounts(session, changed.keySet());
+    boolean scans = accounts == null || changed.size() * SCAN_RATIO > previous.size();
+    Map<String, List<String>> found = readIds(session, scans ? null : changed.keySet());
     changed.forEach((account, version) ->
         current.put(account, new AccountKeys(found.getOrDefault(account, List.of()), version)));
     found.forEach((account, ids) -> current.computeIfAbsent(account, key -> new AccountKeys(ids, 0)));
@@ -68,31 +70,36 @@ final class KeyIndex {
     return current;
   }
 
-  /** Returns the IDs of the given accounts, and those of all indexed rows. */
-  private Map<String, List<String>> scanTable(SqlSession session, Set<String> wanted) {
+  /** Returns all IDs of the accounts that have an indexed row. If wanted is null, it scans the table. */
+  private Map<String, List<String>> readIds(SqlSession session, Set<String> wanted) {
     Map<String, List<String>> found = new HashMap<>();
-    String prefix = Ids.prefix(type);
-    session.query("SELECT id, application FROM " + session.database.rowTable(type), List.of(), row -> {
+    Set<String> indexed = new HashSet<>();
+    Function<String, SqlSession.RowHandler> addWithPrefix = prefix -> row -> {
       String id = row.getString(1);
-      if (id.startsWith(prefix) && (row.getString(2) != null || wanted.contains(Ids.account(id)))) {
-        found.computeIfAbsent(Ids.account(id), key -> new ArrayList<>()).add(id);
+      if (id.startsWith(prefix)) {
+        String account = Ids.account(id);
+        found.computeIfAbsent(account, key -> new ArrayList<>()).add(id);
+        if (row.getString(2) != null) {
+          indexed.add(account);
+        }
       }
-    });
-    return found;
-  }
-
-  private Map<String, List<String>> readAccounts(SqlSession session, Set<String> wanted) {
-    Map<String, List<String>> found = new HashMap<>();
-    String select = "SELECT id FROM " + session.database.rowTable(type);
-    for (String account : wanted) {
-      String prefix = Ids.prefix(type) + account.replace(':', ';') + ":";
-      // On PostgreSQL, LIKE cannot use an index. The name of a caching agent's class sorts before "zzzz".
-      List<String> ids = session.database.isPostgres
-          ? session.queryStrings(select + " WHERE agent >= ? AND agent < ?", account + "/", account + "/zzzz")
-          : session.queryStrings(select + " WHERE id LIKE ? ESCAPE '!'", prefix.replaceAll("[!%_]", "!$0") + "%");
-      ids.removeIf(id -> !id.startsWith(prefix));
-      found.put(account, ids);
+    };
+    String select = "SELECT id, application FROM " + session.database.rowTable(type);
+    if (wanted == null) {
+      session.query(select, List.of(), addWithPrefix.apply(Ids.prefix(type)));
+    } else {
+      for (String account : wanted) {
+        String prefix = Ids.prefix(type) + account.replace(':', ';') + ":";
+        if (session.database.isPostgres) { // LIKE cannot use an index. A caching agent's class sorts before "zzzz".
+          session.query(select + " WHERE agent >= ? AND agent < ?", List.of(account + "/", account + "/zzzz"),
+              addWithPrefix.apply(prefix));
+        } else {
+          session.query(select + " WHERE id LIKE ? ESCAPE '!'", List.of(prefix.replaceAll("[!%_]", "!$0") + "%"),
+              addWithPrefix.apply(prefix));
+        }
+      }
     }
+    found.keySet().retainAll(indexed);
     return found;
   }
 }

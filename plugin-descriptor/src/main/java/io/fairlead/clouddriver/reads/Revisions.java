@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.SplittableRandom;
+import java.util.function.Predicate;
 import java.util.zip.CRC32;
 
 /**
@@ -20,21 +21,22 @@ import java.util.zip.CRC32;
 final class Revisions {
   static final int CLUSTER_KEYS_SLOT = 1025, NETWORK_POLICY_KEYS_SLOT = 1026;
   private static final int SCOPE_SLOT_COUNT = 1024, ACCOUNT_SLOT = 1024;
+  private static final int MAX_SLOTS_PER_STATEMENT = 50;
   /** Limits how long a write that bypassed the bridges, such as a manual edit, can remain unseen. */
   private static final Duration RESULT_TTL = Duration.ofMinutes(30);
   private static final String ACCOUNTS_SQL = "SELECT f.account, f.epoch, f.tracked_epoch, r.revision"
       + " FROM fairlead_fence f LEFT JOIN fairlead_cache_revision r ON r.account = f.account AND r.slot = ";
 
   private final SqlSession session;
-  private final Set<String> agentAccounts;
+  private final Predicate<String> isAgentAccount;
   private final long nowMillis;
   /** Has only the tracked accounts. */
   private final Map<String, Long> accountVersions = new HashMap<>();
   private final Map<Integer, Map<String, Long>> revisionsBySlot = new HashMap<>();
 
-  Revisions(SqlSession session, Set<String> agentAccounts, long nowMillis) {
+  Revisions(SqlSession session, Predicate<String> isAgentAccount, long nowMillis) {
     this.session = session;
-    this.agentAccounts = agentAccounts;
+    this.isAgentAccount = isAgentAccount;
     this.nowMillis = nowMillis;
   }
 
@@ -75,7 +77,7 @@ final class Revisions {
     // Each account has its own offset, so that the results of a fleet do not expire together.
     long period = (nowMillis + mix(0, account.hashCode()) % RESULT_TTL.toMillis()) / RESULT_TTL.toMillis();
     handler.handle(account, mix(mix(mix(0, period), Long.parseUnsignedLong(epoch)), row.getLong(4)),
-        epoch.equals(row.getString(3)) && agentAccounts.contains(account));
+        epoch.equals(row.getString(3)) && isAgentAccount.test(account));
   }
 
   /** Reads the revisions of each account's slots. The first read of a slot counts, because rows follow it. */
@@ -87,9 +89,30 @@ final class Revisions {
         unread.computeIfAbsent(slot, key -> new ArrayList<>()).add(account);
       }
     }));
-    unread.forEach((slot, accounts) -> session.queryIn(
-        "SELECT account, revision FROM fairlead_cache_revision WHERE slot = " + slot + " AND account IN", List.of(),
-        accounts, row -> revisionsBySlot.get(slot).put(row.getString(1), row.getLong(2))));
+    // A view can span hundreds of namespaces, so slots share statements.
+    List<String> selects = new ArrayList<>();
+    List<String> arguments = new ArrayList<>();
+    unread.forEach((slot, accounts) -> {
+      for (int start = 0; start < accounts.size(); start += SqlSession.MAX_LIST_SIZE) {
+        List<String> batch = accounts.subList(start, Math.min(start + SqlSession.MAX_LIST_SIZE, accounts.size()));
+        selects.add("SELECT slot, account, revision FROM fairlead_cache_revision WHERE slot = " + slot
+            + " AND account IN (?" + ",?".repeat(batch.size() - 1) + ")");
+        arguments.addAll(batch);
+        if (selects.size() >= MAX_SLOTS_PER_STATEMENT || arguments.size() >= SqlSession.MAX_LIST_SIZE) {
+          flush(selects, arguments);
+        }
+      }
+    });
+    flush(selects, arguments);
+  }
+
+  private void flush(List<String> selects, List<String> arguments) {
+    if (!selects.isEmpty()) {
+      session.query(String.join(" UNION ALL ", selects), arguments,
+          row -> revisionsBySlot.get(row.getInt(1)).put(row.getString(2), row.getLong(3)));
+    }
+    selects.clear();
+    arguments.clear();
   }
 
   boolean isTracked(String account) {

@@ -9,13 +9,17 @@ import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
 
-/** The queries of one request. It takes a connection for its first query, and keeps it until it is closed. */
+/**
+ * The queries of one request. It takes a connection for its first query, and keeps it until it is closed. The queries
+ * share a transaction, so that a proxy cannot send them to different replicas.
+ */
 final class SqlSession implements AutoCloseable {
   /** MariaDB converts lists of 1,000 values to subqueries, which are slower. */
-  private static final int MAX_LIST_SIZE = 500;
+  static final int MAX_LIST_SIZE = 500;
 
   final CacheDatabase database;
   private Connection connection;
+  private boolean ownsTransaction;
 
   SqlSession(CacheDatabase database) {
     this.database = database;
@@ -34,11 +38,17 @@ final class SqlSession implements AutoCloseable {
     }
   }
 
-  void query(String sql, List<String> arguments, RowHandler handler) {
+  private Connection connect() throws SQLException {
     if (connection == null) {
       connection = database.connections.acquire();
+      ownsTransaction = connection.getAutoCommit();
+      connection.setAutoCommit(false);
     }
-    try (PreparedStatement statement = connection.prepareStatement(sql)) {
+    return connection;
+  }
+
+  void query(String sql, List<String> arguments, RowHandler handler) {
+    try (PreparedStatement statement = connect().prepareStatement(sql)) {
       for (int i = 0; i < arguments.size(); i++) {
         statement.setString(i + 1, arguments.get(i));
       }
@@ -79,7 +89,17 @@ final class SqlSession implements AutoCloseable {
   public void close() {
     Connection used = connection;
     connection = null;
-    if (used != null) {
+    if (used == null) {
+      return;
+    }
+    try {
+      if (ownsTransaction) {
+        used.rollback();
+        used.setAutoCommit(true);
+      }
+    } catch (SQLException e) {
+      throw new QueryException(e);
+    } finally {
       database.connections.release(used);
     }
   }

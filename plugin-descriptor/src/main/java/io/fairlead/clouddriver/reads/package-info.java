@@ -5,7 +5,7 @@
  * <ul>
  *   <li>Clouddriver builds every model, and its controllers authorize every response. Nothing here knows the user.
  *   <li>A request reuses a result only after it has read the same {@link io.fairlead.clouddriver.reads.Revisions} from
- *       the database. Revisions are read before their rows and on the same connection, so a result is never older than
+ *       the database. Revisions are read before their rows and in the same transaction, so a result is never older than
  *       the tables, even on a read replica.
  *   <li>Nothing is reused for an account whose writer updates no revisions, such as a built-in account.
  *   <li>A failed query throws, so that it is never kept as an empty result. Clouddriver's code then serves the request.
