@@ -134,6 +134,8 @@ final class Clouddriver {
   private final BeanFactory beans;
   final Class<?> managedAccount;
   private final Class<?> credentials;
+  /** A lookup by generic type inspects every bean, and {@link #serves} runs for each new account. */
+  private volatile AbstractCredentialsLoader<Credentials> cachedLoader;
 
   Clouddriver(BeanFactory beans) throws ClassNotFoundException {
     this.beans = beans;
@@ -424,7 +426,10 @@ final class Clouddriver {
    * disabled.
    */
   AbstractCredentialsLoader<Credentials> loader() {
-    return findBean(ResolvableType.forClassWithGenerics(AbstractCredentialsLoader.class, credentials));
+    if (cachedLoader == null) {
+      cachedLoader = findBean(ResolvableType.forClassWithGenerics(AbstractCredentialsLoader.class, credentials));
+    }
+    return cachedLoader;
   }
 
   /**
