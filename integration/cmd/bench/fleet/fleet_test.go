@@ -28,7 +28,8 @@ func TestCheckObjectives_FailsUnlessMeasuredAndMet(t *testing.T) {
 	for name, change := range map[string]func(*results){
 		"slow tiny":    func(r *results) { r.full.tiny = 14 },
 		"small gain":   func(r *results) { r.baseline.platform = 2000 },
-		"superlinear":  func(r *results) { r.reference.platform = 8 },
+		"slow refresh": func(r *results) { r.refresh = 1100 },
+		"superlinear":  func(r *results) { r.previousPerAccount = 0.4 },
 		"large heap":   func(r *results) { r.heap = 1025 },
 		"high lag":     func(r *results) { r.lag = 1.1 },
 		"slow stage":   func(r *results) { r.loadedStage = 1.6 },
@@ -39,6 +40,7 @@ func TestCheckObjectives_FailsUnlessMeasuredAndMet(t *testing.T) {
 	} {
 		b := &bench{options: options{accounts: 2000}, results: results{
 			reference: readTimes{10, 10}, full: readTimes{12, 900}, baseline: readTimes{20, 3000},
+			refresh: 950, previousPerAccount: 0.5,
 			heap: 500, lag: 0.5, emptyStage: 1, loadedStage: 1.4, killStages: stageResults{seconds: []float64{1}},
 		}}
 		must.NoError(t, b.checkObjectives(t.Context()))

@@ -12,6 +12,9 @@ import (
 type results struct {
 	// reference is for referenceAccounts. full and baseline are for all accounts, with and without fastReads.
 	reference, full, baseline readTimes
+	// refresh is the time of platform's views at Deck's interval, for all accounts. previousPerAccount is their time
+	// for each account in the step before the last. With fewer accounts, the fixed cost would hide quadratic growth.
+	refresh, previousPerAccount float64
 	// heap is in MiB, and the other values are in seconds.
 	heap, lag, emptyStage, loadedStage float64
 	killStages                         stageResults
@@ -32,9 +35,9 @@ func (r *results) objectives(accounts int) []objective {
 	failed := len(r.killStages.errs)
 	return []objective{
 		ratioObjective("tiny, relative to 20 accounts", r.full.tiny, r.reference.tiny, 1.3),
-		ratioObjective("platform, relative to Clouddriver's own reads", r.full.platform, r.baseline.platform, 1.0/3),
-		ratioObjective("platform per account, relative to 20 accounts", r.full.platform/float64(accounts),
-			r.reference.platform/referenceAccounts, 1),
+		ratioObjective("platform, relative to Clouddriver's own reads", r.refresh, r.baseline.platform, 1.0/3),
+		ratioObjective("platform per account, relative to the previous step", r.full.platform/float64(accounts),
+			r.previousPerAccount, 1),
 		{"Clouddriver heap", "MiB", r.heap, 1024, r.heap > 0},
 		{"p99 lag", "s", r.lag, 1, r.lag > 0},
 		ratioObjective("Deploy stage, relative to an empty installation", r.loadedStage, r.emptyStage, 1.5),

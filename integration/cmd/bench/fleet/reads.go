@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -67,8 +68,33 @@ func (b *bench) measureReads(ctx context.Context) error {
 	}
 	if len(c.names) == b.accounts {
 		b.results.full = times
+		errs = append(errs, b.measureRefreshes(ctx, user))
+	} else {
+		b.results.previousPerAccount = times.platform / float64(len(c.names))
 	}
 	return errors.Join(errs...)
+}
+
+// measureRefreshes times the views of platform at Deck's interval. Unlike consecutive requests, each refresh must then
+// rebuild the accounts that the churn has changed.
+func (b *bench) measureRefreshes(ctx context.Context, user *testenv.REST) error {
+	b.results.refresh = 0
+	samples := make([]float64, minSamples)
+	for i := range samples {
+		if err := backoff.Sleep(ctx, b.scale(refreshInterval)); err != nil {
+			return err
+		}
+		for _, r := range b.clusters.views(platform, "serverGroupManagers", "loadBalancers") {
+			result, err := r.send(ctx, user)
+			if err != nil {
+				return err
+			}
+			samples[i] += result.milliseconds
+		}
+	}
+	b.results.refresh = percentile(samples, 0.5)
+	b.record("platform, two refreshed views, at Deck's interval", b.results.refresh, "ms")
+	return nil
 }
 
 // warmUp lets the JIT compile the views, without reading platform. It also outlasts the permissions that Clouddriver
