@@ -98,8 +98,7 @@ func (f *fixture) awaitAccounts(t *testing.T, user string, accounts ...string) (
 func (f *fixture) fingerprint(t *testing.T) (value string) {
 	t.Helper()
 	var sums []string
-	for _, kind := range []string{"applications", "clusters", "deployment", "replicaSet", "pod", "service",
-		"networkPolicy"} {
+	for _, kind := range append([]string{"applications", "clusters"}, polledKinds...) {
 		for _, table := range []string{kind, kind + "_rel"} {
 			sums = append(sums, "(SELECT COALESCE(SUM(last_updated), 0) FROM cats_v1_"+table+")")
 		}

@@ -23,6 +23,8 @@ import (
 // restrictedAccount is an agent account that testenv.DeveloperUser cannot read.
 const restrictedAccount = "restricted"
 
+var polledKinds = []string{"deployment", "replicaSet", "pod", "service", "networkPolicy"}
+
 type fixture struct {
 	*testenv.Env
 
@@ -88,6 +90,8 @@ func TestFastReads_MatchClouddriver(t *testing.T) {
 		Permissions: map[string]testenv.Permissions{
 			restrictedAccount: {Read: []string{testenv.OpsRole}, Write: []string{testenv.OpsRole}}},
 		Configure: func(config map[string]any) {
+			// By default, Spinnaker 1.26 polls kinds that the cluster does not have.
+			section(config, "kubernetes")["accounts"].([]any)[0].(map[string]any)["kinds"] = polledKinds
 			section(config, "sql", "agent", "poll")["intervalSeconds"] = 10
 			section(config, "sql", "retries", "reads")["backoffMs"] = 1 // for missing tables
 		},
