@@ -20,7 +20,7 @@ func fastReadChecks() []check {
 			case env.Plugin.SelfCheck.GetReadPath() == clouddriverv1.ReadPath_READ_PATH_DISABLED:
 				return fallback + "the plugin's setting fastReads is false"
 			case env.Plugin.SelfCheck.GetReadPath() == clouddriverv1.ReadPath_READ_PATH_UNSPECIFIED:
-				return "no plugin has reported fast reads; they need the SQL cache and plugin 0.5.0 or later"
+				return "no plugin has reported fast reads; they need the SQL cache and a current plugin"
 			}
 			return ""
 		},
