@@ -29,7 +29,7 @@ import (
 
 const (
 	customGroup = "kinds.example.com"
-	// noCRDsAccount omits the kind CustomResourceDefinition, so Clouddriver cannot discover custom kinds by itself.
+	// noCRDsAccount omits the kind CustomResourceDefinition, so Clouddriver cannot discover custom kinds.
 	noCRDsAccount = "no-crds"
 	unusedKinds   = 20
 )
@@ -120,7 +120,7 @@ func (f kindsFixture) defineKind(t *testing.T, kind, scope string) {
 }
 
 // awaitWidgetKind waits until the plugin's saved list has the kind Widget for all accounts, or for none. An operation
-// is no substitute, because it would make Clouddriver discover the kind by itself.
+// is no substitute, because it would make Clouddriver discover the kind.
 func (f kindsFixture) awaitWidgetKind(t *testing.T, want bool) {
 	t.Helper()
 	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), func(context.Context) error {
