@@ -76,8 +76,9 @@ import org.springframework.util.ReflectionUtils;
  *                       (getAccount), ModelObjectViewModelPostProcessor
  *          cats         SqlProviderCache (its field backingStore), SqlCache (its fields jooq and sqlNames), SqlNames
  *                       (resourceTableName, relTableName)
- *          Fiat         FiatStatus (isEnabled), FiatPermissionEvaluator (getPermission), UserPermission.View (isAdmin,
- *                       isLegacyFallback, getRoles), Role.View (getName)
+ *          Fiat         FiatStatus (isEnabled), FiatPermissionEvaluator (getPermission, hasPermission, getUsername, its
+ *                       field permissionsCache), UserPermission.View (isAdmin, isLegacyFallback, getRoles,
+ *                       getAccounts), Role.View (getName), Account.View (getName, getAuthorizations)
  *          Kubernetes   V1Job (getStatus, setStatus), V1JobStatus (setSucceeded, addConditionsItem), V1JobCondition
  *                       (setType, setStatus)
  *          kork         ConfigFileService (getLocalPath), OkHttpClientProvider (getClient), DefaultServiceEndpoint

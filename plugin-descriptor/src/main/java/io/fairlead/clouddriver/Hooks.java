@@ -189,8 +189,21 @@ final class Hooks implements BeanPostProcessor {
       if (Clouddriver.isRepository(bean)) {
         return beans.getBean(AccountStorageProxy.class).wrap(bean);
       }
+      if (usesFastReads && bean.getClass().getName().equals(Clouddriver.FIAT_EVALUATOR)) {
+        return indexGrants(bean);
+      }
       return usesFastReads ? reads.wrap(bean) : bean;
     });
+  }
+
+  private Object indexGrants(Object evaluator) {
+    try {
+      return AccountGrants.wrap(evaluator);
+    } catch (ReflectiveOperationException | RuntimeException e) {
+      selfCheck.addWarning("the plugin cannot extend " + Clouddriver.FIAT_EVALUATOR + " (" + e
+          + "), so views with thousands of accounts are slower");
+      return evaluator;
+    }
   }
 
   private void propagateUser(Object bean, String executorField) {

@@ -2,6 +2,7 @@ package io.fairlead.clouddriver;
 
 import com.netflix.spectator.api.NoopRegistry;
 import com.netflix.spinnaker.fiat.model.UserPermission;
+import com.netflix.spinnaker.fiat.model.resources.Account;
 import com.netflix.spinnaker.fiat.model.resources.Role;
 import com.netflix.spinnaker.fiat.shared.FiatClientConfigurationProperties;
 import com.netflix.spinnaker.fiat.shared.FiatPermissionEvaluator;
@@ -18,6 +19,7 @@ final class FakeFiat {
 
   /** The role of each user. A request for any other user fails. */
   final Map<String, String> roles = new ConcurrentHashMap<>();
+  final Set<Account> accounts = ConcurrentHashMap.newKeySet();
   final FiatClientConfigurationProperties settings = new FiatClientConfigurationProperties();
 
   FakeFiat() {
@@ -26,12 +28,14 @@ final class FakeFiat {
     settings.getRetry().setMaxBackoffMillis(0);
   }
 
-  void connect(UserAccess access) {
+  FiatPermissionEvaluator connect(UserAccess access) {
     settings.getRetry().setDynamicConfigService(DynamicConfigService.NOOP);
     FiatStatus status = new FiatStatus(new NoopRegistry(), DynamicConfigService.NOOP, settings);
     FiatService service = Proxies.wrap(FiatService.class, (method, arguments) -> viewOf((String) arguments[0]));
     access.observeBean(status);
-    access.observeBean(new FiatPermissionEvaluator(new NoopRegistry(), service, settings, status));
+    FiatPermissionEvaluator evaluator = new FiatPermissionEvaluator(new NoopRegistry(), service, settings, status);
+    access.observeBean(evaluator);
+    return evaluator;
   }
 
   private UserPermission.View viewOf(String user) {
@@ -40,6 +44,6 @@ final class FakeFiat {
       throw new IllegalStateException("Fiat is unavailable");
     }
     return new UserPermission().setId(user).setRoles(Set.of(new Role(role))).setAdmin(role.equals(ADMIN_ROLE))
-        .getView();
+        .setAccounts(accounts).getView();
   }
 }
