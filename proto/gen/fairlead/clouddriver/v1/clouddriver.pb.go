@@ -3065,6 +3065,140 @@ func (x *Account) GetCustomKindSet() string {
 	return ""
 }
 
+type ListNamespacesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListNamespacesRequest) Reset() {
+	*x = ListNamespacesRequest{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNamespacesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNamespacesRequest) ProtoMessage() {}
+
+func (x *ListNamespacesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNamespacesRequest.ProtoReflect.Descriptor instead.
+func (*ListNamespacesRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{41}
+}
+
+type ListNamespacesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// May omit accounts. Execute then returns their namespaces, or the reason why those are unknown.
+	Accounts      []*AccountNamespaces `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListNamespacesResponse) Reset() {
+	*x = ListNamespacesResponse{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNamespacesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNamespacesResponse) ProtoMessage() {}
+
+func (x *ListNamespacesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNamespacesResponse.ProtoReflect.Descriptor instead.
+func (*ListNamespacesResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *ListNamespacesResponse) GetAccounts() []*AccountNamespaces {
+	if x != nil {
+		return x.Accounts
+	}
+	return nil
+}
+
+type AccountNamespaces struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Is never empty.
+	Namespaces    []string `protobuf:"bytes,2,rep,name=namespaces,proto3" json:"namespaces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccountNamespaces) Reset() {
+	*x = AccountNamespaces{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccountNamespaces) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccountNamespaces) ProtoMessage() {}
+
+func (x *AccountNamespaces) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccountNamespaces.ProtoReflect.Descriptor instead.
+func (*AccountNamespaces) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *AccountNamespaces) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AccountNamespaces) GetNamespaces() []string {
+	if x != nil {
+		return x.Namespaces
+	}
+	return nil
+}
+
 type GetStatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unset for older plugins.
@@ -3077,7 +3211,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3089,7 +3223,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3102,7 +3236,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GetStatusRequest) GetSelfCheck() *SelfCheck {
@@ -3133,7 +3267,7 @@ type CacheProbe struct {
 
 func (x *CacheProbe) Reset() {
 	*x = CacheProbe{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3145,7 +3279,7 @@ func (x *CacheProbe) String() string {
 func (*CacheProbe) ProtoMessage() {}
 
 func (x *CacheProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3158,7 +3292,7 @@ func (x *CacheProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbe.ProtoReflect.Descriptor instead.
 func (*CacheProbe) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CacheProbe) GetId() string {
@@ -3193,7 +3327,7 @@ type CacheProbeResult struct {
 
 func (x *CacheProbeResult) Reset() {
 	*x = CacheProbeResult{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3205,7 +3339,7 @@ func (x *CacheProbeResult) String() string {
 func (*CacheProbeResult) ProtoMessage() {}
 
 func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3218,7 +3352,7 @@ func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbeResult.ProtoReflect.Descriptor instead.
 func (*CacheProbeResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CacheProbeResult) GetProbeId() string {
@@ -3262,7 +3396,7 @@ type SelfCheck struct {
 
 func (x *SelfCheck) Reset() {
 	*x = SelfCheck{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3274,7 +3408,7 @@ func (x *SelfCheck) String() string {
 func (*SelfCheck) ProtoMessage() {}
 
 func (x *SelfCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3287,7 +3421,7 @@ func (x *SelfCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck.ProtoReflect.Descriptor instead.
 func (*SelfCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SelfCheck) GetCommandsVerified() bool {
@@ -3369,7 +3503,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3381,7 +3515,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3394,7 +3528,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *GetStatusResponse) GetVersion() string {
@@ -3451,7 +3585,7 @@ type Health_Notice struct {
 
 func (x *Health_Notice) Reset() {
 	*x = Health_Notice{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3463,7 +3597,7 @@ func (x *Health_Notice) String() string {
 func (*Health_Notice) ProtoMessage() {}
 
 func (x *Health_Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3503,7 +3637,7 @@ type Health_CacheRow struct {
 
 func (x *Health_CacheRow) Reset() {
 	*x = Health_CacheRow{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3515,7 +3649,7 @@ func (x *Health_CacheRow) String() string {
 func (*Health_CacheRow) ProtoMessage() {}
 
 func (x *Health_CacheRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3556,7 +3690,7 @@ type RolloutRequest_Command struct {
 
 func (x *RolloutRequest_Command) Reset() {
 	*x = RolloutRequest_Command{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3568,7 +3702,7 @@ func (x *RolloutRequest_Command) String() string {
 func (*RolloutRequest_Command) ProtoMessage() {}
 
 func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3614,7 +3748,7 @@ type RolloutRequest_Plan struct {
 
 func (x *RolloutRequest_Plan) Reset() {
 	*x = RolloutRequest_Plan{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3626,7 +3760,7 @@ func (x *RolloutRequest_Plan) String() string {
 func (*RolloutRequest_Plan) ProtoMessage() {}
 
 func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3682,7 +3816,7 @@ type RolloutResponse_PlanRequest struct {
 
 func (x *RolloutResponse_PlanRequest) Reset() {
 	*x = RolloutResponse_PlanRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3694,7 +3828,7 @@ func (x *RolloutResponse_PlanRequest) String() string {
 func (*RolloutResponse_PlanRequest) ProtoMessage() {}
 
 func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3742,7 +3876,7 @@ type RolloutResponse_Result struct {
 
 func (x *RolloutResponse_Result) Reset() {
 	*x = RolloutResponse_Result{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3754,7 +3888,7 @@ func (x *RolloutResponse_Result) String() string {
 func (*RolloutResponse_Result) ProtoMessage() {}
 
 func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3817,7 +3951,7 @@ type RolloutResponse_Section struct {
 
 func (x *RolloutResponse_Section) Reset() {
 	*x = RolloutResponse_Section{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3829,7 +3963,7 @@ func (x *RolloutResponse_Section) String() string {
 func (*RolloutResponse_Section) ProtoMessage() {}
 
 func (x *RolloutResponse_Section) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3871,7 +4005,7 @@ type RolloutResponse_Output struct {
 
 func (x *RolloutResponse_Output) Reset() {
 	*x = RolloutResponse_Output{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3883,7 +4017,7 @@ func (x *RolloutResponse_Output) String() string {
 func (*RolloutResponse_Output) ProtoMessage() {}
 
 func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3937,7 +4071,7 @@ type SyncTasksResponse_Claim struct {
 
 func (x *SyncTasksResponse_Claim) Reset() {
 	*x = SyncTasksResponse_Claim{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3949,7 +4083,7 @@ func (x *SyncTasksResponse_Claim) String() string {
 func (*SyncTasksResponse_Claim) ProtoMessage() {}
 
 func (x *SyncTasksResponse_Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4023,7 +4157,7 @@ type ListOverdueStagesResponse_Stage struct {
 
 func (x *ListOverdueStagesResponse_Stage) Reset() {
 	*x = ListOverdueStagesResponse_Stage{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4035,7 +4169,7 @@ func (x *ListOverdueStagesResponse_Stage) String() string {
 func (*ListOverdueStagesResponse_Stage) ProtoMessage() {}
 
 func (x *ListOverdueStagesResponse_Stage) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4361,7 +4495,15 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x05group\x18\x05 \x01(\bR\x05group\x122\n" +
 	"\x15declared_custom_kinds\x18\x06 \x03(\tR\x13declaredCustomKinds\x12\x1c\n" +
 	"\ttentative\x18\a \x01(\bR\ttentative\x12&\n" +
-	"\x0fcustom_kind_set\x18\b \x01(\tR\rcustomKindSet\"\xae\x01\n" +
+	"\x0fcustom_kind_set\x18\b \x01(\tR\rcustomKindSet\"\x17\n" +
+	"\x15ListNamespacesRequest\"`\n" +
+	"\x16ListNamespacesResponse\x12F\n" +
+	"\baccounts\x18\x01 \x03(\v2*.fairlead.clouddriver.v1.AccountNamespacesR\baccounts\"G\n" +
+	"\x11AccountNamespaces\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
+	"\n" +
+	"namespaces\x18\x02 \x03(\tR\n" +
+	"namespaces\"\xae\x01\n" +
 	"\x10GetStatusRequest\x12A\n" +
 	"\n" +
 	"self_check\x18\x01 \x01(\v2\".fairlead.clouddriver.v1.SelfCheckR\tselfCheck\x12W\n" +
@@ -4402,7 +4544,7 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x12READ_PATH_DISABLED\x10\x02\x12\x19\n" +
 	"\x15READ_PATH_UNSUPPORTED\x10\x03\x12\x19\n" +
 	"\x15READ_PATH_UNAVAILABLE\x10\x04\x12\x15\n" +
-	"\x11READ_PATH_FAILING\x10\x052\x88\x0e\n" +
+	"\x11READ_PATH_FAILING\x10\x052\xfb\x0e\n" +
 	"\x12ClouddriverService\x12^\n" +
 	"\aExecute\x12'.fairlead.clouddriver.v1.ExecuteRequest\x1a(.fairlead.clouddriver.v1.ExecuteResponse0\x01\x12^\n" +
 	"\aRollout\x12'.fairlead.clouddriver.v1.RolloutRequest\x1a(.fairlead.clouddriver.v1.RolloutResponse0\x01\x12_\n" +
@@ -4418,7 +4560,8 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x0fHoldNewAccounts\x12/.fairlead.clouddriver.v1.HoldNewAccountsRequest\x1a0.fairlead.clouddriver.v1.HoldNewAccountsResponse0\x01\x12n\n" +
 	"\rNoticeAccount\x12-.fairlead.clouddriver.v1.NoticeAccountRequest\x1a..fairlead.clouddriver.v1.NoticeAccountResponse\x12q\n" +
 	"\x0eReportAccounts\x12..fairlead.clouddriver.v1.ReportAccountsRequest\x1a/.fairlead.clouddriver.v1.ReportAccountsResponse\x12\x86\x01\n" +
-	"\x15ReportBuiltInAccounts\x125.fairlead.clouddriver.v1.ReportBuiltInAccountsRequest\x1a6.fairlead.clouddriver.v1.ReportBuiltInAccountsResponse\x12b\n" +
+	"\x15ReportBuiltInAccounts\x125.fairlead.clouddriver.v1.ReportBuiltInAccountsRequest\x1a6.fairlead.clouddriver.v1.ReportBuiltInAccountsResponse\x12q\n" +
+	"\x0eListNamespaces\x12..fairlead.clouddriver.v1.ListNamespacesRequest\x1a/.fairlead.clouddriver.v1.ListNamespacesResponse\x12b\n" +
 	"\tGetStatus\x12).fairlead.clouddriver.v1.GetStatusRequest\x1a*.fairlead.clouddriver.v1.GetStatusResponseBNZLgithub.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1;clouddriverv1b\x06proto3"
 
 var (
@@ -4434,7 +4577,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(ReadPath)(0),                           // 0: fairlead.clouddriver.v1.ReadPath
 	(UserAccess_Source)(0),                  // 1: fairlead.clouddriver.v1.UserAccess.Source
@@ -4480,26 +4623,29 @@ var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(*HoldNewAccountsRequest)(nil),          // 41: fairlead.clouddriver.v1.HoldNewAccountsRequest
 	(*HoldNewAccountsResponse)(nil),         // 42: fairlead.clouddriver.v1.HoldNewAccountsResponse
 	(*Account)(nil),                         // 43: fairlead.clouddriver.v1.Account
-	(*GetStatusRequest)(nil),                // 44: fairlead.clouddriver.v1.GetStatusRequest
-	(*CacheProbe)(nil),                      // 45: fairlead.clouddriver.v1.CacheProbe
-	(*CacheProbeResult)(nil),                // 46: fairlead.clouddriver.v1.CacheProbeResult
-	(*SelfCheck)(nil),                       // 47: fairlead.clouddriver.v1.SelfCheck
-	(*GetStatusResponse)(nil),               // 48: fairlead.clouddriver.v1.GetStatusResponse
-	(*Health_Notice)(nil),                   // 49: fairlead.clouddriver.v1.Health.Notice
-	(*Health_CacheRow)(nil),                 // 50: fairlead.clouddriver.v1.Health.CacheRow
-	(*RolloutRequest_Command)(nil),          // 51: fairlead.clouddriver.v1.RolloutRequest.Command
-	(*RolloutRequest_Plan)(nil),             // 52: fairlead.clouddriver.v1.RolloutRequest.Plan
-	(*RolloutResponse_PlanRequest)(nil),     // 53: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	(*RolloutResponse_Result)(nil),          // 54: fairlead.clouddriver.v1.RolloutResponse.Result
-	(*RolloutResponse_Section)(nil),         // 55: fairlead.clouddriver.v1.RolloutResponse.Section
-	(*RolloutResponse_Output)(nil),          // 56: fairlead.clouddriver.v1.RolloutResponse.Output
-	(*SyncTasksResponse_Claim)(nil),         // 57: fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	(*ListOverdueStagesResponse_Stage)(nil), // 58: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	nil,                                     // 59: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	nil,                                     // 60: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	nil,                                     // 61: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*structpb.Struct)(nil),                 // 62: google.protobuf.Struct
-	(*GetDeckViewResponse)(nil),             // 63: fairlead.clouddriver.v1.GetDeckViewResponse
+	(*ListNamespacesRequest)(nil),           // 44: fairlead.clouddriver.v1.ListNamespacesRequest
+	(*ListNamespacesResponse)(nil),          // 45: fairlead.clouddriver.v1.ListNamespacesResponse
+	(*AccountNamespaces)(nil),               // 46: fairlead.clouddriver.v1.AccountNamespaces
+	(*GetStatusRequest)(nil),                // 47: fairlead.clouddriver.v1.GetStatusRequest
+	(*CacheProbe)(nil),                      // 48: fairlead.clouddriver.v1.CacheProbe
+	(*CacheProbeResult)(nil),                // 49: fairlead.clouddriver.v1.CacheProbeResult
+	(*SelfCheck)(nil),                       // 50: fairlead.clouddriver.v1.SelfCheck
+	(*GetStatusResponse)(nil),               // 51: fairlead.clouddriver.v1.GetStatusResponse
+	(*Health_Notice)(nil),                   // 52: fairlead.clouddriver.v1.Health.Notice
+	(*Health_CacheRow)(nil),                 // 53: fairlead.clouddriver.v1.Health.CacheRow
+	(*RolloutRequest_Command)(nil),          // 54: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),             // 55: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil),     // 56: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Result)(nil),          // 57: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Section)(nil),         // 58: fairlead.clouddriver.v1.RolloutResponse.Section
+	(*RolloutResponse_Output)(nil),          // 59: fairlead.clouddriver.v1.RolloutResponse.Output
+	(*SyncTasksResponse_Claim)(nil),         // 60: fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	(*ListOverdueStagesResponse_Stage)(nil), // 61: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	nil,                                     // 62: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	nil,                                     // 63: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	nil,                                     // 64: fairlead.clouddriver.v1.Credentials.FilesEntry
+	(*structpb.Struct)(nil),                 // 65: google.protobuf.Struct
+	(*GetDeckViewResponse)(nil),             // 66: fairlead.clouddriver.v1.GetDeckViewResponse
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
 	10, // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
@@ -4507,78 +4653,81 @@ var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
 	4,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
 	1,  // 3: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
 	2,  // 4: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
-	49, // 5: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
-	50, // 6: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
+	52, // 5: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
+	53, // 6: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
 	7,  // 7: fairlead.clouddriver.v1.Health.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	62, // 8: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
+	65, // 8: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
 	12, // 9: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
 	6,  // 10: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
-	51, // 11: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
-	52, // 12: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	54, // 11: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	55, // 12: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
 	4,  // 13: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	58, // 14: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	53, // 15: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	54, // 16: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
-	57, // 17: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	58, // 18: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	61, // 14: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	56, // 15: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	57, // 16: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	60, // 17: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	61, // 18: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
 	4,  // 19: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
 	43, // 20: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
 	31, // 21: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	59, // 22: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	60, // 23: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	62, // 24: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	62, // 22: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	63, // 23: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	65, // 24: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
 	35, // 25: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	61, // 26: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	64, // 26: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
 	37, // 27: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
 	39, // 28: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
-	62, // 29: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
+	65, // 29: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
 	43, // 30: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	62, // 31: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
-	47, // 32: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
-	46, // 33: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
-	0,  // 34: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
-	45, // 35: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
-	56, // 36: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
-	55, // 37: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
-	7,  // 38: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	30, // 39: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
-	3,  // 40: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	13, // 41: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
-	15, // 42: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
-	17, // 43: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
-	19, // 44: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
-	8,  // 45: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
-	21, // 46: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
-	23, // 47: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
-	25, // 48: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
-	27, // 49: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
-	28, // 50: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	41, // 51: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	32, // 52: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	34, // 53: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	38, // 54: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	44, // 55: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	11, // 56: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	14, // 57: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
-	16, // 58: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
-	18, // 59: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
-	20, // 60: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
-	9,  // 61: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
-	22, // 62: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
-	24, // 63: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
-	26, // 64: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
-	63, // 65: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
-	29, // 66: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	42, // 67: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	33, // 68: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	36, // 69: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	40, // 70: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	48, // 71: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	56, // [56:72] is the sub-list for method output_type
-	40, // [40:56] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	65, // 31: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	46, // 32: fairlead.clouddriver.v1.ListNamespacesResponse.accounts:type_name -> fairlead.clouddriver.v1.AccountNamespaces
+	50, // 33: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
+	49, // 34: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
+	0,  // 35: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
+	48, // 36: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
+	59, // 37: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	58, // 38: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
+	7,  // 39: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	30, // 40: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
+	3,  // 41: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	13, // 42: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	15, // 43: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
+	17, // 44: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
+	19, // 45: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
+	8,  // 46: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
+	21, // 47: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	23, // 48: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
+	25, // 49: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
+	27, // 50: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
+	28, // 51: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	41, // 52: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	32, // 53: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	34, // 54: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	38, // 55: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	44, // 56: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:input_type -> fairlead.clouddriver.v1.ListNamespacesRequest
+	47, // 57: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	11, // 58: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	14, // 59: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	16, // 60: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
+	18, // 61: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
+	20, // 62: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
+	9,  // 63: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
+	22, // 64: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	24, // 65: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
+	26, // 66: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
+	66, // 67: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
+	29, // 68: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	42, // 69: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	33, // 70: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	36, // 71: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	40, // 72: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	45, // 73: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:output_type -> fairlead.clouddriver.v1.ListNamespacesResponse
+	51, // 74: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	58, // [58:75] is the sub-list for method output_type
+	41, // [41:58] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -4596,14 +4745,14 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 		(*RolloutResponse_Plan)(nil),
 		(*RolloutResponse_Result_)(nil),
 	}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   59,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

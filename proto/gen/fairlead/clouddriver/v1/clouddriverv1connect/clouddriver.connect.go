@@ -87,6 +87,9 @@ const (
 	// ClouddriverServiceReportBuiltInAccountsProcedure is the fully-qualified name of the
 	// ClouddriverService's ReportBuiltInAccounts RPC.
 	ClouddriverServiceReportBuiltInAccountsProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ReportBuiltInAccounts"
+	// ClouddriverServiceListNamespacesProcedure is the fully-qualified name of the ClouddriverService's
+	// ListNamespaces RPC.
+	ClouddriverServiceListNamespacesProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ListNamespaces"
 	// ClouddriverServiceGetStatusProcedure is the fully-qualified name of the ClouddriverService's
 	// GetStatus RPC.
 	ClouddriverServiceGetStatusProcedure = "/fairlead.clouddriver.v1.ClouddriverService/GetStatus"
@@ -139,6 +142,8 @@ type ClouddriverServiceClient interface {
 	ReportAccounts(context.Context, *connect.Request[v1.ReportAccountsRequest]) (*connect.Response[v1.ReportAccountsResponse], error)
 	// ReportBuiltInAccounts reports the names that Clouddriver's own accounts use, after each change and every minute.
 	ReportBuiltInAccounts(context.Context, *connect.Request[v1.ReportBuiltInAccountsRequest]) (*connect.Response[v1.ReportBuiltInAccountsResponse], error)
+	// ListNamespaces returns the namespaces of all accounts, as their agents last reported them. It contacts no cluster.
+	ListNamespaces(context.Context, *connect.Request[v1.ListNamespacesRequest]) (*connect.Response[v1.ListNamespacesResponse], error)
 	// GetStatus returns the status that the plugin's health indicator shows.
 	GetStatus(context.Context, *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error)
 }
@@ -244,6 +249,12 @@ func NewClouddriverServiceClient(httpClient connect.HTTPClient, baseURL string, 
 			connect.WithSchema(clouddriverServiceMethods.ByName("ReportBuiltInAccounts")),
 			connect.WithClientOptions(opts...),
 		),
+		listNamespaces: connect.NewClient[v1.ListNamespacesRequest, v1.ListNamespacesResponse](
+			httpClient,
+			baseURL+ClouddriverServiceListNamespacesProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("ListNamespaces")),
+			connect.WithClientOptions(opts...),
+		),
 		getStatus: connect.NewClient[v1.GetStatusRequest, v1.GetStatusResponse](
 			httpClient,
 			baseURL+ClouddriverServiceGetStatusProcedure,
@@ -270,6 +281,7 @@ type clouddriverServiceClient struct {
 	noticeAccount         *connect.Client[v1.NoticeAccountRequest, v1.NoticeAccountResponse]
 	reportAccounts        *connect.Client[v1.ReportAccountsRequest, v1.ReportAccountsResponse]
 	reportBuiltInAccounts *connect.Client[v1.ReportBuiltInAccountsRequest, v1.ReportBuiltInAccountsResponse]
+	listNamespaces        *connect.Client[v1.ListNamespacesRequest, v1.ListNamespacesResponse]
 	getStatus             *connect.Client[v1.GetStatusRequest, v1.GetStatusResponse]
 }
 
@@ -348,6 +360,11 @@ func (c *clouddriverServiceClient) ReportBuiltInAccounts(ctx context.Context, re
 	return c.reportBuiltInAccounts.CallUnary(ctx, req)
 }
 
+// ListNamespaces calls fairlead.clouddriver.v1.ClouddriverService.ListNamespaces.
+func (c *clouddriverServiceClient) ListNamespaces(ctx context.Context, req *connect.Request[v1.ListNamespacesRequest]) (*connect.Response[v1.ListNamespacesResponse], error) {
+	return c.listNamespaces.CallUnary(ctx, req)
+}
+
 // GetStatus calls fairlead.clouddriver.v1.ClouddriverService.GetStatus.
 func (c *clouddriverServiceClient) GetStatus(ctx context.Context, req *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error) {
 	return c.getStatus.CallUnary(ctx, req)
@@ -401,6 +418,8 @@ type ClouddriverServiceHandler interface {
 	ReportAccounts(context.Context, *connect.Request[v1.ReportAccountsRequest]) (*connect.Response[v1.ReportAccountsResponse], error)
 	// ReportBuiltInAccounts reports the names that Clouddriver's own accounts use, after each change and every minute.
 	ReportBuiltInAccounts(context.Context, *connect.Request[v1.ReportBuiltInAccountsRequest]) (*connect.Response[v1.ReportBuiltInAccountsResponse], error)
+	// ListNamespaces returns the namespaces of all accounts, as their agents last reported them. It contacts no cluster.
+	ListNamespaces(context.Context, *connect.Request[v1.ListNamespacesRequest]) (*connect.Response[v1.ListNamespacesResponse], error)
 	// GetStatus returns the status that the plugin's health indicator shows.
 	GetStatus(context.Context, *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error)
 }
@@ -502,6 +521,12 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 		connect.WithSchema(clouddriverServiceMethods.ByName("ReportBuiltInAccounts")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clouddriverServiceListNamespacesHandler := connect.NewUnaryHandler(
+		ClouddriverServiceListNamespacesProcedure,
+		svc.ListNamespaces,
+		connect.WithSchema(clouddriverServiceMethods.ByName("ListNamespaces")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clouddriverServiceGetStatusHandler := connect.NewUnaryHandler(
 		ClouddriverServiceGetStatusProcedure,
 		svc.GetStatus,
@@ -540,6 +565,8 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 			clouddriverServiceReportAccountsHandler.ServeHTTP(w, r)
 		case ClouddriverServiceReportBuiltInAccountsProcedure:
 			clouddriverServiceReportBuiltInAccountsHandler.ServeHTTP(w, r)
+		case ClouddriverServiceListNamespacesProcedure:
+			clouddriverServiceListNamespacesHandler.ServeHTTP(w, r)
 		case ClouddriverServiceGetStatusProcedure:
 			clouddriverServiceGetStatusHandler.ServeHTTP(w, r)
 		default:
@@ -609,6 +636,10 @@ func (UnimplementedClouddriverServiceHandler) ReportAccounts(context.Context, *c
 
 func (UnimplementedClouddriverServiceHandler) ReportBuiltInAccounts(context.Context, *connect.Request[v1.ReportBuiltInAccountsRequest]) (*connect.Response[v1.ReportBuiltInAccountsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) ListNamespaces(context.Context, *connect.Request[v1.ListNamespacesRequest]) (*connect.Response[v1.ListNamespacesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ListNamespaces is not implemented"))
 }
 
 func (UnimplementedClouddriverServiceHandler) GetStatus(context.Context, *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error) {

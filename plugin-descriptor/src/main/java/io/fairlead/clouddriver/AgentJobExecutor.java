@@ -23,6 +23,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.function.Supplier;
@@ -59,6 +60,7 @@ final class AgentJobExecutor implements JobExecutor {
   private final Duration timeout;
   private final Duration idleTimeout;
   private final BridgeRetry taskRetry;
+  private final NamespaceLists namespaces;
   final UserAccess userAccess;
 
   /**
@@ -76,6 +78,7 @@ final class AgentJobExecutor implements JobExecutor {
     this.taskRetry = taskRetry;
     this.delegate = delegate;
     this.bridge = bridge;
+    this.namespaces = new NamespaceLists(bridge, System::nanoTime);
     this.timeout = timeout;
     this.idleTimeout = idleTimeout;
   }
@@ -143,6 +146,15 @@ final class AgentJobExecutor implements JobExecutor {
     if (planned != null) {
       return runInOperation(planned, arguments, request, consumer);
     }
+    // A poll caches the namespaces, so it needs more than their names.
+    Optional<String> listed =
+        isNamespaceList(arguments) && !Polls.isPolling() ? namespaces.find(account) : Optional.empty();
+    return listed.map(output -> toJobResult(new CommandResult(output, "", true), consumer))
+        .orElseGet(() -> runOnBridge(account, arguments, request, consumer));
+  }
+
+  private <T> JobResult<T> runOnBridge(String account, List<String> arguments, JobRequest request,
+      ReaderConsumer<T> consumer) {
     boolean readOnly = isReadOnly(arguments);
     // Only the commands of a task wait for the bridge. Other commands block Deck, Orca's workers or startup.
     boolean waits = TaskRepository.threadLocalTask.get() != null && !isNamespaceList(arguments);
@@ -185,7 +197,14 @@ final class AgentJobExecutor implements JobExecutor {
   private static <T> JobResult<T> runInOperation(OperationRun run, List<String> arguments, JobRequest request,
       ReaderConsumer<T> consumer) {
     try {
-      CommandResult result = run.handleCommand(arguments, readStdin(request));
+      return toJobResult(run.handleCommand(arguments, readStdin(request)), consumer);
+    } catch (IOException e) {
+      throw new JobExecutionException("Error reading input of job", e);
+    }
+  }
+
+  private static <T> JobResult<T> toJobResult(CommandResult result, ReaderConsumer<T> consumer) {
+    try {
       T output = result.success ? consumer.consume(new BufferedReader(new StringReader(result.output)))
           : emptyOutput(consumer);
       return JobResult.<T>builder().result(result.success ? JobResult.Result.SUCCESS : JobResult.Result.FAILURE)
