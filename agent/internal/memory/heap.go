@@ -58,14 +58,13 @@ type heapStats struct {
 	// liveBytes is the heap that survived the last garbage collection. residentBytes is the heap memory that has not
 	// been returned to the operating system. totalAllocatedBytes is the total allocation since startup.
 	liveBytes, residentBytes, totalAllocatedBytes uint64
+	// fragmentedBytes is the unused memory that the last forced collection could not return.
+	fragmentedBytes uint64
 }
 
 // reclaimableBytes estimates how much memory could be returned to the operating system.
 func (h heapStats) reclaimableBytes() uint64 {
-	if h.residentBytes < h.liveBytes {
-		return 0
-	}
-	return h.residentBytes - h.liveBytes
+	return h.residentBytes - min(h.liveBytes+h.fragmentedBytes, h.residentBytes)
 }
 
 // shouldFreeMemory reports whether to return memory to the operating system. Two conditions must hold. Enough memory
@@ -90,13 +89,17 @@ func readHeapStats() heapStats {
 
 // RunHeapTrimmer returns unused heap memory to the operating system after lists finish, until ctx is canceled. When
 // idle, Go collects only every two minutes and releases memory slowly.
-func RunHeapTrimmer(ctx context.Context) {
-	before := readHeapStats()
+func RunHeapTrimmer(ctx context.Context) { trimHeap(ctx, readHeapStats, debug.FreeOSMemory) }
+
+func trimHeap(ctx context.Context, readStats func() heapStats, freeMemory func()) {
+	before := readStats()
 	for range wake.Every(ctx, heapCheckInterval) {
-		current := readHeapStats()
+		current := readStats()
+		current.fragmentedBytes = before.fragmentedBytes
 		if shouldFreeMemory(before, current) {
-			debug.FreeOSMemory()
-			current = readHeapStats()
+			freeMemory()
+			current = readStats()
+			current.fragmentedBytes = current.reclaimableBytes()
 		}
 		before = current
 	}

@@ -1,10 +1,13 @@
 package memory
 
 import (
+	"context"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestShouldFreeMemory_RequiresIdleHeapWithSurplus(t *testing.T) {
@@ -31,6 +34,21 @@ func TestShouldFreeMemory_RequiresIdleHeapWithSurplus(t *testing.T) {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
+}
+
+func TestTrimHeap_DoesNotRepeatForFragmentedMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		stats, collections := heapStats{liveBytes: 34 << 20, residentBytes: 90 << 20}, 0
+		trimHeap(ctx, func() heapStats { return stats }, func() {
+			collections++
+			stats.residentBytes = 45 << 20
+		})
+		if collections != 1 {
+			t.Errorf("got %d forced collections in an idle hour, want 1", collections)
+		}
+	})
 }
 
 var retained []byte
