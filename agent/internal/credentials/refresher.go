@@ -126,7 +126,7 @@ func (r *Refresher) Run(ctx context.Context, onChange func(*ClusterAccess)) {
 		} else {
 			retryDelay = initialRetryDelay
 		}
-		if !r.wait(ctx, withJitter(wait)) {
+		if !r.wait(ctx, r.pollDelay(time.Now(), wait)) {
 			return
 		}
 	}
@@ -168,16 +168,13 @@ const minRefreshInterval = time.Second
 
 // wait blocks for d, or until a refresh is requested. It returns false if ctx is canceled.
 func (r *Refresher) wait(ctx context.Context, d time.Duration) bool {
-	first, rest := min(minRefreshInterval, d), max(d-minRefreshInterval, 0)
-	if backoff.Sleep(ctx, first) != nil {
-		return false
-	}
+	earliest := time.Now().Add(min(minRefreshInterval, d))
 	select {
 	case <-ctx.Done():
 		return false
 	case <-r.refreshRequests:
-		return true
-	case <-time.After(rest):
+		return backoff.Sleep(ctx, time.Until(earliest)) == nil
+	case <-time.After(d):
 		return true
 	}
 }
@@ -200,7 +197,11 @@ func Load(ctx context.Context, spec Location, opts Options) (*ClusterAccess, err
 	return New("", spec, opts).source.read(ctx)
 }
 
-// withJitter returns d with a small random variation, so that accounts do not all refresh at the same time.
-func withJitter(d time.Duration) time.Duration {
-	return d - d/8 + rand.N(d/4+1)
+// pollDelay returns the time until the next poll. The files of all accounts are polled at the same time, because waking
+// the process costs more than a poll. Requests to a secret store are spread out instead.
+func (r *Refresher) pollDelay(now time.Time, interval time.Duration) time.Duration {
+	if r.source.location.KubeconfigSecret == nil {
+		return now.Add(interval).Round(interval).Sub(now)
+	}
+	return interval - interval/8 + rand.N(interval/4+1)
 }
