@@ -29,6 +29,9 @@ const (
 // runWorker dequeues and commits tasks until ctx is done.
 func (w *Writer) runWorker(ctx context.Context) error {
 	for ctx.Err() == nil {
+		if delay := w.batchDelay(time.Now()); delay > 0 && backoff.Sleep(ctx, delay) != nil {
+			break
+		}
 		tasks, barriers := w.queue.takeBatch(w.opts.MaxTransactionBytes, w.opts.MaxTransactionChanges)
 		w.finishTasks(barriers, make([]taskResult, len(barriers)))
 		if len(tasks) == 0 {
@@ -42,6 +45,7 @@ func (w *Writer) runWorker(ctx context.Context) error {
 		slices.SortStableFunc(tasks, func(a, b *writeTask) int { return cmp.Compare(a.account, b.account) })
 		w.metrics.busyWorkers.Inc()
 		start := time.Now()
+		w.pacer.recordTransaction(start, tasks)
 		outcomes := w.commit(ctx, tasks)
 		w.metrics.busyWorkers.Dec()
 		w.metrics.workerTime.Since(start)

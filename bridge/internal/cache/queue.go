@@ -163,6 +163,13 @@ func (q *writeQueue) isIdle(account string) bool {
 	return q.accounts[account] == nil
 }
 
+// exceeds reports whether the queued and running tasks exceed either size.
+func (q *writeQueue) exceeds(bytes, changes int) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.stats.bytes > bytes || q.stats.changeCount > changes
+}
+
 // takeBatch removes and returns the tasks for one transaction. It takes the first task of each ready account, and then
 // further tasks of those accounts until maxBytes or maxChanges is reached. The tasks of one account are in order and
 // have the same fence. No other worker handles those accounts until the caller calls releaseAccounts.

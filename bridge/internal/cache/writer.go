@@ -63,6 +63,7 @@ type Writer struct {
 	opts          Options
 	dialect       cats.Dialect
 	queue         *writeQueue
+	pacer         pacer
 	digestBatcher *digestBatcher
 	// entryReadSlots is a semaphore that limits concurrent reads of whole row groups.
 	entryReadSlots chan struct{}

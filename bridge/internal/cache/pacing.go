@@ -1,0 +1,60 @@
+package cache
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// activityPeriod is the time for which a write makes its account count as active.
+	activityPeriod = time.Second
+	// From minPacedAccounts active accounts, each adds accountDelay between small transactions, up to maxBatchDelay.
+	minPacedAccounts            = 10
+	accountDelay, maxBatchDelay = time.Millisecond, 100 * time.Millisecond
+	// A backlog is small below 1/smallBacklogDivisor of a full transaction.
+	smallBacklogDivisor = 4
+)
+
+// pacer spaces out small transactions while many accounts are active, so that their changes share transactions. A
+// transaction costs several times as much as the write of one row. Agents cannot do this batching, because each sees
+// only a few changes.
+type pacer struct {
+	mu sync.Mutex
+	// accounts has the accounts that were written since periodStart. previousCount is that of the previous period.
+	accounts      map[string]bool
+	periodStart   time.Time
+	previousCount int
+	nextStart     time.Time
+}
+
+// recordTransaction records that a transaction starts.
+func (p *pacer) recordTransaction(now time.Time, tasks []*writeTask) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if age := now.Sub(p.periodStart); age >= activityPeriod {
+		p.previousCount = len(p.accounts) / int(age/activityPeriod)
+		p.accounts, p.periodStart = map[string]bool{}, now
+	}
+	for _, t := range tasks {
+		p.accounts[t.account] = true
+	}
+	if p.previousCount >= minPacedAccounts {
+		p.nextStart = now.Add(min(time.Duration(p.previousCount)*accountDelay, maxBatchDelay))
+	}
+}
+
+// delay returns how long the next small transaction must wait.
+func (p *pacer) delay(now time.Time) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return max(p.nextStart.Sub(now), 0)
+}
+
+// batchDelay returns how long a worker must wait before it takes tasks. A large backlog is never delayed.
+func (w *Writer) batchDelay(now time.Time) time.Duration {
+	if w.queue.exceeds(w.opts.MaxTransactionBytes/smallBacklogDivisor,
+		w.opts.MaxTransactionChanges/smallBacklogDivisor) {
+		return 0
+	}
+	return w.pacer.delay(now)
+}

@@ -1,0 +1,31 @@
+package cache
+
+import (
+	"strconv"
+	"testing"
+	"time"
+)
+
+func TestWriter_DelaysOnlySmallBacklogsOfManyAccounts(t *testing.T) {
+	for name, c := range map[string]struct {
+		accounts, backlogBytes int
+		idle, want             time.Duration
+	}{
+		"few accounts":       {accounts: 9},
+		"some accounts":      {accounts: 40, want: 40 * time.Millisecond},
+		"fleet":              {accounts: 1000, want: maxBatchDelay},
+		"large backlog":      {accounts: 1000, backlogBytes: 1 << 19},
+		"after a quiet time": {accounts: 100, idle: time.Minute},
+	} {
+		w, now := New(Options{}), time.Unix(1000, 0)
+		for n := range 1000 {
+			w.pacer.recordTransaction(now, []*writeTask{{account: strconv.Itoa(n % c.accounts)}})
+		}
+		now = now.Add(activityPeriod + c.idle)
+		w.pacer.recordTransaction(now, []*writeTask{{account: "a"}})
+		w.queue.add(&writeTask{account: "b", sizeBytes: c.backlogBytes})
+		if got, later := w.batchDelay(now), w.batchDelay(now.Add(c.want)); got != c.want || later != 0 {
+			t.Errorf("%s: got a delay of %s and then %s, want %s and then none", name, got, later, c.want)
+		}
+	}
+}
