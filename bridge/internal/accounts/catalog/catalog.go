@@ -78,6 +78,9 @@ func (c Catalog) toCallAccount(a accounts.Account) call.Account {
 		view.Labels = c.dynamicLabels(a.Declaration.GetName())
 	}
 	policy := c.policyFor(a.Declaration.GetName()).Cache
+	if !policy.GetAll() && len(policy.GetKinds()) == 0 {
+		return view
+	}
 	for _, kind := range policy.GetKinds() {
 		view.ExtraTableTypes = append(view.ExtraTableTypes, cats.ParseType(kind))
 	}

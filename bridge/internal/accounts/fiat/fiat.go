@@ -27,8 +27,13 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/netproxy"
 )
+
+// A snapshot reads all accounts. The next one waits snapshotPauseFactor times as long as it took, up to
+// maxSnapshotPause, so that a burst of changes in a large fleet shares snapshots.
+const snapshotPauseFactor, maxSnapshotPause = 50, time.Second
 
 // Accounts is the part of accounts.Registry that a Syncer uses.
 type Accounts interface {
@@ -84,7 +89,7 @@ func newClient(timeout time.Duration) *http.Client {
 func (s *Syncer) Run(ctx context.Context) error {
 	var previous snapshot
 	for {
-		changed := s.opts.Accounts.Changed()
+		changed, startedAt := s.opts.Accounts.Changed(), time.Now()
 		var due <-chan time.Time
 		if current, complete := s.takeSnapshot(); complete {
 			switch {
@@ -98,10 +103,12 @@ func (s *Syncer) Run(ctx context.Context) error {
 				due = time.After(time.Until(s.schedule.nextAttempt()))
 			}
 		}
+		nextSnapshotAt := time.Now().Add(min(snapshotPauseFactor*time.Since(startedAt), maxSnapshotPause))
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
+			_ = backoff.Sleep(ctx, time.Until(nextSnapshotAt)) // The next iteration notices a cancellation.
 		case <-s.opts.OutdatedPlugins:
 			s.schedule.recordLocalChange(time.Now())
 		case <-due:

@@ -43,6 +43,9 @@ func (d *Directory) List() ([]call.Account, bool) {
 
 // GroupAccounts returns only the accounts that represent groups.
 func (d *Directory) GroupAccounts() []call.Account {
+	if len(d.Specs()) == 0 {
+		return nil
+	}
 	all, _ := d.Accounts.List()
 	return d.groupAccounts(all)
 }
