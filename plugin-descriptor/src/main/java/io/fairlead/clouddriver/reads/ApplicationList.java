@@ -2,8 +2,10 @@ package io.fairlead.clouddriver.reads;
 
 import com.netflix.spinnaker.cats.cache.CacheData;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -26,7 +28,8 @@ final class ApplicationList {
     }
     clustersByAccount = current;
     clusters.values().removeIf(Map::isEmpty);
-    Set<Object> all = new HashSet<>();
+    // The hash code of an application would read the names of all its clusters.
+    Set<Object> all = Collections.newSetFromMap(new IdentityHashMap<>());
     clusters.forEach((application, ids) ->
         all.addAll(models.computeIfAbsent(application, key -> (Collection<?>) provider.apply(sourceOf(ids)))));
     return all;

@@ -8,6 +8,8 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Function;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * Keeps the IDs of one table in memory, and reads an account's IDs again only when they may have changed. It covers
@@ -31,13 +33,14 @@ final class KeyIndex {
   /** The IDs of one account. An instance is reused for as long as the IDs are known to be the same. */
   static final class AccountKeys {
     final List<String> ids;
-    /** All IDs in one string, which lets a search skip the account quickly. */
-    final String lowercaseIds;
+    /** The distinct parts of all IDs, which let a search for text without a colon skip the account quickly. */
+    final String lowercaseParts;
     private final long version;
 
     private AccountKeys(List<String> ids, long version) {
       this.ids = ids;
-      this.lowercaseIds = String.join("\n", ids).toLowerCase(Locale.ROOT);
+      this.lowercaseParts = ids.stream().flatMap(id -> Stream.of(id.split(":"))).distinct()
+          .collect(Collectors.joining(":")).toLowerCase(Locale.ROOT);
       this.version = version;
     }
   }

@@ -51,7 +51,7 @@ final class KeySearch {
     } else {
       matches.addAll(session.queryStrings(unindexedSql(table), like));
       for (KeyIndex.AccountKeys keys : indexes.get(type).refresh(session, revisions).values()) {
-        if (keys.lowercaseIds.contains(text)) {
+        if (keys.lowercaseParts.contains(text)) {
           keys.ids.forEach(id -> (id.contains(text) ? matches : candidates).add(id));
         }
       }

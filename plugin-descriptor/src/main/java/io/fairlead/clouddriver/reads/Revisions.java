@@ -25,7 +25,8 @@ final class Revisions {
   /** Limits how long a write that bypassed the bridges, such as a manual edit, can remain unseen. */
   private static final Duration RESULT_TTL = Duration.ofMinutes(30);
   private static final String ACCOUNTS_SQL = "SELECT f.account, f.epoch, f.tracked_epoch, r.revision"
-      + " FROM fairlead_fence f LEFT JOIN fairlead_cache_revision r ON r.account = f.account AND r.slot = ";
+      + " FROM fairlead_fence f LEFT JOIN fairlead_cache_revision r ON r.account = f.account AND r.slot = "
+      + ACCOUNT_SLOT;
 
   private final SqlSession session;
   private final Predicate<String> isAgentAccount;
@@ -47,7 +48,7 @@ final class Revisions {
 
   /** Throws if Clouddriver cannot read revisions. */
   static void checkAccess(SqlSession session) {
-    session.queryStrings(ACCOUNTS_SQL + ACCOUNT_SLOT + " LIMIT 0");
+    session.queryStrings(ACCOUNTS_SQL + " LIMIT 0");
   }
 
   static int slotOf(String id) {
@@ -58,25 +59,29 @@ final class Revisions {
 
   /** Reads the version of one slot for each account that a bridge has ever attached. */
   void scanAccounts(int slot, AccountHandler handler) {
-    session.query(ACCOUNTS_SQL + slot, List.of(), row -> readAccount(row, handler));
+    Map<String, Long> revisions = new HashMap<>(); // Two scans are several times faster than a join.
+    session.query("SELECT account, revision FROM fairlead_cache_revision WHERE slot = " + slot, List.of(),
+        row -> revisions.put(row.getString(1), row.getLong(2)));
+    session.query("SELECT account, epoch, tracked_epoch FROM fairlead_fence", List.of(),
+        row -> readAccount(row, revisions.getOrDefault(row.getString(1), 0L), handler));
   }
 
   /** Reads which of the accounts are tracked. It must precede {@link #loadSlots}. */
   void loadAccounts(Collection<String> accounts) {
-    session.queryIn(ACCOUNTS_SQL + ACCOUNT_SLOT + " WHERE f.account IN", List.of(), accounts,
-        row -> readAccount(row, (account, version, isTracked) -> {
+    session.queryIn(ACCOUNTS_SQL + " WHERE f.account IN", List.of(), accounts,
+        row -> readAccount(row, row.getLong(4), (account, version, isTracked) -> {
           if (isTracked) {
             accountVersions.put(account, version);
           }
         }));
   }
 
-  private void readAccount(ResultSet row, AccountHandler handler) throws SQLException {
+  private void readAccount(ResultSet row, long revision, AccountHandler handler) throws SQLException {
     String account = row.getString(1);
     String epoch = row.getString(2);
     // Each account has its own offset, so that the results of a fleet do not expire together.
     long period = (nowMillis + mix(0, account.hashCode()) % RESULT_TTL.toMillis()) / RESULT_TTL.toMillis();
-    handler.handle(account, mix(mix(mix(0, period), Long.parseUnsignedLong(epoch)), row.getLong(4)),
+    handler.handle(account, mix(mix(mix(0, period), Long.parseUnsignedLong(epoch)), revision),
         epoch.equals(row.getString(3)) && isAgentAccount.test(account));
   }
 
