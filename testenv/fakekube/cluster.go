@@ -1,6 +1,7 @@
 package fakekube
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -23,6 +24,8 @@ type Cluster struct {
 	mu sync.Mutex
 	// kinds holds the served kinds in discovery order.
 	kinds []*kind
+	// discoveryRevision is a random value that changes with kinds.
+	discoveryRevision string
 	// version is the resource version of the last change to any kind.
 	version int64
 	// uidCount counts created objects, to generate unique UIDs.
@@ -45,11 +48,12 @@ func initialVersion(name string) int64 {
 func NewCluster(name string, resources []Resource) *Cluster {
 	// A real API server sends a bookmark about every minute.
 	c := &Cluster{
-		Name:             name,
-		version:          initialVersion(name),
-		bookmarkInterval: time.Minute,
-		requestCounts:    map[[2]string]int{},
-		faults:           newFaultSet(),
+		Name:              name,
+		version:           initialVersion(name),
+		bookmarkInterval:  time.Minute,
+		requestCounts:     map[[2]string]int{},
+		faults:            newFaultSet(),
+		discoveryRevision: rand.Text(),
 	}
 	for _, r := range resources {
 		c.kinds = append(c.kinds, newKind(r, c.version))
@@ -73,6 +77,7 @@ func (c *Cluster) Define(r Resource) {
 	c.Undefine(r.Group, r.Plural)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.discoveryRevision = rand.Text()
 	c.kinds = append(c.kinds, newKind(r, c.version))
 }
 
@@ -82,7 +87,7 @@ func (c *Cluster) Redefine(r Resource) {
 	defer c.mu.Unlock()
 	for _, k := range c.kinds {
 		if k.resource.Group == r.Group && k.resource.Plural == r.Plural {
-			k.resource = r
+			k.resource, c.discoveryRevision = r, rand.Text()
 		}
 	}
 }
@@ -99,7 +104,7 @@ func (c *Cluster) Undefine(group, plural string) {
 			c.version++
 			k.remove(key, c.version)
 		}
-		k.served = false
+		k.served, c.discoveryRevision = false, rand.Text()
 		k.notifyWatches()
 		return true
 	})

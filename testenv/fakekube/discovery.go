@@ -1,8 +1,6 @@
 package fakekube
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -30,7 +28,7 @@ func (c *Cluster) serveDiscovery(w http.ResponseWriter, r *http.Request, path st
 	case path == "/version":
 		content = version.Info{Major: "1", Minor: "37", GitVersion: GitVersion, Platform: "linux/amd64"}
 	case len(parts) == 1 && (parts[0] == "api" || parts[0] == "apis") && wantsAggregated:
-		serveAggregated(w, r, mustMarshal(c.aggregatedDiscovery(parts[0] == "api")))
+		c.serveAggregated(w, r, parts[0])
 		return true
 	case path == "/api":
 		content = metav1.APIVersions{
@@ -60,15 +58,17 @@ func (c *Cluster) serveDiscovery(w http.ResponseWriter, r *http.Request, path st
 }
 
 // serveAggregated serves an aggregated discovery document, or 304 if the client already has it.
-func serveAggregated(w http.ResponseWriter, r *http.Request, document []byte) {
-	etag := fmt.Sprintf(`"%X"`, sha256.Sum256(document))
+func (c *Cluster) serveAggregated(w http.ResponseWriter, r *http.Request, root string) {
+	c.mu.Lock()
+	etag := `"` + root + c.discoveryRevision + `"`
+	c.mu.Unlock()
 	w.Header().Set("ETag", etag)
 	if r.Header.Get("If-None-Match") == etag {
 		w.WriteHeader(http.StatusNotModified)
 		return
 	}
 	w.Header().Set("Content-Type", aggregatedMediaType)
-	_, _ = w.Write(document)
+	_, _ = w.Write(mustMarshal(c.aggregatedDiscovery(root == "api")))
 }
 
 func (c *Cluster) resourcesOf(groupVersion string) any {

@@ -55,11 +55,19 @@ func renderObject(r *Resource, o *object, format responseFormat) []byte {
 	switch {
 	case format.table:
 		dst := append([]byte(`{`+format.typeMetaJSON(r, "")+`,"metadata":{}`), format.itemsPrefix(r)...)
-		return append(append(dst, renderListItem(r, o, format)...), `]}`...)
+		return append(append(dst, renderListItem(nil, r, o, format)...), `]}`...)
 	case format.metadataOnly:
-		return append(append([]byte(`{`+format.typeMetaJSON(r, "")+`,"metadata":`), o.metadata()...), '}')
+		return appendPartialObject(nil, r, o, format)
 	}
 	return appendCompleteObject(nil, r, o)
+}
+
+// appendPartialObject appends an object with only its kind, apiVersion and metadata.
+func appendPartialObject(dst []byte, r *Resource, o *object, format responseFormat) []byte {
+	dst = append(dst, `{`+format.typeMetaJSON(r, "")+`,"metadata":`...)
+	begin := len(dst)
+	dst = o.appendTo(dst)
+	return append(append(dst[:begin], findMetadata(dst[begin:])...), '}')
 }
 
 // appendCompleteObject appends an object with its kind and apiVersion.
@@ -71,8 +79,8 @@ func appendCompleteObject(dst []byte, r *Resource, o *object) []byte {
 	return dst
 }
 
-// renderListItem returns an object as it appears in a list.
-func renderListItem(r *Resource, o *object, format responseFormat) []byte {
+// renderListItem returns an object as it appears in a list. It may overwrite buffer.
+func renderListItem(buffer []byte, r *Resource, o *object, format responseFormat) []byte {
 	switch {
 	case format.table:
 		row := append([]byte(`{"cells":`), mustMarshal(r.Table.Cells(o.appendTo(nil)))...)
@@ -84,8 +92,10 @@ func renderListItem(r *Resource, o *object, format responseFormat) []byte {
 			)
 		}
 		return append(row, '}')
-	case format.metadataOnly || r.Custom:
-		return renderObject(r, o, format)
+	case format.metadataOnly:
+		return appendPartialObject(buffer[:0], r, o, format)
+	case r.Custom:
+		return appendCompleteObject(buffer[:0], r, o)
 	}
-	return o.appendTo(nil)
+	return o.appendTo(buffer[:0])
 }

@@ -128,11 +128,12 @@ func (c *Cluster) handleList(a *response, k *kind, r *http.Request, req *request
 	a.writeRaw([]byte(`{` + req.format.typeMetaJSON(resource, "List") + `,"metadata":`))
 	a.writeRaw(listMetadata(meta, resource.Custom && req.format == responseFormat{}))
 	a.writeRaw(req.format.itemsPrefix(resource))
+	var item []byte
 	for i, o := range objects {
 		if i > 0 {
 			a.writeRaw([]byte{','})
 		}
-		if !a.writeItem(renderListItem(resource, o, req.format)) {
+		if item = renderListItem(item, resource, o, req.format); !a.writeItem(item) {
 			return nil
 		}
 	}

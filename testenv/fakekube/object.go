@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 )
@@ -69,13 +70,15 @@ func (o *object) withVersion(version int64, revisionDelta int) *object {
 }
 
 // metadata returns the metadata of the object as JSON.
-func (o *object) metadata() json.RawMessage {
-	content := o.appendTo(nil)
+func (o *object) metadata() json.RawMessage { return findMetadata(o.appendTo(nil)) }
+
+// findMetadata returns the metadata in an object's JSON. The result may share the memory of content.
+func findMetadata(content []byte) json.RawMessage {
 	// Watch checks list the metadata of every object, so avoid parsing the rest.
 	if rest, ok := bytes.CutPrefix(content, []byte(`{"metadata":`)); ok {
-		var value json.RawMessage
-		if json.NewDecoder(bytes.NewReader(rest)).Decode(&value) == nil {
-			return value
+		decoder := jsontext.NewDecoder(bytes.NewBuffer(rest), jsontext.AllowDuplicateNames(true))
+		if _, err := decoder.ReadValue(); err == nil {
+			return rest[:decoder.InputOffset()]
 		}
 	}
 	var m struct{ Metadata json.RawMessage }
