@@ -27,8 +27,9 @@ func (e *Env) JoinAgent(ctx context.Context, cluster int, account string, permis
 }
 
 // JoinConfiguredAgent is like JoinAgent, but configure must supply the accounts, as with Options.WithoutCluster. The
-// agent connects through the environment's Network if there is one.
-func (e *Env) JoinConfiguredAgent(ctx context.Context, configure func(config map[string]any)) (int, error) {
+// agent connects through the environment's Network if there is one. variables are added to its environment.
+func (e *Env) JoinConfiguredAgent(ctx context.Context, configure func(config map[string]any),
+	variables ...string) (int, error) {
 	if len(e.Bridges) == 0 {
 		return 0, errors.New("this environment has no bridge")
 	}
@@ -36,11 +37,12 @@ func (e *Env) JoinConfiguredAgent(ctx context.Context, configure func(config map
 	if e.Network != nil {
 		agent.bridgeAddress = e.Network.Address
 	}
-	return e.joinAgent(ctx, agent, "", nil)
+	return e.joinAgent(ctx, agent, "", nil, variables...)
 }
 
 // joinAgent assigns the agent's name, files and ports, and starts the agent.
-func (e *Env) joinAgent(ctx context.Context, agent *agentComponent, cluster string, kubeconfig []byte) (int, error) {
+func (e *Env) joinAgent(ctx context.Context, agent *agentComponent, cluster string, kubeconfig []byte,
+	variables ...string) (int, error) {
 	first, err := e.findProcess("agent", 0)
 	if err != nil {
 		return 0, err
@@ -61,7 +63,7 @@ func (e *Env) joinAgent(ctx context.Context, agent *agentComponent, cluster stri
 	if err != nil {
 		return 0, err
 	}
-	spec.DiesWithParent = e.diesWithParent
+	spec.DiesWithParent, spec.Env = e.diesWithParent, append(spec.Env, variables...)
 	p, err := e.table.Start(spec)
 	if err != nil {
 		return 0, err

@@ -56,6 +56,8 @@ type clusters struct {
 
 func teamName(n int) string { return fmt.Sprintf("team%04d", n) }
 
+func batchName(n int) string { return fmt.Sprintf("batch%04d", n) }
+
 func (c *clusters) teamCount() int { return ((len(c.names)-1)/c.teamClusters + 1) * teamsPerCluster }
 
 // add creates and fills the next cluster.
@@ -72,13 +74,14 @@ func (c *clusters) add() (*fakekube.Cluster, error) {
 	for team := range teamsPerCluster {
 		c.install(cluster, teamName(n/c.teamClusters*teamsPerCluster+team), teamWorkloads, teamPods)
 	}
-	c.install(cluster, fmt.Sprintf("batch%04d", n/c.teamClusters), batchWorkloads, batchPods)
+	c.install(cluster, batchName(n/c.teamClusters), batchWorkloads, batchPods)
 	if n%10 == 0 {
 		c.probes = append(c.probes, cluster.Populate(population("probe", 1, 0))...)
 	}
 	for _, plural := range []string{"deployments", "replicasets", "pods", "services", "networkpolicies"} {
 		c.resources += cluster.Count(plural)
 	}
+	cluster.Compact() // No watch needs the history of the initial objects.
 	return cluster, defineCRDs(cluster)
 }
 

@@ -34,7 +34,9 @@ func (b *bench) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if b.env, err = testenv.Up(ctx, b.envOptions(bridge)); err != nil {
+	provider := startIdentityProvider()
+	b.cleanups.Add(func() error { provider.Close(); return nil })
+	if b.env, err = testenv.Up(ctx, b.envOptions(bridge, provider.URL)); err != nil {
 		return err
 	}
 	b.cleanups.Add(func() error { return b.env.Down(context.WithoutCancel(ctx)) })
@@ -75,7 +77,7 @@ func (b *bench) createDir() (err error) {
 	return os.MkdirAll(b.dir, 0o755)
 }
 
-func (b *bench) envOptions(bridge string) testenv.Options {
+func (b *bench) envOptions(bridge, identityProvider string) testenv.Options {
 	database := []string{fmt.Sprintf("--innodb-buffer-pool-size=%dM", b.databaseMiB), "--innodb-log-file-size=2G"}
 	if testenv.DefaultDatabase() == testenv.PostgresDatabase {
 		database = []string{fmt.Sprintf("--shared_buffers=%dMB", b.databaseMiB), "--max_wal_size=2GB"}
@@ -96,7 +98,10 @@ func (b *bench) envOptions(bridge string) testenv.Options {
 		},
 		ConfigureService: func(name string, config map[string]any) {
 			raiseHeaderLimit(config)
-			if name == "fiat" {
+			switch name {
+			case "gate":
+				configureLogin(config, identityProvider)
+			case "fiat":
 				config["logging.level.com.netflix.spinnaker.fiat.roles.UserRolesSyncer"] = "DEBUG"
 			}
 		},

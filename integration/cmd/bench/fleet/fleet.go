@@ -26,6 +26,12 @@ import (
 // referenceAccounts is the size of the first step, with which the objectives compare the full fleet.
 const referenceAccounts = 20
 
+// mediumAccounts is the size of the last step before the full fleet.
+const mediumAccounts = 500
+
+// The memory limit of this process is baseMemoryBytes, plus clusterMemoryBytes for each fake cluster.
+const baseMemoryBytes, clusterMemoryBytes = 512 << 20, 1536 << 10
+
 // options holds the command-line flags.
 type options struct {
 	accounts, teamClusters, tabs int
@@ -62,11 +68,11 @@ func parseOptions(arguments []string) (options, error) {
 	flags.IntVar(&o.teamClusters, "team-clusters", 25, "number of clusters in which each team application runs")
 	flags.IntVar(&o.tabs, "tabs", 50, "number of open Deck tabs")
 	flags.Float64Var(&o.churnRate, "churn", 0.1, "changes per second for each account")
-	flags.IntVar(&o.heapMiB, "heap", 4096, "Clouddriver's heap, in MiB")
-	flags.IntVar(&o.databaseMiB, "database", 4096, "the database's buffer pool, in MiB")
+	flags.IntVar(&o.heapMiB, "heap", 3072, "Clouddriver's heap, in MiB")
+	flags.IntVar(&o.databaseMiB, "database", 7168, "the database's buffer pool, in MiB")
 	flags.DurationVar(&o.watchCheckInterval, "watch-check", 30*time.Minute,
 		"interval between the agents' watch checks, which is 2m in a real installation")
-	phases := flags.String("phases", "load,kill,baseline", "comma-separated phases to run on the full fleet")
+	phases := flags.String("phases", "deploy,load,kill,baseline", "comma-separated phases to run on the full fleet")
 	flags.StringVar(&o.dir, "dir", "", "directory for data and logs, which is not deleted (default temporary)")
 	flags.DurationVar(&o.keepPeriod, "keep", 0, "keep the fleet for this long, and read phases from standard input")
 	if err := flags.Parse(arguments); err != nil {
@@ -109,16 +115,24 @@ func Run(ctx context.Context, arguments []string) (err error) {
 			return err
 		}
 	}
-	debug.SetGCPercent(50) // The fakes share the machine's memory with five JVMs and the database.
+	// A collection of the fakes' heap takes seconds, and also stalls the clients that time requests. The phases therefore
+	// collect before they measure, and the runtime collects only at the limit.
+	debug.SetGCPercent(-1)
+	debug.SetMemoryLimit(baseMemoryBytes + int64(b.accounts)*clusterMemoryBytes)
 	defer func() { err = errors.Join(err, b.cleanups.Run()) }()
 	if err := b.runPhase(ctx, "start", b.start); err != nil {
 		return err
 	}
 	errs := []error{b.runPhase(ctx, "empty", b.measureEmptyStage)}
-	steps := slices.DeleteFunc([]int{referenceAccounts, 100, 500}, func(n int) bool { return n >= b.accounts })
+	steps := slices.DeleteFunc([]int{referenceAccounts, 100, mediumAccounts},
+		func(n int) bool { return n >= b.accounts })
 	for _, size := range append(steps, b.accounts) {
 		grow := func(ctx context.Context) error { return b.grow(ctx, size) }
-		for _, run := range []phase{grow, b.measureReads, b.measureUsage} {
+		phases := []phase{grow, b.measureReads, b.measureUsage}
+		if size == mediumAccounts && size < b.accounts && slices.Contains(b.phases, "load") {
+			phases = append(phases, b.measureLoad)
+		}
+		for _, run := range phases {
 			errs = append(errs, b.runPhase(ctx, strconv.Itoa(size), run))
 		}
 	}

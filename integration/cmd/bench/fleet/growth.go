@@ -20,9 +20,13 @@ import (
 
 // A step starts at least minAgentsPerStep agents, so that both bridges have accounts in a small fleet.
 const (
-	maxAccountsPerAgent = 50
+	maxAccountsPerAgent = 100
 	minAgentsPerStep    = 2
 )
+
+// maxSyncingAccounts is how many accounts are added at a time. All fakes share one process, and their requests time out
+// if many more agents compete with it for the CPUs.
+const maxSyncingAccounts = 200
 
 // grow adds accounts until the fleet has the given size, and measures their first sync.
 func (b *bench) grow(ctx context.Context, size int) error {
@@ -43,20 +47,16 @@ func (b *bench) grow(ctx context.Context, size int) error {
 	resources = b.clusters.resources - resources
 	b.Logf("adding %d accounts, for a total of %d resources", len(accounts), b.clusters.resources)
 	began, recordCPU := time.Now(), b.trackCPU("first sync")
-	for chunk := range slices.Chunk(accounts, min(maxAccountsPerAgent, max(len(accounts)/minAgentsPerStep, 1))) {
-		if err := b.advanceLoadBalancer(ctx); err != nil {
+	remaining := len(accounts)
+	for batch := range slices.Chunk(accounts, maxSyncingAccounts) {
+		if err := b.startAgents(ctx, batch); err != nil {
 			return err
 		}
-		if _, err := b.env.JoinConfiguredAgent(ctx, func(config object) {
-			config["kubernetes"] = object{"accounts": chunk, "watchCheckSeconds": int(b.watchCheckInterval.Seconds())}
-		}); ctx.Err() != nil {
-			return ctx.Err()
-		} else if err != nil {
-			b.Logf("an agent is not ready: %v", err) // The next wait fails unless the agent is only slow.
+		remaining -= len(batch)
+		if err := b.awaitHealthyCount(ctx, b.env.Bridges, len(b.accountNames())-remaining); err != nil {
+			return err
 		}
-	}
-	if err := b.awaitHealthy(ctx, b.env.Bridges); err != nil {
-		return err
+		b.Logf("%d accounts are cached", size-remaining)
 	}
 	b.record(fmt.Sprintf("first sync of %d more accounts", len(accounts)), time.Since(began).Seconds(), "s")
 	b.record("first sync rate", float64(resources)/time.Since(began).Seconds(), "resources/s")
@@ -67,6 +67,23 @@ func (b *bench) grow(ctx context.Context, size int) error {
 	}
 	b.record("onboarding, until Fiat also grants all accounts", time.Since(began).Seconds(), "s")
 	return b.recordFiatSyncs(began)
+}
+
+func (b *bench) startAgents(ctx context.Context, accounts []any) error {
+	for chunk := range slices.Chunk(accounts, min(maxAccountsPerAgent, max(len(accounts)/minAgentsPerStep, 1))) {
+		if err := b.advanceLoadBalancer(ctx); err != nil {
+			return err
+		}
+		// With more than one thread, the schedulers of dozens of agents spin on the same few cores.
+		if _, err := b.env.JoinConfiguredAgent(ctx, func(config object) {
+			config["kubernetes"] = object{"accounts": chunk, "watchCheckSeconds": int(b.watchCheckInterval.Seconds())}
+		}, "GOMAXPROCS=1"); ctx.Err() != nil {
+			return ctx.Err()
+		} else if err != nil {
+			b.Logf("an agent is not ready: %v", err) // The next wait fails unless the agent is only slow.
+		}
+	}
+	return nil
 }
 
 // advanceLoadBalancer skips a turn of the round robin. A starting agent connects twice, to enroll and for its session,
@@ -94,7 +111,10 @@ func (b *bench) awaitAccounts(ctx context.Context, client *testenv.REST, path st
 
 // awaitHealthy waits until every account is healthy and cached by one of the bridges.
 func (b *bench) awaitHealthy(ctx context.Context, bridges []testenv.Bridge) error {
-	want := len(b.accountNames())
+	return b.awaitHealthyCount(ctx, bridges, len(b.accountNames()))
+}
+
+func (b *bench) awaitHealthyCount(ctx context.Context, bridges []testenv.Bridge, want int) error {
 	return b.poll(ctx, setupTimeout+time.Duration(want)*time.Second, func(ctx context.Context) error {
 		healthy, err := healthyAccounts(ctx, bridges)
 		if err == nil && len(healthy) != want {
@@ -134,6 +154,7 @@ func (b *bench) poll(ctx context.Context, timeout time.Duration, check func(cont
 	defer cancel()
 	began, logged := time.Now(), time.Now()
 	for {
+		checkedAt := time.Now()
 		err := check(ctx)
 		if err == nil {
 			return nil
@@ -142,7 +163,8 @@ func (b *bench) poll(ctx context.Context, timeout time.Duration, check func(cont
 			b.Logf("waiting: %v", err)
 			logged = time.Now()
 		}
-		if stopped := backoff.Sleep(ctx, min(max(time.Since(began)/20, time.Second/2), 5*time.Second)); stopped != nil {
+		delay := max(time.Since(began)/20, 4*time.Since(checkedAt), time.Second/2)
+		if stopped := backoff.Sleep(ctx, min(delay, 5*time.Second)); stopped != nil {
 			return fmt.Errorf("%w: %w", stopped, err)
 		}
 	}

@@ -85,3 +85,12 @@ func (b *bench) rebalanceAgents(ctx context.Context) error {
 	}
 	return b.awaitHealthy(ctx, b.env.Bridges)
 }
+
+// stopAgents kills the agents of the fake clusters. Their rows remain, so later reads have the CPUs to themselves.
+func (b *bench) stopAgents(ctx context.Context) error {
+	var errs []error
+	for n := 1; n < len(b.env.Agents); n++ {
+		errs = append(errs, b.env.Stop(ctx, "agent", n, true))
+	}
+	return errors.Join(errs...)
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -52,12 +53,32 @@ func (c *clusters) refreshRequests(application string) []request {
 			path: "/manifests/" + c.names[0] + "/" + application + "/fairlead-accounts"})
 }
 
-// run refreshes tab n of count until end. The tabs are spread evenly over the interval, and two show platform.
-func (d *deckTabs) run(ctx context.Context, n, count int, end time.Time) {
-	kind, application := "team", teamName(n*d.clusters.teamCount()/count)
+// applicationOf returns the application that tab n of count shows. Two tabs show platform.
+func (d *deckTabs) applicationOf(n, count int) (kind, application string) {
 	if n == 0 || n == count/2 {
-		kind, application = platform, platform
+		return platform, platform
 	}
+	return "team", teamName(n * d.clusters.teamCount() / count)
+}
+
+// open loads each tab once, in turn. It returns the median time in milliseconds.
+func (d *deckTabs) open(ctx context.Context, count int) (float64, error) {
+	defer clear(d.milliseconds)
+	var samples []float64
+	for n := range count {
+		kind, application := d.applicationOf(n, count)
+		began := time.Now()
+		if err := d.refresh(ctx, kind, application); err != nil {
+			return 0, err
+		}
+		samples = append(samples, 1000*time.Since(began).Seconds())
+	}
+	return percentile(samples, 0.5), nil
+}
+
+// run refreshes tab n of count until end. The tabs are spread evenly over the interval.
+func (d *deckTabs) run(ctx context.Context, n, count int, end time.Time) {
+	kind, application := d.applicationOf(n, count)
 	next := time.Now().Add(refreshInterval * time.Duration(n) / time.Duration(count))
 	for next.Before(end) && backoff.Sleep(ctx, time.Until(next)) == nil {
 		began := time.Now()
@@ -105,10 +126,14 @@ func (b *bench) measureLoad(ctx context.Context) error {
 		return err
 	}
 	tabs := &deckTabs{gate: gate, clusters: b.clusters, milliseconds: map[string][]float64{}}
-	warmUpErr := tabs.refresh(ctx, "team", teamName(0))
-	clear(tabs.milliseconds)
+	firstPage, err := tabs.open(ctx, b.tabs)
+	if err != nil {
+		return err
+	}
+	b.record("first page of a tab, median", firstPage, "ms")
+	runtime.GC()
 	b.Logf("%d tabs, %d pipelines at a time and %.0f changes per second for %s", b.tabs, concurrentPipelines,
-		b.churnRate*float64(b.accounts), b.scale(loadPeriod))
+		b.churnRate*float64(len(b.clusters.names)), b.scale(loadPeriod))
 	end, recordCPU := time.Now().Add(b.scale(loadPeriod)), b.trackCPU("load")
 	finish := b.startPipelines(ctx, gate, concurrentPipelines)
 	var open sync.WaitGroup
@@ -128,7 +153,7 @@ func (b *bench) measureLoad(ctx context.Context) error {
 	if len(tabs.errs) > 0 {
 		err = errors.Join(err, firstErrors(tabs.errs), b.poll(ctx, setupTimeout, b.checkClouddriverIdle))
 	}
-	return errors.Join(warmUpErr, lagErr, err, b.measureUsage(ctx))
+	return errors.Join(lagErr, err, b.measureUsage(ctx))
 }
 
 // checkClouddriverIdle returns an error while Clouddriver uses more than half a core. It keeps working on requests that

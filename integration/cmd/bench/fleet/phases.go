@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -26,9 +27,11 @@ func (b *bench) findPhase(command string) (phase, error) {
 	phases := map[string]phase{
 		"reads":       b.measureReads,
 		"usage":       b.measureUsage,
+		"deploy":      b.measureFleetStage,
 		"load":        b.measureLoad,
 		"kill":        b.measureBridgeKill,
 		"baseline":    b.measureBaseline,
+		"disconnect":  b.stopAgents,
 		"check":       b.checkObjectives,
 		"clouddriver": func(ctx context.Context) error { return b.restartClouddriver(ctx, file, true) },
 		"bridges":     func(ctx context.Context) error { return b.restartBridges(ctx, file) },
@@ -56,6 +59,7 @@ func (b *bench) runPhase(ctx context.Context, name string, run phase) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, phaseTimeout)
 	defer cancel()
+	runtime.GC()
 	b.Figure = name
 	if err := run(ctx); err != nil {
 		b.Logf("FAILED: %v", err)

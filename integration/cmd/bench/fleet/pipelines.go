@@ -5,8 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/http/cookiejar"
 	"sync"
 	"time"
 
@@ -18,6 +16,7 @@ import (
 
 const (
 	concurrentPipelines = 2
+	stagePeriod         = 24 * time.Second
 	// pipelineDelay is the pause between two pipelines that deploy the same Deployment.
 	pipelineDelay = time.Second
 )
@@ -26,25 +25,6 @@ const (
 type stageResults struct {
 	seconds []float64
 	errs    []error
-}
-
-// logIn returns a client with a new Gate session that has all current accounts.
-func (b *bench) logIn(ctx context.Context) (*testenv.REST, error) {
-	gate := b.env.Gate.REST(testenv.DeveloperUser)
-	transport := &http.Transport{MaxIdleConnsPerHost: 100, IdleConnTimeout: 10 * time.Second}
-	return gate, b.poll(ctx, setupTimeout, func(ctx context.Context) error {
-		jar, err := cookiejar.New(nil)
-		if err != nil {
-			return err
-		}
-		gate.Client = &http.Client{Jar: jar, Transport: transport}
-		var user struct{ AllowedAccounts []string }
-		err = gate.Get(ctx, "/auth/user", &user)
-		if got, want := len(user.AllowedAccounts), len(b.accountNames()); err == nil && got != want {
-			err = fmt.Errorf("the Gate session has %d of %d accounts", got, want)
-		}
-		return err
-	})
 }
 
 // startPipelines runs pipelines until finish is called, which waits for those that have started.
@@ -118,13 +98,24 @@ func (b *bench) measureEmptyStage(ctx context.Context) error {
 		b.env.Clusters[0].Account); err != nil {
 		return err
 	}
-	run := func(concurrency int, period time.Duration) stageResults {
-		finish := b.startPipelines(ctx, gate, concurrency)
-		_ = backoff.Sleep(ctx, b.scale(period)) // The pipelines report a cancellation.
-		return finish()
-	}
-	warmUp := run(4*concurrentPipelines, 40*time.Second)
+	warmUp := b.runPipelines(ctx, gate, 4*concurrentPipelines, 40*time.Second)
 	b.Logf("warmed up with %d pipelines", len(warmUp.seconds))
-	b.results.emptyStage, err = b.recordStages(run(concurrentPipelines, 24*time.Second))
+	b.results.emptyStage, err = b.recordStages(b.runPipelines(ctx, gate, concurrentPipelines, stagePeriod))
 	return errors.Join(firstErrors(warmUp.errs), err)
+}
+
+// measureFleetStage times the Deploy stage during churn, without open tabs.
+func (b *bench) measureFleetStage(ctx context.Context) error {
+	gate, err := b.logIn(ctx)
+	if err == nil {
+		_, err = b.recordStages(b.runPipelines(ctx, gate, concurrentPipelines, stagePeriod))
+	}
+	return err
+}
+
+func (b *bench) runPipelines(ctx context.Context, gate *testenv.REST, concurrency int,
+	period time.Duration) stageResults {
+	finish := b.startPipelines(ctx, gate, concurrency)
+	_ = backoff.Sleep(ctx, b.scale(period)) // The pipelines report a cancellation.
+	return finish()
 }

@@ -31,6 +31,10 @@ func (c *clusters) views(application string, names ...string) (requests []reques
 	return requests
 }
 
+func (c *clusters) refreshedViews(application string) []request {
+	return c.views(application, "serverGroupManagers", "loadBalancers")
+}
+
 func (c *clusters) allViews(application string) []request {
 	return c.views(application, "application", "clusters", "serverGroups", "serverGroupManagers", "loadBalancers")
 }
@@ -49,11 +53,12 @@ func (b *bench) measureReads(ctx context.Context) error {
 	if times.tiny = measure(user, 10*time.Second, c.allViews(tiny)...); times.tiny > 0 {
 		b.record("tiny, five views", times.tiny, "ms")
 	}
+	measure(user, 2*time.Second, controlRequest(c.names[0]))
 	measure(user, 2*time.Second, search(tiny, "securityGroups", c.sizes[tiny].policies))
 	measure(user, 2*time.Second, search(tiny, "serverGroups", c.sizes[tiny].workloads))
 	measure(b.env.REST(), 3*time.Second, b.applicationsRequest("/applications?restricted=false&expand=true"),
 		b.applicationsRequest("/applications?restricted=false&expand=false"))
-	times.platform = measure(user, 12*time.Second, c.views(platform, "serverGroupManagers", "loadBalancers")...)
+	times.platform = measure(user, 12*time.Second, c.refreshedViews(platform)...)
 	if times.platform > 0 {
 		b.record("platform, two refreshed views", times.platform, "ms")
 		b.record("platform, two refreshed views, per account", times.platform/float64(len(c.names)), "ms")
@@ -61,6 +66,7 @@ func (b *bench) measureReads(ctx context.Context) error {
 	measure(user, 3*time.Second, c.views(platform, "clusters", "serverGroups")...)
 	if b.isBaseline {
 		b.results.baseline = times
+		b.record("batch, two refreshed views", measure(user, 0, c.refreshedViews(batchName(0))...), "ms")
 		return errors.Join(errs...)
 	}
 	if len(c.names) == referenceAccounts {
@@ -75,25 +81,30 @@ func (b *bench) measureReads(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// measureRefreshes times the views of platform at Deck's interval. Unlike consecutive requests, each refresh must then
-// rebuild the accounts that the churn has changed.
+// measureRefreshes times the views of platform and a batch application at Deck's interval. Unlike consecutive requests,
+// each refresh must then rebuild the accounts that the churn has changed.
 func (b *bench) measureRefreshes(ctx context.Context, user *testenv.REST) error {
 	b.results.refresh = 0
-	samples := make([]float64, minSamples)
-	for i := range samples {
+	samples := map[string][]float64{platform: make([]float64, minSamples), batchName(0): make([]float64, minSamples)}
+	for i := range minSamples {
+		recordCPU := b.trackCPU("churn")
 		if err := backoff.Sleep(ctx, b.scale(refreshInterval)); err != nil {
 			return err
 		}
-		for _, r := range b.clusters.views(platform, "serverGroupManagers", "loadBalancers") {
-			result, err := r.send(ctx, user)
-			if err != nil {
-				return err
+		recordCPU()
+		for _, application := range []string{platform, batchName(0)} {
+			for _, r := range b.clusters.refreshedViews(application) {
+				result, err := r.send(ctx, user)
+				if err != nil {
+					return err
+				}
+				samples[application][i] += result.milliseconds
 			}
-			samples[i] += result.milliseconds
 		}
 	}
-	b.results.refresh = percentile(samples, 0.5)
+	b.results.refresh = percentile(samples[platform], 0.5)
 	b.record("platform, two refreshed views, at Deck's interval", b.results.refresh, "ms")
+	b.record("batch, two refreshed views, at Deck's interval", percentile(samples[batchName(0)], 0.5), "ms")
 	return nil
 }
 

@@ -103,6 +103,17 @@ func search(application, kind string, resources int) request {
 		minItems: min(resources, pageSize), maxItems: 3 * (resources + maxTemporaryWorkloads)}
 }
 
+// controlRequest reads one account from Clouddriver's memory. Its time shows what the request headers and the other
+// processes add to any request.
+func controlRequest(account string) request {
+	return request{path: "/credentials/" + account, minItems: 1, maxItems: math.MaxInt,
+		count: func(body []byte) (int, error) {
+			var details struct{ Namespaces []string }
+			err := json.Unmarshal(body, &details)
+			return len(details.Namespaces), err
+		}}
+}
+
 func (b *bench) accountsRequest(path string) request {
 	n := len(b.accountNames())
 	return request{path: path, count: countItems, minItems: n, maxItems: n}
