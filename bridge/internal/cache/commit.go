@@ -29,8 +29,8 @@ const (
 // runWorker dequeues and commits tasks until ctx is done.
 func (w *Writer) runWorker(ctx context.Context) error {
 	for ctx.Err() == nil {
-		if delay := w.batchDelay(time.Now()); delay > 0 && backoff.Sleep(ctx, delay) != nil {
-			break
+		if !w.awaitBatch(ctx) {
+			continue
 		}
 		tasks, barriers := w.queue.takeBatch(w.opts.MaxTransactionBytes, w.opts.MaxTransactionChanges)
 		w.finishTasks(barriers, make([]taskResult, len(barriers)))

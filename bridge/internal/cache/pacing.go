@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"context"
 	"sync"
 	"time"
 )
@@ -50,9 +51,25 @@ func (p *pacer) delay(now time.Time) time.Duration {
 	return max(p.nextStart.Sub(now), 0)
 }
 
-// batchDelay returns how long a worker must wait before it takes tasks. A large backlog is never delayed.
+// awaitBatch waits until a worker may take tasks. It returns false if ctx or the queue has changed before then.
+func (w *Writer) awaitBatch(ctx context.Context) bool {
+	delay := w.batchDelay(time.Now())
+	if delay == 0 {
+		return true
+	}
+	select {
+	case <-time.After(delay):
+		return true
+	case <-w.queue.wakeCh:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// batchDelay returns how long a worker must wait before it takes tasks. A large backlog is not delayed, and neither is
+// a caller that waits for its task, because that caller can block a whole session.
 func (w *Writer) batchDelay(now time.Time) time.Duration {
-	if w.queue.exceeds(w.opts.MaxTransactionBytes/smallBacklogDivisor,
+	if w.waitingCallers.Load() > 0 || w.queue.exceeds(w.opts.MaxTransactionBytes/smallBacklogDivisor,
 		w.opts.MaxTransactionChanges/smallBacklogDivisor) {
 		return 0
 	}

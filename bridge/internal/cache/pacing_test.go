@@ -3,6 +3,7 @@ package cache
 import (
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -28,4 +29,17 @@ func TestWriter_DelaysOnlySmallBacklogsOfManyAccounts(t *testing.T) {
 			t.Errorf("%s: got a delay of %s and then %s, want %s and then none", name, got, later, c.want)
 		}
 	}
+}
+
+func TestWriter_EndsDelayForWaitingCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, began := New(Options{}), time.Now()
+		w.pacer.nextStart = began.Add(maxBatchDelay)
+		go func() { _ = w.runWorker(t.Context()) }()
+		synctest.Wait()
+		w.queue.add(&writeTask{account: "a", isBarrier: true, onDone: func(taskResult) {}})
+		if err := w.waitForWrites(t.Context(), "a"); err != nil || time.Since(began) > 0 {
+			t.Errorf("got %v after %s, want no error and no delay", err, time.Since(began))
+		}
+	})
 }

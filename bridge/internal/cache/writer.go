@@ -65,6 +65,8 @@ type Writer struct {
 	queue         *writeQueue
 	pacer         pacer
 	digestBatcher *digestBatcher
+	// waitingCallers counts the calls of submitAndWait in progress.
+	waitingCallers atomic.Int64
 	// entryReadSlots is a semaphore that limits concurrent reads of whole row groups.
 	entryReadSlots chan struct{}
 	tables         knownTables
@@ -172,6 +174,8 @@ func (w *Writer) Submit(ctx context.Context, write Write, done func(Result)) err
 
 // submitAndWait queues a task and waits for its outcome.
 func (w *Writer) submitAndWait(ctx context.Context, t *writeTask) (taskResult, error) {
+	w.waitingCallers.Add(1)
+	defer w.waitingCallers.Add(-1)
 	result := make(chan taskResult, 1)
 	t.onDone = func(o taskResult) { result <- o }
 	if err := w.queue.push(ctx, t); err != nil {
