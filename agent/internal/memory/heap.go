@@ -95,7 +95,7 @@ func trimHeap(ctx context.Context, readStats func() heapStats, freeMemory func()
 	before := readStats()
 	for range wake.Every(ctx, heapCheckInterval) {
 		current := readStats()
-		current.fragmentedBytes = before.fragmentedBytes
+		current.fragmentedBytes = min(before.fragmentedBytes, current.reclaimableBytes())
 		if shouldFreeMemory(before, current) {
 			freeMemory()
 			current = readStats()
