@@ -24,6 +24,8 @@ final class AccountGrants {
   private final Method getUsername;
   /** The client's cache, by user. It never returns an expired entry. */
   private final Map<?, ?> permissions;
+  /** The denial that the next error message names. A grant clears it. */
+  private final ThreadLocal<?> lastDenial;
   /** The readable accounts, by the identity of a UserPermission.View. */
   private final Map<Object, Set<String>> indexes =
       Caffeine.newBuilder().weakKeys().executor(Runnable::run).<Object, Set<String>>build().asMap();
@@ -31,19 +33,29 @@ final class AccountGrants {
   private AccountGrants(Object evaluator) throws ReflectiveOperationException {
     Class<?> type = evaluator.getClass();
     this.evaluator = evaluator;
-    Field cache = type.getDeclaredField("permissionsCache");
-    cache.setAccessible(true);
-    permissions = ((Cache<?, ?>) cache.get(evaluator)).asMap();
+    permissions = ((Cache<?, ?>) readField(evaluator, "permissionsCache")).asMap();
+    lastDenial = (ThreadLocal<?>) readField(evaluator, "authorizationFailure");
     getUsername = type.getDeclaredMethod("getUsername",
         Class.forName("org.springframework.security.core.Authentication", false, type.getClassLoader()));
     getUsername.setAccessible(true);
   }
 
+  private static Object readField(Object target, String name) throws ReflectiveOperationException {
+    Field field = target.getClass().getDeclaredField(name);
+    field.setAccessible(true);
+    return field.get(target);
+  }
+
   /** Returns a proxy for a FiatPermissionEvaluator. A subclass must not be wrapped, because it may deny more. */
   static Object wrap(Object evaluator) throws ReflectiveOperationException {
     AccountGrants grants = new AccountGrants(evaluator);
-    return Subclasses.around(evaluator, "hasPermission",
-        (arguments, original) -> grants.isGranted(arguments) ? Boolean.TRUE : original.proceed());
+    return Subclasses.around(evaluator, "hasPermission", (arguments, original) -> {
+      if (!grants.isGranted(arguments)) {
+        return original.proceed();
+      }
+      grants.lastDenial.remove();
+      return true;
+    });
   }
 
   /** The arguments are the authentication, the resource's name, its type and the authorization. */

@@ -77,8 +77,9 @@ import org.springframework.util.ReflectionUtils;
  *          cats         SqlProviderCache (its field backingStore), SqlCache (its fields jooq and sqlNames), SqlNames
  *                       (resourceTableName, relTableName)
  *          Fiat         FiatStatus (isEnabled), FiatPermissionEvaluator (getPermission, hasPermission, getUsername, its
- *                       field permissionsCache), UserPermission.View (isAdmin, isLegacyFallback, getRoles,
- *                       getAccounts), Role.View (getName), Account.View (getName, getAuthorizations)
+ *                       fields permissionsCache and authorizationFailure), UserPermission.View (isAdmin,
+ *                       isLegacyFallback, getRoles, getAccounts), Role.View (getName), Account.View (getName,
+ *                       getAuthorizations)
  *          Kubernetes   V1Job (getStatus, setStatus), V1JobStatus (setSucceeded, addConditionsItem), V1JobCondition
  *                       (setType, setStatus)
  *          kork         ConfigFileService (getLocalPath), OkHttpClientProvider (getClient), DefaultServiceEndpoint

@@ -29,7 +29,7 @@ final class NamespaceLists {
   private long periodStartNanos;
   private int listCount;
   /** The comma-separated namespaces that Clouddriver has not read yet, by account. */
-  private final Map<String, String> unread = new HashMap<>();
+  private Map<String, String> unread = new HashMap<>();
 
   NamespaceLists(BridgeClient bridge, LongSupplier clockNanos) {
     this.bridge = bridge;
@@ -38,30 +38,42 @@ final class NamespaceLists {
   }
 
   /** Returns the output of "kubectl get namespace", or nothing if the caller must run that command. */
-  synchronized Optional<String> find(String account) {
-    if (clockNanos.getAsLong() - periodStartNanos > RESULT_TTL.toNanos()) {
-      periodStartNanos = clockNanos.getAsLong();
-      listCount = 0;
-      unread.clear();
+  Optional<String> find(String account) {
+    if (countList() == BURST_SIZE) {
+      startPeriod(loadAll(), BURST_SIZE); // Other threads do not wait for this call.
     }
-    listCount++;
-    if (listCount == BURST_SIZE) {
-      loadAll();
-      periodStartNanos = clockNanos.getAsLong();
-    }
-    return Optional.ofNullable(unread.remove(account)).map(NamespaceLists::render);
+    return take(account).map(NamespaceLists::render);
   }
 
-  private void loadAll() {
+  private synchronized int countList() {
+    if (clockNanos.getAsLong() - periodStartNanos > RESULT_TTL.toNanos()) {
+      startPeriod(new HashMap<>(), 0);
+    }
+    return ++listCount;
+  }
+
+  private synchronized void startPeriod(Map<String, String> lists, int count) {
+    periodStartNanos = clockNanos.getAsLong();
+    listCount = count;
+    unread = lists;
+  }
+
+  private synchronized Optional<String> take(String account) {
+    return Optional.ofNullable(unread.remove(account));
+  }
+
+  private Map<String, String> loadAll() {
+    Map<String, String> lists = new HashMap<>();
     try {
       for (JsonNode account : bridge.call("ListNamespaces", Map.of(), CALL_TIMEOUT).path("accounts")) {
         StringJoiner names = new StringJoiner(",");
         account.path("namespaces").forEach(name -> names.add(name.asText()));
-        unread.put(account.path("name").asText(), names.toString());
+        lists.put(account.path("name").asText(), names.toString());
       }
     } catch (IOException e) {
       log.debug("Fairlead: cannot list the namespaces of all accounts; listing them for each account", e);
     }
+    return lists;
   }
 
   private static String render(String names) {

@@ -54,8 +54,9 @@ class AccountGrantsTest {
 
   @Test
   void readsEachResponseOnceAndExpiresWithIt() {
-    indexed.getPermission("reader");
+    assertFalse(indexed.hasPermission(logIn("reader"), "missing", "ACCOUNT", "READ"));
     assertTrue(indexed.hasPermission(logIn("reader"), "open", "ACCOUNT", "READ"));
+    assertTrue(FiatPermissionEvaluator.getAuthorizationFailure().isEmpty());
     indexed.getPermission("reader").setAccounts(Set.of()); // Another scan would find nothing.
     assertTrue(indexed.hasPermission(logIn("reader"), "prod", "ACCOUNT", "READ"));
 
