@@ -56,6 +56,8 @@ type bench struct {
 	results  results
 	// isBaseline is true while Clouddriver runs with fastReads turned off.
 	isBaseline bool
+	// isDisconnected is true after the agents have stopped. Reads then do not count for the objectives.
+	isDisconnected bool
 	// warmPID is the last Clouddriver process that was warmed up.
 	warmPID int
 }
@@ -88,8 +90,8 @@ func parseOptions(arguments []string) (options, error) {
 	switch {
 	case flags.NArg() > 0:
 		return o, fmt.Errorf("unexpected argument %q", flags.Arg(0))
-	case o.accounts < referenceAccounts:
-		return o, fmt.Errorf("-accounts is %d, but must be at least %d", o.accounts, referenceAccounts)
+	case o.accounts <= referenceAccounts:
+		return o, fmt.Errorf("-accounts is %d, but must be more than %d", o.accounts, referenceAccounts)
 	case min(o.teamClusters, o.tabs, o.heapMiB, o.databaseMiB) < 1 || o.churnRate <= 0:
 		return o, errors.New("-team-clusters, -tabs, -churn, -heap and -database must be positive")
 	}

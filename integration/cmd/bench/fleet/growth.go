@@ -58,7 +58,8 @@ func (b *bench) grow(ctx context.Context, size int) error {
 		}
 		b.Logf("%d accounts are cached", size-remaining)
 	}
-	b.record(fmt.Sprintf("first sync of %d more accounts", len(accounts)), time.Since(began).Seconds(), "s")
+	b.record(fmt.Sprintf("first sync of %d more accounts, up to %d at a time", len(accounts), maxSyncingAccounts),
+		time.Since(began).Seconds(), "s")
 	b.record("first sync rate", float64(resources)/time.Since(began).Seconds(), "resources/s")
 	recordCPU()
 	if err := b.awaitAccounts(ctx, b.env.Fiat.REST(testenv.DeveloperUser),

@@ -88,6 +88,7 @@ func (b *bench) rebalanceAgents(ctx context.Context) error {
 
 // stopAgents kills the agents of the fake clusters. Their rows remain, so later reads have the CPUs to themselves.
 func (b *bench) stopAgents(ctx context.Context) error {
+	b.isDisconnected = true
 	var errs []error
 	for n := 1; n < len(b.env.Agents); n++ {
 		errs = append(errs, b.env.Stop(ctx, "agent", n, true))

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -61,19 +62,15 @@ func (d *deckTabs) applicationOf(n, count int) (kind, application string) {
 	return "team", teamName(n * d.clusters.teamCount() / count)
 }
 
-// open loads each tab once, in turn. It returns the median time in milliseconds.
-func (d *deckTabs) open(ctx context.Context, count int) (float64, error) {
-	defer clear(d.milliseconds)
-	var samples []float64
+// open loads each tab once, in turn, and keeps only the times of the pages.
+func (d *deckTabs) open(ctx context.Context, count int) {
 	for n := range count {
 		kind, application := d.applicationOf(n, count)
 		began := time.Now()
-		if err := d.refresh(ctx, kind, application); err != nil {
-			return 0, err
-		}
-		samples = append(samples, 1000*time.Since(began).Seconds())
+		err := d.refresh(ctx, kind, application)
+		d.observe("first "+kind+" page", 1000*time.Since(began).Seconds(), err)
 	}
-	return percentile(samples, 0.5), nil
+	maps.DeleteFunc(d.milliseconds, func(name string, _ []float64) bool { return !strings.HasPrefix(name, "first ") })
 }
 
 // run refreshes tab n of count until end. The tabs are spread evenly over the interval.
@@ -126,11 +123,7 @@ func (b *bench) measureLoad(ctx context.Context) error {
 		return err
 	}
 	tabs := &deckTabs{gate: gate, clusters: b.clusters, milliseconds: map[string][]float64{}}
-	firstPage, err := tabs.open(ctx, b.tabs)
-	if err != nil {
-		return err
-	}
-	b.record("first page of a tab, median", firstPage, "ms")
+	tabs.open(ctx, b.tabs)
 	runtime.GC()
 	b.Logf("%d tabs, %d pipelines at a time and %.0f changes per second for %s", b.tabs, concurrentPipelines,
 		b.churnRate*float64(len(b.clusters.names)), b.scale(loadPeriod))

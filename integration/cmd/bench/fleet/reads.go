@@ -64,19 +64,19 @@ func (b *bench) measureReads(ctx context.Context) error {
 		b.record("platform, two refreshed views, per account", times.platform/float64(len(c.names)), "ms")
 	}
 	measure(user, 3*time.Second, c.views(platform, "clusters", "serverGroups")...)
-	if b.isBaseline {
+	switch {
+	case b.isDisconnected:
+	case b.isBaseline:
 		b.results.baseline = times
 		b.record("batch, two refreshed views", measure(user, 0, c.refreshedViews(batchName(0))...), "ms")
-		return errors.Join(errs...)
-	}
-	if len(c.names) == referenceAccounts {
-		b.results.reference = times
-	}
-	if len(c.names) == b.accounts {
+	case len(c.names) == b.accounts:
 		b.results.full = times
 		errs = append(errs, b.measureRefreshes(ctx, user))
-	} else {
+	default:
 		b.results.previousPerAccount = times.platform / float64(len(c.names))
+		if len(c.names) == referenceAccounts {
+			b.results.reference = times
+		}
 	}
 	return errors.Join(errs...)
 }
