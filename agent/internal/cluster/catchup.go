@@ -58,7 +58,7 @@ func (c *Cluster) catchUp(ctx context.Context, s *kindState, since time.Time) er
 // complete.
 func (c *Cluster) waitForRevision(ctx context.Context, s *kindState, since time.Time, revision string) error {
 	p := &s.progress
-	waitCtx, cancel := context.WithTimeout(ctx, c.timing.catchUpTimeout)
+	waitCtx, cancel := context.WithTimeout(ctx, catchUpWait(c.timing.catchUpTimeout, time.Since(since)))
 	defer cancel()
 	err := p.wait(waitCtx, func() bool { return p.isListedSince(since) || p.hasReachedRevision(revision) })
 	if err == nil || ctx.Err() != nil {
@@ -66,6 +66,12 @@ func (c *Cluster) waitForRevision(ctx context.Context, s *kindState, since time.
 	}
 	p.requestRelist()
 	return p.wait(ctx, func() bool { return p.isListedSince(since) })
+}
+
+// catchUpWait returns what remains of the timeout, but at least a tenth of it. A bridge resyncs only a few of an
+// agent's kinds at a time, so a whole timeout for each idle kind would add up to minutes.
+func catchUpWait(timeout, elapsed time.Duration) time.Duration {
+	return max(timeout-elapsed, timeout/10)
 }
 
 // currentRevision returns the kind's current resource version, which it reads with a minimal metadata-only list.

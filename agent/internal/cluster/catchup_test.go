@@ -132,3 +132,14 @@ func TestCatchUp_DiscoversNewKind(t *testing.T) {
 	}
 	<-f.startCatchUp("Unheard.of.example.com") // CatchUp returns for a kind that does not exist.
 }
+
+func TestCatchUpWait_SharesTimeoutAmongQueuedKinds(t *testing.T) {
+	const timeout = 3 * time.Second
+	var elapsed time.Duration
+	for range 11 {
+		elapsed += catchUpWait(timeout, elapsed)
+	}
+	if first := catchUpWait(timeout, 0); first != timeout || elapsed != 2*timeout {
+		t.Errorf("the first idle kind waits %s, and 11 wait %s; want %s and %s", first, elapsed, timeout, 2*timeout)
+	}
+}
