@@ -23,7 +23,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.function.Supplier;
@@ -146,18 +145,19 @@ final class AgentJobExecutor implements JobExecutor {
     if (planned != null) {
       return runInOperation(planned, arguments, request, consumer);
     }
-    // A poll caches the namespaces, so it needs more than their names.
-    Optional<String> listed =
-        isNamespaceList(arguments) && !Polls.isPolling() ? namespaces.find(account) : Optional.empty();
-    return listed.map(output -> toJobResult(new CommandResult(output, "", true), consumer))
-        .orElseGet(() -> runOnBridge(account, arguments, request, consumer));
+    // A namespace list must not look up the user, because Fiat's own request for the accounts waits for it. A poll
+    // caches the namespaces, so it needs more than their names.
+    if (isNamespaceList(arguments) && !Polls.isPolling()) {
+      return toJobResult(namespaces.list(account, () -> runRead(account, buildRequest(account, arguments))), consumer);
+    }
+    return runOnBridge(account, arguments, request, consumer);
   }
 
   private <T> JobResult<T> runOnBridge(String account, List<String> arguments, JobRequest request,
       ReaderConsumer<T> consumer) {
     boolean readOnly = isReadOnly(arguments);
     // Only the commands of a task wait for the bridge. Other commands block Deck, Orca's workers or startup.
-    boolean waits = TaskRepository.threadLocalTask.get() != null && !isNamespaceList(arguments);
+    boolean waits = TaskRepository.threadLocalTask.get() != null;
     Command command = new Command(waits ? taskRetry : BridgeRetry.NONE);
     HealthCheck check = HealthCheck.claim(account, arguments);
     T output = command.run(account, readOnly, () -> buildRequest(account, arguments, request, check), consumer);
@@ -221,8 +221,12 @@ final class AgentJobExecutor implements JobExecutor {
     Map<String, Object> message = buildRequest(group, arguments);
     message.put("planning", planning);
     message.put("access", access);
-    Command command = new Command(BridgeRetry.NONE); // GroupOperation retries its reads.
-    String output = command.run(group, true, () -> message, AgentJobExecutor::readText);
+    return runRead(group, message); // GroupOperation retries its reads.
+  }
+
+  private CommandResult runRead(String account, Map<String, Object> message) {
+    Command command = new Command(BridgeRetry.NONE);
+    String output = command.run(account, true, () -> message, AgentJobExecutor::readText);
     CommandResult result = new CommandResult(Objects.toString(output, ""), command.error(), command.succeeded());
     result.noResponse = !command.exited;
     result.rejected = command.rejected;
@@ -246,8 +250,7 @@ final class AgentJobExecutor implements JobExecutor {
   private Map<String, Object> buildRequest(String account, List<String> arguments, JobRequest request,
       HealthCheck check) throws IOException {
     Map<String, Object> message = buildRequest(account, arguments);
-    // A namespace list reaches no member, and Fiat's own request for the accounts waits for it.
-    Map<String, Object> access = isNamespaceList(arguments) ? UserAccess.UNKNOWN : userAccess.lookUp(account);
+    Map<String, Object> access = userAccess.lookUp(account);
     message.put("access", isReadOnly(arguments) ? UserAccess.forRead(access) : access);
     if (check != null) {
       message.put("healthCheck", check.toMessage());

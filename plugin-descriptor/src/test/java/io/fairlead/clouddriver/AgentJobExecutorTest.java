@@ -355,6 +355,21 @@ class AgentJobExecutorTest {
   }
 
   @Test
+  void keepsNamespacesWhileBridgeIsDown() {
+    Function<String, JobResult<String>> list = name -> executor.runJob(request("agent://" + name, "get", "namespace"));
+    bridge.execute = (request, out) -> {
+      FakeBridge.frame(out, "stdout", "{\"items\":[{\"metadata\":{\"name\":\"shop\"}}]}");
+      FakeBridge.exit(out, "{}");
+    };
+    List.of("kept", "removed").forEach(list::apply);
+    bridge.execute = (request, out) -> FakeBridge.exit(out, "{\"code\":1}");
+    assertEquals(JobResult.Result.FAILURE, list.apply("removed").getResult());
+    bridge.stop();
+    assertTrue(list.apply("kept").getOutput().contains("\"name\":\"shop\""));
+    assertEquals(JobResult.Result.FAILURE, list.apply("removed").getResult());
+  }
+
+  @Test
   void doesNotRetryNamespaceList() {
     bridge.execute = (request, out) -> FakeBridge.exit(out, "{\"code\":1,\"killed\":true}");
     assertFalse(runForLines("agent://a", "-o", "json", "get", "namespace").isKilled());

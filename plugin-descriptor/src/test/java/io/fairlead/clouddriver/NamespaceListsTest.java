@@ -5,7 +5,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
@@ -14,6 +13,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class NamespaceListsTest {
+  static final CommandResult COMMAND_RESULT =
+      new CommandResult("{\"items\":[{\"metadata\":{\"name\":\"direct\"}}]}", "", true);
+
   @TempDir Path dir;
   final AtomicLong clock = new AtomicLong();
   FakeBridge bridge;
@@ -39,24 +41,24 @@ class NamespaceListsTest {
           + "{\"name\":\"b\",\"namespaces\":[\"web\"]},{\"name\":\"c\",\"namespaces\":[\"old\"]}]}";
     });
     for (int i = 1; i < NamespaceLists.BURST_SIZE; i++) {
-      assertEquals(Optional.empty(), lists.find("a"));
+      assertEquals(List.of("direct"), namesOf("a"));
     }
     assertEquals(List.of("default", "shop"), namesOf("a"));
     assertEquals(List.of("web"), namesOf("b"));
-    assertEquals(Optional.empty(), lists.find("unknown"));
+    assertEquals(List.of("direct"), namesOf("unknown"));
     clock.addAndGet(NamespaceLists.RESULT_TTL.toNanos() + 1);
-    assertEquals(Optional.empty(), lists.find("c"));
+    assertEquals(List.of("direct"), namesOf("c"));
     assertEquals(1, calls.get());
   }
 
   @Test
-  void leavesListsToTheCallerWithAnOlderBridge() {
+  void leavesListsToTheCallerWithAnOlderBridge() throws IOException {
     for (int i = 0; i < 2 * NamespaceLists.BURST_SIZE; i++) {
-      assertEquals(Optional.empty(), lists.find("a"));
+      assertEquals(List.of("direct"), namesOf("a"));
     }
   }
 
   List<String> namesOf(String account) throws IOException {
-    return BridgeClient.JSON.readTree(lists.find(account).orElseThrow()).path("items").findValuesAsText("name");
+    return BridgeClient.JSON.readTree(lists.list(account, () -> COMMAND_RESULT).output).path("items").findValuesAsText("name");
   }
 }
