@@ -19,6 +19,9 @@ type selfCheckTracker struct {
 	mu        sync.Mutex
 	result    *clouddriverv1.SelfCheck
 	expiresAt time.Time
+	// latest is the last self-check, which applies after a worse one has expired.
+	latest          *clouddriverv1.SelfCheck
+	latestExpiresAt time.Time
 }
 
 // record stores a plugin's self-check. It ignores nil, which older plugins send.
@@ -43,6 +46,7 @@ func (t *selfCheckTracker) record(reported *clouddriverv1.SelfCheck, now time.Ti
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.latest, t.latestExpiresAt = result, now.Add(statusReportTTL)
 	if selfCheckSeverity(result) >= selfCheckSeverity(t.result) || !now.Before(t.expiresAt) {
 		t.result, t.expiresAt = result, now.Add(statusReportTTL)
 	}
@@ -70,8 +74,11 @@ func selfCheckSeverity(result *clouddriverv1.SelfCheck) int {
 func (s *Server) SelfCheck() *clouddriverv1.SelfCheck {
 	s.selfCheck.mu.Lock()
 	defer s.selfCheck.mu.Unlock()
-	if !time.Now().Before(s.selfCheck.expiresAt) {
-		return nil
+	switch now := time.Now(); {
+	case now.Before(s.selfCheck.expiresAt):
+		return s.selfCheck.result
+	case now.Before(s.selfCheck.latestExpiresAt):
+		return s.selfCheck.latest
 	}
-	return s.selfCheck.result
+	return nil
 }

@@ -32,3 +32,12 @@ func TestSelfCheck_KeepsWorstResultUntilItExpires(t *testing.T) {
 		}
 	})
 }
+
+func TestSelfCheck_HasNoGapAfterRecovery(t *testing.T) {
+	s := &Server{}
+	s.selfCheck.record(&clouddriverv1.SelfCheck{ReadPathError: "denied"}, time.Now().Add(-statusReportTTL))
+	s.selfCheck.record(&clouddriverv1.SelfCheck{CommandsVerified: true}, time.Now().Add(-time.Second))
+	if got := s.SelfCheck(); !got.GetCommandsVerified() {
+		t.Errorf("got %v, want the latest result", got)
+	}
+}
