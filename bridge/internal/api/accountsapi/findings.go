@@ -119,7 +119,7 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 	case "stale":
 		cause, target := "no agent has connected for this account", "the bridges"
 		if a.GetAgent() != "" {
-			cause = "agent " + a.GetAgent() + " is not connected to any bridge"
+			cause = "agent " + a.GetAgent() + " is not connected to any bridge, or no longer declares the account"
 		}
 		target = cmp.Or(address, target)
 		add(reasoncode.Disconnected, "agent-away", "fault",
