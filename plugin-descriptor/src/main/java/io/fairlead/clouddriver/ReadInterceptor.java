@@ -4,6 +4,7 @@ import com.netflix.spinnaker.cats.cache.Cache;
 import io.fairlead.clouddriver.reads.CacheDatabase;
 import io.fairlead.clouddriver.reads.FastReads;
 import java.lang.reflect.Field;
+import java.sql.SQLTransientConnectionException;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Objects;
@@ -21,12 +22,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.springframework.util.ReflectionUtils;
 
-/** Routes Clouddriver's Kubernetes views to {@link FastReads}, and back to Clouddriver's code whenever those fail. */
+/** Routes Clouddriver's Kubernetes views to {@link FastReads}, and back to Clouddriver's code if those fail. */
 final class ReadInterceptor implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(ReadInterceptor.class);
   static final Duration CHECK_INTERVAL = Duration.ofSeconds(5);
   /** How long a failed read is reported. At most one failure is logged in that time. */
   private static final Duration FAILURE_TTL = Duration.ofMinutes(1);
+  private static final int MAX_CONNECTION_ATTEMPTS = 5;
 
   /** The values of the protocol's {@code ReadPath}. */
   enum ReadPath { FAST, DISABLED, UNSUPPORTED, UNAVAILABLE, FAILING }
@@ -115,13 +117,25 @@ final class ReadInterceptor implements AutoCloseable {
     if (!isAvailable) {
       return original.get();
     }
-    try {
-      return reads.callProvider(method, Arrays.asList(arguments), original);
-    } catch (RuntimeException | LinkageError e) {
-      Object result = original.get(); // If this throws too, fast reads are not the cause.
-      recordFailure(method, e);
-      return result;
+    for (int attempt = 1;; attempt++) {
+      try {
+        return reads.callProvider(method, Arrays.asList(arguments), original);
+      } catch (RuntimeException | LinkageError e) {
+        if (!isPoolTimeout(e)) {
+          Object result = original.get(); // If this throws too, fast reads are not the cause.
+          recordFailure(method, e);
+          return result;
+        }
+        if (attempt == MAX_CONNECTION_ATTEMPTS) {
+          throw e;
+        }
+      }
     }
+  }
+
+  /** Reports whether no connection was available. Clouddriver's own reads would then add to the overload. */
+  private static boolean isPoolTimeout(Throwable e) {
+    return e != null && (e instanceof SQLTransientConnectionException || isPoolTimeout(e.getCause()));
   }
 
   private synchronized void recordFailure(String method, Throwable cause) {

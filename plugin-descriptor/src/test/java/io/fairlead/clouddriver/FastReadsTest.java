@@ -3,11 +3,13 @@ package io.fairlead.clouddriver;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import com.netflix.spinnaker.cats.cache.Cache;
 import com.netflix.spinnaker.cats.cache.CacheData;
 import com.netflix.spinnaker.clouddriver.model.view.ServerGroupViewModelPostProcessor;
 import java.sql.SQLException;
+import java.sql.SQLTransientConnectionException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -270,6 +272,21 @@ class FastReadsTest {
     nowMillis += Duration.ofMinutes(2).toMillis();
     interceptor.check();
     assertEquals(ReadInterceptor.ReadPath.FAST, path);
+  }
+
+  @Test
+  void retriesInsteadOfFallingBackWhileThePoolIsBusy() {
+    RuntimeException timeout = new IllegalStateException(new SQLTransientConnectionException());
+    sql.onQuery = query -> {
+      throw timeout;
+    };
+    assertThrows(IllegalStateException.class, () -> provider.getClusterDetails("shop"));
+    sql.onQuery = query -> {
+      sql.onQuery = next -> {};
+      throw timeout;
+    };
+    checkView("{a=[up], b=[up]}");
+    assertEquals(List.of(), clouddriverReads);
   }
 
   @Test
