@@ -117,8 +117,8 @@ func Run(ctx context.Context, arguments []string) (err error) {
 			return err
 		}
 	}
-	// A collection of the fakes' heap takes seconds, and also stalls the clients that time requests. The phases therefore
-	// collect before they measure, and the runtime collects only at the limit.
+	// A collection of the fakes' heap takes seconds, and also stalls the clients that time requests. The phases
+	// therefore collect before they measure, and the runtime collects only at the limit.
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(baseMemoryBytes + int64(b.accounts)*clusterMemoryBytes)
 	defer func() { err = errors.Join(err, b.cleanups.Run()) }()
