@@ -126,7 +126,8 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 			cause+". Deployments fail, and Spinnaker shows the last known state",
 			fmt.Sprintf("check that the agent pod is running, that it can reach %s, and that its token is valid (\"fairlead token list\"). "+
 				"The agent's log and its /readyz endpoint show why it cannot connect. "+
-				"If the cluster was deleted, run \"fairlead account remove %s --yes\"", target, shell.Quote(name)))
+				"If the cluster was deleted or the account was removed from the agent, "+
+				"run \"fairlead account remove %s --yes\"", target, shell.Quote(name)))
 	}
 	listFaults, listWarnings := listFailureFindings(a)
 	switch problem := a.GetProblem(); {
