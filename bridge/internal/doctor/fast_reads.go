@@ -10,6 +10,7 @@ import (
 // fastReadChecks returns the check that shows which code reads cached views.
 func fastReadChecks() []check {
 	const fallback = "Clouddriver reads cached views with its own, slower code: "
+	const logFix = `search Clouddriver's log for "fast read failed"`
 	return []check{{
 		name:           "fast-reads",
 		successMessage: "Clouddriver reads cached views with the plugin's fast reads",
@@ -34,8 +35,11 @@ func fastReadChecks() []check {
 			case clouddriverv1.ReadPath_READ_PATH_UNAVAILABLE:
 				fix = "check that Clouddriver can reach the bridge's database, and grant its user SELECT on " +
 					"fairlead_cache_revision and fairlead_fence"
+			case clouddriverv1.ReadPath_READ_PATH_FAILING:
+				return warningFinding(reasoncode.Degraded,
+					"reads of cached views are slow or failing: "+env.Plugin.SelfCheck.GetReadPathError(), logFix)
 			default:
-				fix = `search Clouddriver's log for "fast read failed"`
+				fix = logFix
 			}
 			return warningFinding(reasoncode.Degraded, fallback+env.Plugin.SelfCheck.GetReadPathError(), fix)
 		},

@@ -19,7 +19,7 @@ func TestFastReads_NamesTheActivePath(t *testing.T) {
 		{clouddriverv1.ReadPath_READ_PATH_DISABLED, Skipped, "fastReads is false", ""},
 		{clouddriverv1.ReadPath_READ_PATH_UNSUPPORTED, Warning, "slower code: the cause", "upgrade Fairlead"},
 		{clouddriverv1.ReadPath_READ_PATH_UNAVAILABLE, Warning, "slower code: the cause", "SELECT"},
-		{clouddriverv1.ReadPath_READ_PATH_FAILING, Warning, "slower code: the cause", "log"},
+		{clouddriverv1.ReadPath_READ_PATH_FAILING, Warning, "slow or failing: the cause", "log"},
 		{99, Warning, "slower code: the cause", "log"},
 	} {
 		findings := Run(t.Context(), &Target{

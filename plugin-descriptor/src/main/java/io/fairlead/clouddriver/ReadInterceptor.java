@@ -123,9 +123,10 @@ final class ReadInterceptor implements AutoCloseable {
       } catch (RuntimeException | LinkageError e) {
         if (!isPoolTimeout(e)) {
           Object result = original.get(); // If this throws too, fast reads are not the cause.
-          recordFailure(method, e);
+          recordFailure(method, e, "so Clouddriver's own code served the request");
           return result;
         }
+        recordFailure(method, e, "because Clouddriver's connection pool timed out");
         if (attempt == MAX_CONNECTION_ATTEMPTS) {
           throw e;
         }
@@ -138,11 +139,11 @@ final class ReadInterceptor implements AutoCloseable {
     return e != null && (e instanceof SQLTransientConnectionException || isPoolTimeout(e.getCause()));
   }
 
-  private synchronized void recordFailure(String method, Throwable cause) {
+  private synchronized void recordFailure(String method, Throwable cause, String explanation) {
     if (failure == null) {
-      failure = "a fast read failed in " + method + " (" + cause.getClass().getSimpleName() + ")";
+      failure = "a fast read failed in " + method + " (" + cause.getClass().getSimpleName() + "), " + explanation;
       failedAtMillis = clockMillis.getAsLong();
-      log.warn("Fairlead: {}, so Clouddriver's own code served the request", failure, cause);
+      log.warn("Fairlead: {}", failure, cause);
     }
   }
 

@@ -281,6 +281,8 @@ class FastReadsTest {
       throw timeout;
     };
     assertThrows(IllegalStateException.class, () -> provider.getClusterDetails("shop"));
+    interceptor.check();
+    assertEquals(ReadInterceptor.ReadPath.FAILING, path);
     sql.onQuery = query -> {
       sql.onQuery = next -> {};
       throw timeout;
