@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/credentials"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -39,12 +40,15 @@ type Options struct {
 	RequestTimeout time.Duration
 	// WatchCheckInterval is how often each watch is checked against the cluster. Zero disables the checks.
 	WatchCheckInterval time.Duration
-	UserAgent          string
+	// CacheFields selects the fields that reach the Sink.
+	CacheFields cachefields.Mode
+	UserAgent   string
 }
 
 // Cluster manages the connection, API discovery and watches for one account's API server.
 type Cluster struct {
 	account       config.Account
+	cacheFields   cachefields.Mode
 	log           *slog.Logger
 	sharedState   *SharedState
 	connection    *connection
@@ -114,6 +118,7 @@ func New(account config.Account, opts Options) (*Cluster, error) {
 	}
 	c := &Cluster{
 		account:             account,
+		cacheFields:         opts.CacheFields,
 		log:                 opts.Log.With("account", account.Name),
 		sharedState:         opts.SharedState,
 		onClusterIdentified: opts.OnClusterIdentified,
@@ -122,7 +127,7 @@ func New(account config.Account, opts Options) (*Cluster, error) {
 		catalogCache:        newCatalogCache(connection, opts.SharedState),
 		limits:              connection.limits,
 		timing:              defaultTiming(),
-		infoCollector:       newInfoCollector(account.Name),
+		infoCollector:       newInfoCollector(account.Name, opts.CacheFields),
 		watchChecker:        newWatchChecker(),
 		listSlots:           make(chan struct{}, maxListsPerAccount),
 		kindStates:          map[cats.Type]*kindState{},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/internal/wake"
@@ -23,7 +24,8 @@ import (
 // infoCollector collects the cluster info, and sends it to the sink as linkv1.Facts whenever it changes. The cluster
 // info consists of the server version, the namespaces, the custom kinds and the account's problems.
 type infoCollector struct {
-	account string
+	account     string
+	cacheFields cachefields.Mode
 	// changed signals that the cluster info has changed. Its capacity is one.
 	changed chan struct{}
 
@@ -45,8 +47,9 @@ type accountProblem struct {
 	message string
 }
 
-func newInfoCollector(account string) *infoCollector {
+func newInfoCollector(account string, cacheFields cachefields.Mode) *infoCollector {
 	return &infoCollector{
+		cacheFields:   cacheFields,
 		account:       account,
 		changed:       make(chan struct{}, 1),
 		problems:      map[string]accountProblem{},
@@ -99,7 +102,7 @@ func (f *infoCollector) snapshotLocked() *linkv1.Facts {
 	return &linkv1.Facts{
 		Account: f.account, Namespaces: f.namespaces, CustomResources: f.customResources,
 		ServerVersion: f.serverVersion, Problem: problem.message, ProblemCode: string(problem.code),
-		ListFailures: failures,
+		ListFailures: failures, CacheFields: string(f.cacheFields),
 	}
 }
 

@@ -21,7 +21,7 @@
 //     started at that list's resource version. A timeout, an error or a partial list never leads to MarkSynced.
 //   - A kind or namespace that fails interrupts no other, and is not reported as a failure of the API server.
 //   - A watch is not read while Put or Delete blocks.
-//   - Secret data and managedFields are removed before a resource leaves the decoder.
+//   - The Sink and the callers of Fetch receive only the fields that Options.CacheFields selects.
 //   - Every wait ends with its context, and every goroutine exits before Run returns.
 //   - An account's requests are subject to its limits. Operations and inventory requests (discovery, lists and watches)
 //     have separate limits.

@@ -11,6 +11,7 @@ import (
 	kjson "sigs.k8s.io/json"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster/kubejson"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -36,7 +37,8 @@ func (c *Cluster) Fetch(ctx context.Context, t cats.Type, keys []cats.Key,
 	if err != nil {
 		return err
 	}
-	f := &resourceFetcher{cluster: c, client: client, mapping: mapping, filter: c.filter(), onResult: onResult}
+	f := &resourceFetcher{cluster: c, client: client, mapping: mapping, filter: c.filter(), onResult: onResult,
+		fields: c.cacheFields.Select(mapping.GroupVersionKind.GroupKind()).Sent}
 	if len(keys) <= maxIndividualGets {
 		return f.getIndividually(ctx, keys)
 	}
@@ -51,6 +53,7 @@ type resourceFetcher struct {
 	client   *rest.RESTClient
 	mapping  *meta.RESTMapping
 	filter   resourceFilter
+	fields   *cachefields.Mask
 	onResult func(cats.Key, map[string]any, error) error
 }
 
@@ -73,7 +76,7 @@ func (f *resourceFetcher) handleResponse(key cats.Key, raw []byte, err error) er
 	if err != nil {
 		return f.onResult(key, nil, err)
 	}
-	object, err := kubejson.DecodeForInventory(raw, f.mapping.GroupVersionKind)
+	object, err := kubejson.DecodeItem(raw, f.mapping.GroupVersionKind, f.fields)
 	switch {
 	case err != nil:
 		return f.onResult(key, nil, err)
@@ -138,7 +141,7 @@ func (f *resourceFetcher) handleListItem(keys map[string]cats.Key, raw []byte) e
 	if !ok {
 		return nil
 	}
-	object, err := kubejson.DecodeForInventory(raw, f.mapping.GroupVersionKind)
+	object, err := kubejson.DecodeItem(raw, f.mapping.GroupVersionKind, f.fields)
 	if err != nil {
 		return nil //nolint:nilerr // as above
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster/kubejson"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -33,7 +34,8 @@ func (w *kindWatch) handleEvent(ctx context.Context, e watchEvent) (version stri
 }
 
 func (w *kindWatch) decodeAndHandle(ctx context.Context, e watchEvent) (version string, err error) {
-	kubejson.WithInventoryObject(e.raw, w.mapping.GroupVersionKind, func(object map[string]any, decodeErr error) {
+	kind := w.mapping.GroupVersionKind
+	kubejson.WithInventoryObject(e.raw, kind, w.fields().Decoded, func(object map[string]any, decodeErr error) {
 		w.recordVersion(e, object)
 		if decodeErr != nil {
 			w.recordSkipped(decodeErr)
@@ -42,6 +44,10 @@ func (w *kindWatch) decodeAndHandle(ctx context.Context, e watchEvent) (version 
 		version, err = w.handleObject(ctx, e.deleted, object)
 	})
 	return version, err
+}
+
+func (w *kindWatch) fields() cachefields.Selection {
+	return w.cluster.cacheFields.Select(w.mapping.GroupVersionKind.GroupKind())
 }
 
 func (w *kindWatch) handleObject(ctx context.Context, deleted bool, object map[string]any) (string, error) {
@@ -78,6 +84,7 @@ func (w *kindWatch) put(ctx context.Context, path string, object map[string]any)
 	if !admitted {
 		return nil
 	}
+	w.fields().Sent.Prune(object)
 	if err := w.sink.Put(ctx, object); err != nil {
 		return &sinkError{err}
 	}

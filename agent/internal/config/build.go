@@ -17,6 +17,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/fairlead/fairlead/internal/accountname"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/netproxy"
 	"github.com/fairlead/fairlead/internal/yamltree"
 	"github.com/fairlead/fairlead/proto/certfile"
@@ -43,6 +44,7 @@ type configDocument struct {
 		NoProxy            bool                    `yaml:"noProxy"`
 		ReconnectTimeoutMs *int64                  `yaml:"reconnectTimeoutMs"`
 		WatchCheckSeconds  *int64                  `yaml:"watchCheckSeconds"`
+		CacheFields        *string                 `yaml:"cacheFields"`
 		ServerSideApply    serverSideApplyDocument `yaml:"serverSideApply"`
 		ExecPlugins        []string                `yaml:"execPlugins"`
 		Impersonate        Impersonation
@@ -271,6 +273,12 @@ func (b *builder) buildOtherSections(d *configDocument) {
 		}
 	}
 	b.setWatchCheckInterval(d.Kubernetes.WatchCheckSeconds)
+	if value := d.Kubernetes.CacheFields; value != nil {
+		var err error
+		if c.Kubernetes.CacheFields, err = cachefields.ParseMode(*value); err != nil {
+			b.addErrorf("kubernetes.cacheFields: %v", err)
+		}
+	}
 	b.buildServerSideApply(d.Kubernetes.ServerSideApply)
 	c.Kubernetes.ExecPlugins = d.Kubernetes.ExecPlugins
 	c.Kubernetes.Impersonate = d.Kubernetes.Impersonate

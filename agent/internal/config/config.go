@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/secrets"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/proto/logs"
 )
@@ -110,6 +111,9 @@ type Kubernetes struct {
 	Reconnect time.Duration
 	// WatchCheckInterval is how often each watch is checked against the cluster. Zero disables the checks.
 	WatchCheckInterval time.Duration
+	// CacheFields selects the fields that are sent to the cache. It is not an account's setting, because bridges define
+	// dynamic accounts.
+	CacheFields cachefields.Mode
 	// ServerSideApply selects which manifests use server-side apply.
 	ServerSideApply ServerSideApply
 	// ExecPlugins is the allowlist of commands that kubeconfigs may run.

@@ -178,6 +178,7 @@ func kubernetesKeys() map[string]keySpec {
 		"noProxy":            supportedKey(typeBool),
 		"reconnectTimeoutMs": supportedKey(typeInt),
 		"watchCheckSeconds":  supportedKey(typeInt),
+		"cacheFields":        {valueType: typeString, nullErrorMessage: "has no value; set it to reduced or full"},
 		"execPlugins":        supportedKey(typeStringList),
 		"impersonate": mappingKey(map[string]keySpec{"enabled": supportedKey(typeBool),
 			"prefix": supportedKey(typeString), "groups": supportedKey(typeStringList)}),

@@ -25,6 +25,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/cluster/transport"
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -36,6 +37,7 @@ type Executor struct {
 	log             *slog.Logger
 	serverSideApply config.ServerSideApply
 	impersonation   config.Impersonation
+	cacheFields     cachefields.Mode
 	// podWaitTimeout is how long a logs operation waits for a workload to have a pod. Tests extend it.
 	podWaitTimeout time.Duration
 	// diagnoseTimeout limits the reads that explain why a workload is not healthy. Tests change it.
@@ -53,6 +55,8 @@ type Options struct {
 	ServerSideApply config.ServerSideApply
 	// Impersonation configures whether an operation runs as the Spinnaker user who requested it.
 	Impersonation config.Impersonation
+	// CacheFields selects the fields of the lists with which Clouddriver fills its cache in polling mode.
+	CacheFields cachefields.Mode
 }
 
 // New returns an executor for c.
@@ -67,6 +71,7 @@ func New(c *cluster.Cluster, opts Options) *Executor {
 		log:             opts.Log.With("account", c.Name()),
 		serverSideApply: opts.ServerSideApply,
 		impersonation:   opts.Impersonation,
+		cacheFields:     opts.CacheFields,
 
 		podWaitTimeout:  defaultPodWaitTimeout,
 		diagnoseTimeout: defaultDiagnoseTimeout,
@@ -81,6 +86,7 @@ type execution struct {
 	output          io.Writer
 	schemas         *accountSchemas
 	serverSideApply config.ServerSideApply
+	cacheFields     cachefields.Mode
 	log             *slog.Logger
 	effects         []*linkv1.Effect
 	causes          []*linkv1.Cause
@@ -114,7 +120,7 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 		sanitizeOutcome(outcome)
 	}()
 	r := &execution{Client: e.cluster.Client(ctx), ctx: ctx, output: output, schemas: e.schemas,
-		serverSideApply: e.serverSideApply, log: e.log, podWaitTimeout: e.podWaitTimeout,
+		serverSideApply: e.serverSideApply, cacheFields: e.cacheFields, log: e.log, podWaitTimeout: e.podWaitTimeout,
 		diagnoseTimeout: e.diagnoseTimeout}
 	err := r.SetCaller(op.GetCaller(), e.impersonation)
 	if e.impersonation.Enabled && !transport.IsAuthenticated(op.GetCaller()) && !isReadOnly(op) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/cluster/kubejson"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -112,6 +113,10 @@ func (r *execution) listKind(mapping *meta.RESTMapping, op *linkv1.List, onItem 
 	if err != nil {
 		return err
 	}
+	fields := cachefields.Everything()
+	if op.GetPoll() && r.cacheFields == cachefields.Reduced {
+		fields = r.cacheFields.Select(mapping.GroupVersionKind.GroupKind()).Sent
+	}
 	for {
 		body, err := client.Get().
 			NamespaceIfScoped(r.namespaceFor(mapping, op.GetNamespace()),
@@ -122,7 +127,7 @@ func (r *execution) listKind(mapping *meta.RESTMapping, op *linkv1.List, onItem 
 		if err != nil {
 			return resource.EnhanceListError(err, options, mapping.Resource.String())
 		}
-		page, err := readPage(body, mapping.GroupVersionKind, onItem)
+		page, err := readPage(body, mapping.GroupVersionKind, fields, onItem)
 		if err != nil {
 			return err
 		}
@@ -133,11 +138,11 @@ func (r *execution) listKind(mapping *meta.RESTMapping, op *linkv1.List, onItem 
 	}
 }
 
-func readPage(body io.ReadCloser, kind schema.GroupVersionKind, onItem func(map[string]any) error) (kubejson.Page,
-	error) {
+func readPage(body io.ReadCloser, kind schema.GroupVersionKind, fields *cachefields.Mask,
+	onItem func(map[string]any) error) (kubejson.Page, error) {
 	defer func() { _ = body.Close() }()
 	return kubejson.ReadList(body, func(raw []byte) error {
-		object, err := kubejson.DecodeItem(raw, kind)
+		object, err := kubejson.DecodeItem(raw, kind, fields)
 		if err != nil {
 			return err
 		}

@@ -146,6 +146,7 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.ClusterAcc
 		NoProxy:             f.settings.noProxy,
 		RequestTimeout:      f.settings.requestTimeout,
 		WatchCheckInterval:  f.settings.watchCheckInterval,
+		CacheFields:         f.settings.cacheFields,
 		UserAgent:           "fairlead-agent/" + f.agentVersion,
 	})
 	if err != nil {
@@ -166,7 +167,8 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.ClusterAcc
 			AllApplicationRelationships: a.CacheAllApplicationRelationships}),
 		Cluster: c,
 		Executor: execute.New(c, execute.Options{Log: m.log, SchemaCache: f.schemaCache,
-			ServerSideApply: f.settings.serverSideApply, Impersonation: f.settings.impersonation}),
+			ServerSideApply: f.settings.serverSideApply, Impersonation: f.settings.impersonation,
+			CacheFields: f.settings.cacheFields}),
 		Log:           m.log,
 		ApplySettings: func(settings *linkv1.AccountSettings) { f.applyBridgeSettings(a.Name, settings) },
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/execute"
 	"github.com/fairlead/fairlead/agent/internal/secrets"
 	"github.com/fairlead/fairlead/agent/internal/session"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -110,6 +111,7 @@ type sharedSettings struct {
 	noProxy                   bool
 	requestTimeout            time.Duration
 	watchCheckInterval        time.Duration
+	cacheFields               cachefields.Mode
 	serverSideApply           config.ServerSideApply
 	impersonation             config.Impersonation
 	execPlugins               []string
@@ -119,6 +121,7 @@ type sharedSettings struct {
 func sharedSettingsFrom(cfg *config.Config) sharedSettings {
 	return sharedSettings{noProxy: cfg.Kubernetes.NoProxy, requestTimeout: cfg.Timeout,
 		watchCheckInterval: cfg.Kubernetes.WatchCheckInterval,
+		cacheFields:        cfg.Kubernetes.CacheFields,
 		serverSideApply:    cfg.Kubernetes.ServerSideApply,
 		impersonation:      cfg.Kubernetes.Impersonate, execPlugins: cfg.Kubernetes.ExecPlugins,
 		credentialRefreshInterval: cfg.Secrets.Refresh}

@@ -49,6 +49,7 @@ func (s *Server) runPoll(ctx context.Context, account string, op *linkv1.Operati
 		tracker.Record(polls.Result{Account: account, Outcome: polls.Skipped})
 		return nil, fmt.Errorf("account %q was not polled: %s", account, reason)
 	}
+	op.GetList().Poll = true
 	outcome, err := s.listInPollSlot(ctx, account, op, output)
 	// A canceled poll says nothing about the account. Clouddriver is shutting down.
 	if !errors.Is(ctx.Err(), context.Canceled) {

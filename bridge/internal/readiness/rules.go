@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/internal/apigroup"
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/health"
 )
@@ -34,7 +35,7 @@ func ValidateAPIGroup(pattern string) error {
 		return errors.New(`required setting is missing; use an API group such as "cert-manager.io", or "*"`)
 	case !groupPatternRegexp.MatchString(group):
 		return fmt.Errorf(`invalid value %s: use a lowercase API group such as "cert-manager.io"`, quoteValue(pattern))
-	case !strings.Contains(group, "*") && isBuiltInGroup(group):
+	case !strings.Contains(group, "*") && apigroup.IsBuiltIn(group):
 		return fmt.Errorf(`invalid value %s: rules apply only to custom resources; use the full API group of a CustomResourceDefinition, such as "cert-manager.io"`,
 			quoteValue(pattern))
 	case hasVersion:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -21,32 +22,32 @@ type canonicalMember struct {
 }
 
 // decodeCanonical returns the value at the current position as cats.CanonicalJSON, or nil if the value is null.
-func (d *decoder) decodeCanonical(depth int) any {
+func (d *decoder) decodeCanonical(depth int, mask *cachefields.Mask) any {
 	begin := len(d.canonical)
-	if d.appendCanonical(depth); d.err != nil || d.canonical[begin] == 'n' {
+	if d.appendCanonical(depth, mask); d.err != nil || d.canonical[begin] == 'n' {
 		return nil
 	}
 	return cats.CanonicalJSON(d.canonical[begin:])
 }
 
 // appendCanonical appends to d.canonical what cats.AppendCanonicalJSON would append for the result of decodeValue.
-func (d *decoder) appendCanonical(depth int) {
+func (d *decoder) appendCanonical(depth int, mask *cachefields.Mask) {
 	switch {
 	case depth <= maxCanonicalDepth && d.consume('{'):
-		d.appendCanonicalObject(depth)
+		d.appendCanonicalObject(depth, mask)
 	case depth <= maxCanonicalDepth && d.consume('['):
 		d.canonical = append(d.canonical, '[')
-		for closed := d.consume(']'); !closed; {
-			d.appendCanonical(depth + 1)
-			if closed = d.consumeSeparator(']'); !closed {
+		for closed := d.consume(']'); !closed; closed = d.consumeSeparator(']') {
+			if !d.skipUnselected(depth+1, mask.Element()) {
+				d.appendCanonical(depth+1, mask.Element())
 				d.canonical = append(d.canonical, ',')
 			}
 		}
-		d.canonical = append(d.canonical, ']')
+		d.canonical = append(bytes.TrimSuffix(d.canonical, []byte(",")), ']')
 	case d.consume('"'):
 		d.appendCanonicalString()
 	default:
-		d.appendDecoded(d.decodeValue(depth, inOtherField))
+		d.appendDecoded(d.decodeValue(depth, mask))
 	}
 }
 
@@ -71,7 +72,7 @@ func (d *decoder) appendDecoded(value any) {
 }
 
 // appendCanonicalObject converts the members in their original order, and then replaces them with the sorted object.
-func (d *decoder) appendCanonicalObject(depth int) {
+func (d *decoder) appendCanonicalObject(depth int, mask *cachefields.Mask) {
 	begin, members := len(d.canonical), make([]canonicalMember, 0, 16)
 	for closed := d.consume('}'); !closed; closed = d.consumeSeparator('}') {
 		if !d.advance(skipExpected(d.input, d.pos, '"')) {
@@ -82,9 +83,14 @@ func (d *decoder) appendCanonicalObject(depth int) {
 		if !d.advance(skipExpected(d.input, d.pos, ':')) {
 			return
 		}
+		field := mask.Field(key)
+		if d.skipUnselected(depth+1, field) {
+			d.canonical = d.canonical[:memberBegin]
+			continue
+		}
 		d.canonical = append(d.canonical, ':')
 		valueBegin := len(d.canonical)
-		if d.appendCanonical(depth + 1); d.err != nil {
+		if d.appendCanonical(depth+1, field); d.err != nil {
 			return
 		}
 		members = append(members, canonicalMember{key, memberBegin, len(d.canonical), d.canonical[valueBegin] == 'n'})

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 )
@@ -27,18 +30,33 @@ func FuzzCanonicalPodMatchesDecodedPod(f *testing.F) {
 		f.Add([]byte(`{"spec":` + value + `,"status":{"z":` + value + `,"a":1}}`))
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		decoded, wantErr := DecodeForInventory(raw, podKind)
-		WithInventoryObject(raw, podKind, func(object map[string]any, err error) {
-			if (err == nil) != (wantErr == nil) {
-				t.Fatalf("got error %v, want %v", err, wantErr)
-			}
-			if _, ok := object["spec"].(cats.CanonicalJSON); !ok && decoded["spec"] != nil {
-				t.Errorf("the spec is a %T", object["spec"])
-			}
-			got, _ := cats.AppendCanonicalJSON(nil, object)
-			if want, _ := cats.AppendCanonicalJSON(nil, decoded); !bytes.Equal(got, want) {
-				t.Errorf("got  %s\nwant %s", got, want)
-			}
-		})
+		for _, mode := range []cachefields.Mode{cachefields.Full, cachefields.Reduced} {
+			assertWatchedMatchesFetched(t, raw, podKind, mode.Select(podKind.GroupKind()))
+		}
 	})
+}
+
+// assertWatchedMatchesFetched returns the JSON that is sent for a resource.
+func assertWatchedMatchesFetched(t *testing.T, raw []byte, kind schema.GroupVersionKind,
+	fields cachefields.Selection) string {
+	t.Helper()
+	_, wantErr := DecodeItem(raw, kind, fields.Decoded)
+	fetched, _ := DecodeItem(raw, kind, fields.Sent)
+	want, _ := cats.AppendCanonicalJSON(nil, fetched)
+	WithInventoryObject(raw, kind, fields.Decoded, func(watched map[string]any, err error) {
+		if (err == nil) != (wantErr == nil) {
+			t.Fatalf("got error %v, want %v", err, wantErr)
+		}
+		if err != nil {
+			return
+		}
+		if _, ok := watched["spec"].(cats.CanonicalJSON); kind == podKind && !ok && fetched["spec"] != nil {
+			t.Errorf("the spec is a %T", watched["spec"])
+		}
+		fields.Sent.Prune(watched)
+		if got, _ := cats.AppendCanonicalJSON(nil, watched); !bytes.Equal(got, want) {
+			t.Errorf("watched %s\nfetched %s", got, want)
+		}
+	})
+	return string(want)
 }

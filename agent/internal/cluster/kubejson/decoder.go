@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"sync"
 	"unicode/utf8"
+
+	"github.com/fairlead/fairlead/internal/cachefields"
 )
 
 // decoder produces the same values as client-go's JSON decoder: maps, slices, strings, bools, int64 for integers that
@@ -17,9 +19,6 @@ type decoder struct {
 	input []byte
 	pos   int
 	err   error
-	// skipSecretData makes the decoder omit the data and stringData fields. skipManagedFields makes it omit
-	// metadata.managedFields.
-	skipSecretData, skipManagedFields bool
 
 	hashSeed maphash.Seed
 	// internTable caches previously decoded strings, indexed by their hash.
@@ -63,19 +62,19 @@ const (
 var decoderPool = sync.Pool{New: func() any { return &decoder{hashSeed: maphash.MakeSeed()} }}
 
 // decodeObject decodes one JSON object. The caller owns the result.
-func decodeObject(text []byte, skipSecretData, skipManagedFields bool) (map[string]any, error) {
+func decodeObject(text []byte, mask *cachefields.Mask) (map[string]any, error) {
 	d := decoderPool.Get().(*decoder)
 	defer decoderPool.Put(d)
-	return d.decode(text, skipSecretData, skipManagedFields)
+	return d.decode(text, mask)
 }
 
 // withPooledObject decodes one JSON object and passes it to the callback use. It then recycles the object's maps and
 // slices, so the callback may retain only the object's strings. Recycling matters because most resources are read only
 // once, and allocating their maps would be half the work of a list.
-func withPooledObject(text []byte, skipSecretData, isPod bool, use func(map[string]any, error)) {
+func withPooledObject(text []byte, mask *cachefields.Mask, isPod bool, use func(map[string]any, error)) {
 	d := decoderPool.Get().(*decoder)
 	d.reuseBuffers, d.isPod = true, isPod
-	use(d.decode(text, skipSecretData, true))
+	use(d.decode(text, mask))
 	d.recycle()
 	decoderPool.Put(d)
 }
@@ -119,9 +118,12 @@ func (d *decoder) newSlice(elements []any) []any {
 	return d.sliceArena[begin:len(d.sliceArena):len(d.sliceArena)]
 }
 
-func (d *decoder) decode(text []byte, skipSecretData, skipManagedFields bool) (map[string]any, error) {
-	d.input, d.pos, d.err, d.skipSecretData, d.skipManagedFields = text, 0, nil, skipSecretData, skipManagedFields
-	value := d.decodeValue(1, atTopLevel)
+func (d *decoder) decode(text []byte, mask *cachefields.Mask) (map[string]any, error) {
+	d.input, d.pos, d.err = text, 0, nil
+	var value any
+	if !d.skipUnselected(1, mask) {
+		value = d.decodeValue(1, mask)
+	}
 	if d.err == nil {
 		if d.pos = skipSpace(text, d.pos); d.pos < len(text) {
 			d.err = &syntaxError{text[d.pos]}
@@ -134,8 +136,6 @@ func (d *decoder) decode(text []byte, skipSecretData, skipManagedFields bool) (m
 	switch {
 	case err != nil:
 		return nil, err
-	case value == nil:
-		return nil, errors.New("expected a JSON object, got null")
 	case !ok:
 		return nil, errors.New("expected a JSON object")
 	}
@@ -162,17 +162,17 @@ func resetStack[T any](stack []T) []T {
 	return stack[:0]
 }
 
-// fieldLocation identifies the part of a resource that is being decoded, which determines the fields to skip.
-type fieldLocation uint8
+// skipUnselected skips the value at the current position unless mask accepts it, and reports whether it did.
+func (d *decoder) skipUnselected(depth int, mask *cachefields.Mask) bool {
+	if d.pos = skipSpace(d.input, d.pos); d.pos < len(d.input) && mask.Accepts(d.input[d.pos]) {
+		return false
+	}
+	d.advance(skipValue(d.input, d.pos, depth, true))
+	return true
+}
 
-const (
-	inOtherField fieldLocation = iota
-	atTopLevel
-	inMetadata
-)
-
-// decodeValue decodes the value at the current position. It returns nil after an error.
-func (d *decoder) decodeValue(depth int, loc fieldLocation) any {
+// decodeValue decodes the value at the current position, which mask must accept. It returns nil after an error.
+func (d *decoder) decodeValue(depth int, mask *cachefields.Mask) any {
 	if d.pos = skipSpace(d.input, d.pos); d.err != nil || d.pos >= len(d.input) {
 		d.fail(errIncompleteJSON)
 		return nil
@@ -185,9 +185,9 @@ func (d *decoder) decodeValue(depth int, loc fieldLocation) any {
 		}
 		d.pos++
 		if c == '{' {
-			return d.decodeMap(depth, loc)
+			return d.decodeMap(depth, mask)
 		}
-		return d.decodeArray(depth)
+		return d.decodeArray(depth, mask.Element())
 	case '"':
 		return d.decodeString()
 	case 't':
@@ -220,7 +220,7 @@ func (d *decoder) advance(next int, err error) bool {
 
 func (d *decoder) consumeLiteral(word string) { d.advance(skipLiteral(d.input, d.pos, word)) }
 
-func (d *decoder) decodeMap(depth int, loc fieldLocation) any {
+func (d *decoder) decodeMap(depth int, mask *cachefields.Mask) any {
 	base := len(d.members)
 	if d.pos = skipSpace(d.input, d.pos); d.pos < len(d.input) && d.input[d.pos] == '}' {
 		d.pos++
@@ -230,24 +230,18 @@ func (d *decoder) decodeMap(depth int, loc fieldLocation) any {
 		if !d.advance(skipExpected(d.input, d.pos, '"')) {
 			return nil
 		}
-		key := d.decodeKey()
+		name := d.readKey()
 		if !d.advance(skipExpected(d.input, d.pos, ':')) {
 			return nil
 		}
-		switch {
-		case d.shouldSkip(loc, key):
-			if !d.advance(skipValue(d.input, d.pos, depth+1, false)) {
-				return nil
+		if field := mask.Field(name); !d.skipUnselected(depth+1, field) {
+			var value any
+			key, _ := d.intern(name).(string)
+			if d.isPod && depth == 1 && (key == "spec" || key == "status") {
+				value = d.decodeCanonical(depth+1, field)
+			} else {
+				value = d.decodeValue(depth+1, field)
 			}
-		case d.isPod && loc == atTopLevel && (key == "spec" || key == "status"):
-			value := d.decodeCanonical(depth + 1)
-			d.members = append(d.members, objectMember{key, value})
-		default:
-			childLoc := inOtherField
-			if loc == atTopLevel && key == "metadata" {
-				childLoc = inMetadata
-			}
-			value := d.decodeValue(depth+1, childLoc)
 			d.members = append(d.members, objectMember{key, value})
 		}
 		var next int
@@ -264,27 +258,17 @@ func (d *decoder) decodeMap(depth int, loc fieldLocation) any {
 	return result
 }
 
-// shouldSkip reports whether the decoder omits the field named key at location loc, without decoding its value.
-func (d *decoder) shouldSkip(loc fieldLocation, key string) bool {
-	switch loc {
-	case atTopLevel:
-		return d.skipSecretData && (key == "data" || key == "stringData")
-	case inMetadata:
-		return d.skipManagedFields && key == "managedFields"
-	default:
-		return false
-	}
-}
-
-func (d *decoder) decodeArray(depth int) any {
+func (d *decoder) decodeArray(depth int, element *cachefields.Mask) any {
 	base := len(d.elements)
 	if d.pos = skipSpace(d.input, d.pos); d.pos < len(d.input) && d.input[d.pos] == ']' {
 		d.pos++
 		return []any{}
 	}
 	for closed := false; !closed; {
-		value := d.decodeValue(depth+1, inOtherField)
-		d.elements = append(d.elements, value)
+		if !d.skipUnselected(depth+1, element) {
+			value := d.decodeValue(depth+1, element)
+			d.elements = append(d.elements, value)
+		}
 		var next int
 		var err error
 		if next, closed, err = skipSeparator(d.input, d.pos, ']'); !d.advance(next, err) {
@@ -326,13 +310,13 @@ func (d *decoder) unquote(inner []byte) (text string) {
 	return text
 }
 
-func (d *decoder) decodeKey() string {
+// readKey consumes the rest of a member's name.
+func (d *decoder) readKey() []byte {
 	inner, plain := d.readQuoted()
 	if !plain {
-		return d.unquote(inner)
+		return []byte(d.unquote(inner))
 	}
-	key, _ := d.intern(inner).(string)
-	return key
+	return inner
 }
 
 func (d *decoder) decodeString() any {

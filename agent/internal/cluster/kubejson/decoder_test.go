@@ -9,9 +9,17 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	kjson "sigs.k8s.io/json"
 
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/testing/seed"
+)
+
+var (
+	all        = cachefields.Everything()
+	fullPod    = cachefields.Full.Select(podKind.GroupKind()).Decoded
+	fullSecret = cachefields.Full.Select(schema.GroupKind{Kind: "Secret"}).Decoded
 )
 
 // edgeCaseDocuments holds valid and invalid JSON that a decoder might get wrong.
@@ -36,7 +44,7 @@ func assertMatchesClientGo(t *testing.T, text string) {
 	t.Helper()
 	var want map[string]any
 	wantErr := kjson.UnmarshalCaseSensitivePreserveInts([]byte(text), &want)
-	got, err := decodeObject([]byte(text), false, false)
+	got, err := decodeObject([]byte(text), all)
 	switch {
 	case (err == nil) != (wantErr == nil && want != nil):
 		t.Errorf("%.200q: error %v, client-go's %v", text, err, wantErr)
@@ -81,7 +89,7 @@ func TestDecoder_DoesNotLeakStateBetweenObjects(t *testing.T) {
 			t.Fatal(err)
 		}
 		raw := []byte(text)
-		got, err := decodeObject(raw, false, false)
+		got, err := decodeObject(raw, all)
 		clear(raw) // The result must not alias the input.
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("%s: %v, %v", text, got, err)
@@ -89,7 +97,7 @@ func TestDecoder_DoesNotLeakStateBetweenObjects(t *testing.T) {
 		if n%100 == 0 {
 			retained[text], wantRetained[text] = got, want
 		}
-		withPooledObject([]byte(text), false, false, func(pooled map[string]any, err error) {
+		withPooledObject([]byte(text), all, false, func(pooled map[string]any, err error) {
 			if err != nil || !reflect.DeepEqual(pooled, want) {
 				t.Fatalf("%s decodes with pooling to %v, %v", text, pooled, err)
 			}
@@ -114,11 +122,11 @@ func TestWithPooledObject_IsValidDuringCallback(t *testing.T) {
 			text.WriteString(`},"l":[[1],[],[{}]]` + broken + `}`)
 			var want map[string]any
 			wantErr := kjson.UnmarshalCaseSensitivePreserveInts([]byte(text.String()), &want)
-			withPooledObject([]byte(text.String()), false, false, func(object map[string]any, err error) {
+			withPooledObject([]byte(text.String()), all, false, func(object map[string]any, err error) {
 				if (err == nil) != (wantErr == nil) || err == nil && !reflect.DeepEqual(object, want) {
 					t.Errorf("%d members: %v, error %v", members, object, err)
 				}
-				withPooledObject([]byte(`{"other":[{"x":1}]}`), false, false, func(map[string]any, error) {})
+				withPooledObject([]byte(`{"other":[{"x":1}]}`), all, false, func(map[string]any, error) {})
 				if err == nil && !reflect.DeepEqual(object, want) {
 					t.Errorf("%d members: the object changed during a nested call", members)
 				}
@@ -130,19 +138,19 @@ func TestWithPooledObject_IsValidDuringCallback(t *testing.T) {
 func TestDecoder_SkipsSecretDataAndManagedFields(t *testing.T) {
 	const text = `{"data":{"a":"x"},"stringData":{"b":"y"},"d\u0061ta":1,"spec":{"data":1,"metadata":{"managedFields":1}},"metadata":{"managedFields":[{}],"name":"n","data":2}}`
 	for _, c := range []struct {
-		secret, inventory bool
-		want              string
+		mask *cachefields.Mask
+		want string
 	}{
-		{false, false, `{"data":1,"metadata":{"data":2,"managedFields":[{}],"name":"n"},"spec":{"data":1,"metadata":{"managedFields":1}},"stringData":{"b":"y"}}`},
-		{false, true, `{"data":1,"metadata":{"data":2,"name":"n"},"spec":{"data":1,"metadata":{"managedFields":1}},"stringData":{"b":"y"}}`},
-		{true, true, `{"metadata":{"data":2,"name":"n"},"spec":{"data":1,"metadata":{"managedFields":1}}}`},
+		{all, `{"data":1,"metadata":{"data":2,"managedFields":[{}],"name":"n"},"spec":{"data":1,"metadata":{"managedFields":1}},"stringData":{"b":"y"}}`},
+		{fullPod, `{"data":1,"metadata":{"data":2,"name":"n"},"spec":{"data":1,"metadata":{"managedFields":1}},"stringData":{"b":"y"}}`},
+		{fullSecret, `{"metadata":{"data":2,"name":"n"},"spec":{"data":1,"metadata":{"managedFields":1}}}`},
 	} {
-		object, err := decodeObject([]byte(text), c.secret, c.inventory)
+		object, err := decodeObject([]byte(text), c.mask)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got, _ := json.Marshal(object); string(got) != c.want {
-			t.Errorf("secret %v, inventory %v: %s", c.secret, c.inventory, got)
+			t.Errorf("got %s, want %s", got, c.want)
 		}
 	}
 }

@@ -4,5 +4,5 @@
 // Invariants:
 //   - A stream is never held in memory as a whole, and each object is bounded in size and nesting depth.
 //   - Objects decode to the same values as with client-go's decoder, except for a pod in WithInventoryObject.
-//   - DecodeForInventory and WithInventoryObject never decode managedFields or a Secret's data.
+//   - A field that the caller's mask does not select is validated, but never decoded.
 package kubejson

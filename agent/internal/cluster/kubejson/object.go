@@ -5,45 +5,23 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	kjson "sigs.k8s.io/json"
+
+	"github.com/fairlead/fairlead/internal/cachefields"
 )
 
-// DecodeItem decodes one resource. List items of built-in kinds have no apiVersion or kind, so these default to the
-// values in kind. Integers decode to int64 and other numbers to float64.
-func DecodeItem(raw []byte, kind schema.GroupVersionKind) (map[string]any, error) {
-	object, err := decodeObject(raw, false, false)
+// DecodeItem decodes the fields of one resource that mask selects. List items of built-in kinds have no apiVersion or
+// kind, so these default to the values in kind. Integers decode to int64 and other numbers to float64.
+func DecodeItem(raw []byte, kind schema.GroupVersionKind, mask *cachefields.Mask) (map[string]any, error) {
+	object, err := decodeObject(raw, mask)
 	return withTypeMeta(object, err, kind)
 }
 
-const lastAppliedAnnotation = "kubectl.kubernetes.io/last-applied-configuration"
-
-// DecodeForInventory is like DecodeItem, but omits managedFields and Secret data, which must not leave the agent.
-// Secret data is skipped without being decoded, and a Secret's last-applied annotation is removed too.
-func DecodeForInventory(raw []byte, kind schema.GroupVersionKind) (map[string]any, error) {
-	object, err := decodeObject(raw, isSecret(kind), true)
-	return prepareForInventory(object, err, kind)
-}
-
-// WithInventoryObject is like DecodeForInventory, but passes the object to the callback use. The object is valid only
-// until the callback returns. A pod's spec and status are cats.CanonicalJSON.
-func WithInventoryObject(raw []byte, kind schema.GroupVersionKind, use func(object map[string]any, err error)) {
+// WithInventoryObject is like DecodeItem, but passes the object to the callback use. The object is valid only until
+// the callback returns. A pod's spec and status are cats.CanonicalJSON.
+func WithInventoryObject(raw []byte, kind schema.GroupVersionKind, mask *cachefields.Mask,
+	use func(object map[string]any, err error)) {
 	isPod := kind.Group == "" && kind.Kind == "Pod"
-	withPooledObject(raw, isSecret(kind), isPod, func(object map[string]any, err error) {
-		use(prepareForInventory(object, err, kind))
-	})
-}
-
-func isSecret(kind schema.GroupVersionKind) bool { return kind.Group == "" && kind.Kind == "Secret" }
-
-func prepareForInventory(object map[string]any, err error, kind schema.GroupVersionKind) (map[string]any, error) {
-	object, err = withTypeMeta(object, err, kind)
-	if err != nil || !isSecret(kind) {
-		return object, err
-	}
-	metadata, _ := object["metadata"].(map[string]any)
-	if annotations, ok := metadata["annotations"].(map[string]any); ok {
-		delete(annotations, lastAppliedAnnotation)
-	}
-	return object, nil
+	withPooledObject(raw, mask, isPod, func(object map[string]any, err error) { use(withTypeMeta(object, err, kind)) })
 }
 
 // withTypeMeta sets the object's kind and apiVersion if they are missing, and adds context to err.

@@ -9,6 +9,8 @@ import (
 	"testing/iotest"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/fairlead/fairlead/internal/cachefields"
 )
 
 func TestReadList_AcceptsAnyFieldOrder(t *testing.T) {
@@ -85,9 +87,9 @@ func TestEventReader_ReadsEvents(t *testing.T) {
 
 var podKind = schema.GroupVersionKind{Version: "v1", Kind: "Pod"}
 
-func TestDecodeForInventory_MatchesKubernetes(t *testing.T) {
-	o, err := DecodeForInventory([]byte(
-		`{"metadata":{"name":"p","managedFields":[{"manager":"m"}]},"spec":{"n":1,"f":1.5,"big":9007199254740993,"N":2}}`), podKind)
+func TestDecodeItem_MatchesKubernetes(t *testing.T) {
+	o, err := DecodeItem([]byte(
+		`{"metadata":{"name":"p","managedFields":[{"manager":"m"}]},"spec":{"n":1,"f":1.5,"big":9007199254740993,"N":2}}`), podKind, fullPod)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,11 +102,11 @@ func TestDecodeForInventory_MatchesKubernetes(t *testing.T) {
 		t.Error(o)
 	}
 	for _, bad := range []string{"", "null", "[]", "1", `{"a"`, `"x"`} {
-		if _, err := DecodeForInventory([]byte(bad), podKind); err == nil {
+		if _, err := DecodeItem([]byte(bad), podKind, fullPod); err == nil {
 			t.Errorf("%s is an object", bad)
 		}
-		if _, err := DecodeForInventory([]byte(bad),
-			schema.GroupVersionKind{Version: "v1", Kind: "Secret"}); err == nil {
+		if _, err := DecodeItem([]byte(bad),
+			schema.GroupVersionKind{Version: "v1", Kind: "Secret"}, fullSecret); err == nil {
 			t.Errorf("%s is a Secret", bad)
 		}
 	}
@@ -115,7 +117,8 @@ func FuzzReadList(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, text string) {
 		_, _ = ReadList(strings.NewReader(text), func(raw []byte) error {
 			for _, kind := range []string{"Pod", "Secret"} {
-				object, err := DecodeForInventory(raw, schema.GroupVersionKind{Version: "v1", Kind: kind})
+				object, err := DecodeItem(raw, schema.GroupVersionKind{Version: "v1", Kind: kind},
+					cachefields.Reduced.Select(schema.GroupKind{Kind: kind}).Decoded)
 				if err == nil && object == nil {
 					panic("neither an object nor an error")
 				}
@@ -132,7 +135,7 @@ func BenchmarkReadList(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		_, err := ReadList(strings.NewReader(text), func(raw []byte) error {
-			_, err := DecodeForInventory(raw, podKind)
+			_, err := DecodeItem(raw, podKind, fullPod)
 			return err
 		})
 		if err != nil {
@@ -154,7 +157,7 @@ func BenchmarkPod(b *testing.B) {
 	b.Run("kept", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			if _, err := DecodeForInventory(raw, podKind); err != nil {
+			if _, err := DecodeItem(raw, podKind, fullPod); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -162,7 +165,7 @@ func BenchmarkPod(b *testing.B) {
 	b.Run("lent", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			WithInventoryObject(raw, podKind, func(_ map[string]any, err error) {
+			WithInventoryObject(raw, podKind, fullPod, func(_ map[string]any, err error) {
 				if err != nil {
 					b.Fatal(err)
 				}

@@ -1703,7 +1703,10 @@ type Facts struct {
 	// older bridges if they make the account degraded.
 	ListFailures []*ListFailure `protobuf:"bytes,6,rep,name=list_failures,json=listFailures,proto3" json:"list_failures,omitempty"`
 	// The reason code of the first problem, such as "Unauthorized". Agents of 0.3.0 and earlier send no reason codes.
-	ProblemCode   string `protobuf:"bytes,7,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
+	ProblemCode string `protobuf:"bytes,7,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
+	// The agent's kubernetes.cacheFields: "reduced" or "full". If it is empty, the agent sends whole manifests, because
+	// the setting is unset or the agent is of 0.4.0 or earlier.
+	CacheFields   string `protobuf:"bytes,8,opt,name=cache_fields,json=cacheFields,proto3" json:"cache_fields,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1783,6 +1786,13 @@ func (x *Facts) GetListFailures() []*ListFailure {
 func (x *Facts) GetProblemCode() string {
 	if x != nil {
 		return x.ProblemCode
+	}
+	return ""
+}
+
+func (x *Facts) GetCacheFields() string {
+	if x != nil {
+		return x.CacheFields
 	}
 	return ""
 }
@@ -5797,6 +5807,9 @@ type List struct {
 	Objects []string `protobuf:"bytes,5,rep,name=objects,proto3" json:"objects,omitempty"`
 	// Used instead of namespace.
 	AllNamespaces bool `protobuf:"varint,6,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
+	// The list fills Clouddriver's cache, so the agent's kubernetes.cacheFields applies. Agents of 0.4.0 and earlier
+	// ignore this field.
+	Poll          bool `protobuf:"varint,7,opt,name=poll,proto3" json:"poll,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5869,6 +5882,13 @@ func (x *List) GetObjects() []string {
 func (x *List) GetAllNamespaces() bool {
 	if x != nil {
 		return x.AllNamespaces
+	}
+	return false
+}
+
+func (x *List) GetPoll() bool {
+	if x != nil {
+		return x.Poll
 	}
 	return false
 }
@@ -6942,7 +6962,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x15max_entries_per_agent\x18\x02 \x01(\rR\x12maxEntriesPerAgent\"[\n" +
 	"\bAccounts\x125\n" +
 	"\baccounts\x18\x01 \x03(\v2\x19.fairlead.link.v1.AccountR\baccounts\x12\x18\n" +
-	"\aremoved\x18\x02 \x03(\tR\aremoved\"\xb6\x02\n" +
+	"\aremoved\x18\x02 \x03(\tR\aremoved\"\xd9\x02\n" +
 	"\x05Facts\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1e\n" +
 	"\n" +
@@ -6952,7 +6972,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x0eserver_version\x18\x04 \x01(\tR\rserverVersion\x12\x18\n" +
 	"\aproblem\x18\x05 \x01(\tR\aproblem\x12B\n" +
 	"\rlist_failures\x18\x06 \x03(\v2\x1d.fairlead.link.v1.ListFailureR\flistFailures\x12!\n" +
-	"\fproblem_code\x18\a \x01(\tR\vproblemCode\"\xaa\x01\n" +
+	"\fproblem_code\x18\a \x01(\tR\vproblemCode\x12!\n" +
+	"\fcache_fields\x18\b \x01(\tR\vcacheFields\"\xaa\x01\n" +
 	"\vListFailure\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
@@ -7283,14 +7304,15 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\await_ms\x18\x05 \x01(\rR\x06waitMs\x12\x1a\n" +
 	"\bdiagnose\x18\x06 \x01(\bR\bdiagnose\x12\x1b\n" +
 	"\tlog_lines\x18\a \x01(\rR\blogLines\x12%\n" +
-	"\x0emanaged_fields\x18\b \x01(\bR\rmanagedFields\"\xc9\x01\n" +
+	"\x0emanaged_fields\x18\b \x01(\bR\rmanagedFields\"\xdd\x01\n" +
 	"\x04List\x12\x14\n" +
 	"\x05kinds\x18\x01 \x03(\tR\x05kinds\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12%\n" +
 	"\x0elabel_selector\x18\x03 \x01(\tR\rlabelSelector\x12%\n" +
 	"\x0efield_selector\x18\x04 \x01(\tR\rfieldSelector\x12\x18\n" +
 	"\aobjects\x18\x05 \x03(\tR\aobjects\x12%\n" +
-	"\x0eall_namespaces\x18\x06 \x01(\bR\rallNamespaces\"\xfc\x01\n" +
+	"\x0eall_namespaces\x18\x06 \x01(\bR\rallNamespaces\x12\x12\n" +
+	"\x04poll\x18\a \x01(\bR\x04poll\"\xfc\x01\n" +
 	"\x05Apply\x12\x1c\n" +
 	"\tmanifests\x18\x01 \x01(\fR\tmanifests\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12%\n" +
