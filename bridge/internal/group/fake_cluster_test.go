@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"reflect"
 	"slices"
@@ -310,12 +311,14 @@ func (c *fakeCluster) withStatus(stored plan.Object) plan.Object {
 	image := cmp.Or(c.behavior, o.NestedObject("spec", "template").StringField("image"))
 	switch ref := o.Ref(); {
 	case ref.IsController():
+		generation := crc32.ChecksumIEEE([]byte(toJSON(o.NestedObject("spec")))) // A real one also changes with the spec.
+		o.NestedObject("metadata")["generation"] = generation
 		replicas, ready := o.NestedObject("spec")["replicas"], o.NestedObject("spec")["replicas"]
 		if image == crashingImage || image == failingImage {
 			ready = 0
 		}
 		o["status"] = map[string]any{
-			"observedGeneration": 1, "replicas": replicas, "updatedReplicas": replicas,
+			"observedGeneration": generation, "replicas": replicas, "updatedReplicas": replicas,
 			"fullyLabeledReplicas": replicas, "readyReplicas": ready, "availableReplicas": ready,
 		}
 	case o.StringField("kind") == "Database" && image == crashingImage:

@@ -10,11 +10,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/query"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -25,6 +28,7 @@ type fakeCache struct {
 
 	// staleRows has the row of the Deployment for each member whose cache has stopped. An empty row is missing.
 	staleRows map[string]string
+	fields    cachefields.Mode
 	paused    string
 	err       error
 }
@@ -50,7 +54,9 @@ func (c *fakeCache) ReadRows(_ context.Context, members []string, _ cats.Key, fo
 func (c *fakeCache) currentRow(member string) (row string) {
 	c.withLock(func() {
 		if cluster := c.clusters[member]; cluster.objects[webKey] != nil {
-			row = `{"attributes":{"manifest":` + toJSON(cluster.withStatus(cluster.objects[webKey])) + `}}`
+			object := cluster.withStatus(cluster.objects[webKey])
+			c.fields.Select(schema.GroupKind{Group: "apps", Kind: "Deployment"}).Sent.Prune(object)
+			row = `{"attributes":{"manifest":` + toJSON(object) + `}}`
 		}
 	})
 	return row
@@ -67,14 +73,16 @@ const pollMembers = 20
 
 // withCache runs a test on a group whose members run version 1 of the Deployment.
 func withCache(t *testing.T, name string, test func(t *testing.T, c *fakeCache)) {
-	t.Run(name, func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			w := newFixture(pollMembers)
-			w.specs[0].Settle = time.Minute
-			w.kubectl("*", applyWeb("1"))
-			test(t, &fakeCache{fixture: w, staleRows: map[string]string{}})
+	for _, fields := range []cachefields.Mode{cachefields.Full, cachefields.Reduced} {
+		t.Run(name+"/"+string(fields), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newFixture(pollMembers)
+				w.specs[0].Settle = time.Minute
+				w.kubectl("*", applyWeb("1"))
+				test(t, &fakeCache{fixture: w, fields: fields, staleRows: map[string]string{}})
+			})
 		})
-	})
+	}
 }
 
 // pollResult is the result of a read that Clouddriver makes. reads lists the members that got a request.

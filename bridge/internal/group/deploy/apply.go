@@ -238,7 +238,7 @@ func (ap applier) recordFingerprint(ctx context.Context, step plan.Step, detail 
 	if t.Ref, t.FingerprintAfter = step.Ref, new(result.Decoder.Fingerprint(live)); live != nil {
 		t.Ref, t.Application = live.Ref(), live.Application()
 	}
-	t.UnobservedVersion = live.UnobservedVersion()
+	t.GenerationAfter, t.UnobservedVersion = live.Generation(), live.UnobservedVersion()
 	detail.Objects[step.Ref.Key()] = t
 	return capture.ObjectRead{Object: live, Content: result.Output}, member.Success(result.Member)
 }

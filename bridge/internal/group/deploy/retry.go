@@ -113,6 +113,7 @@ func (e *execution) inheritChange(ctx context.Context, account string, attempt e
 	if detail.AppliedByEarlierAttempt {
 		detail.EarlierAttemptID = attempt.rolloutID
 		own.FingerprintBefore, own.FingerprintAfter = t.FingerprintBefore, &current
+		own.GenerationAfter = live.Generation()
 	}
 	detail.Objects[step.Ref.Key()] = own
 	return nil

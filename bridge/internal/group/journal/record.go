@@ -109,6 +109,8 @@ type TrackedObject struct {
 	FingerprintBefore   *plan.Fingerprint `json:"before,omitempty"`
 	ExpectedFingerprint *plan.Fingerprint `json:"expected,omitempty"`
 	FingerprintAfter    *plan.Fingerprint `json:"after,omitempty"`
+	// GenerationAfter is metadata.generation at the time of FingerprintAfter, or 0 if it is unknown.
+	GenerationAfter int64 `json:"generation,omitempty"`
 	// RanToCompletion is true once a Job or a Pod has completed. Deleting the object after that is not a failure.
 	RanToCompletion bool         `json:"finished,omitempty"`
 	Soak            SoakedObject `json:"soak,omitzero"`

@@ -231,6 +231,13 @@ func (o Object) generateName(seed string) bool {
 	return true
 }
 
+// Generation returns metadata.generation, or 0 if the object has none.
+func (o Object) Generation() int64 {
+	number, _ := o.NestedObject("metadata")["generation"].(json.Number)
+	generation, _ := number.Int64()
+	return generation
+}
+
 // UnobservedVersion returns the resourceVersion of a controller whose status describes an earlier generation. It
 // returns "" for every other object.
 func (o Object) UnobservedVersion() string {

@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
@@ -20,7 +21,7 @@ import (
 // This file finds the members that a poll of Orca or Deck does not have to read.
 //
 // A member is verified if the group's last rollout of the object found it healthy, its agent is connected, and its
-// cached copy still has that rollout's fingerprint and is healthy. The cache can therefore only confirm the result of a
+// cached copy still has that rollout's change and is healthy. The cache can therefore only confirm the result of a
 // live read. It never makes a member healthy by itself. Every other member is read live, and so is one verified member.
 
 const (
@@ -48,9 +49,9 @@ func (q *Reader) verifiedMembers(ctx context.Context, group string, members []st
 	}
 	ctx, cancel := context.WithTimeout(ctx, verificationTimeout)
 	defer cancel()
-	fingerprints, kind := q.healthyFingerprints(ctx, group, ref), cats.Type(plan.NormalizeKind(ref.Kind))
+	objects, kind := q.healthyObjects(ctx, group, ref), cats.Type(plan.NormalizeKind(ref.Kind))
 	verified := slices.DeleteFunc(slices.Clone(members), func(account string) bool {
-		return fingerprints[account] == nil || !q.Cache.IsCurrent(account, kind)
+		return objects[account].FingerprintAfter == nil || !q.Cache.IsCurrent(account, kind)
 	})
 	// Built-in kinds other than workloads, such as ConfigMaps, have no health that could differ between members.
 	if len(verified) == 0 || ref.IsNativeKind() && !ref.IsWorkload() {
@@ -60,7 +61,7 @@ func (q *Reader) verifiedMembers(ctx context.Context, group string, members []st
 	if err := q.Cache.ReadRows(ctx, verified, cats.Key{Type: kind, Scope: ref.Namespace, Name: ref.Name},
 		func(account string, body []byte) {
 			row, _ := decoder.Decode(body) // An invalid row has no object.
-			confirmed[account] = q.isHealthyRow(account, row, fingerprints[account])
+			confirmed[account] = q.isHealthyRow(account, row, objects[account])
 		},
 	); err != nil {
 		return nil
@@ -68,9 +69,9 @@ func (q *Reader) verifiedMembers(ctx context.Context, group string, members []st
 	return slices.DeleteFunc(verified, func(account string) bool { return !confirmed[account] })
 }
 
-// healthyFingerprints returns an object's fingerprint in each member in which the group's last rollout of the object
-// found it healthy. It returns none unless that rollout has succeeded.
-func (q *Reader) healthyFingerprints(ctx context.Context, group string, ref plan.Ref) map[string]*plan.Fingerprint {
+// healthyObjects returns an object's record for each member in which the group's last rollout of the object found it
+// healthy. It returns none unless that rollout has succeeded.
+func (q *Reader) healthyObjects(ctx context.Context, group string, ref plan.Ref) map[string]journal.TrackedObject {
 	rows, err := q.Journal.RolloutsOfObject(ctx, group, ref.Key(), 1)
 	if err != nil || len(rows) == 0 || !rollout.Outcome(rows[0].State).Succeeded() ||
 		call.CallerOf(ctx).Execution != "" && rows[0].HeartbeatAge > VerifiedRolloutTTL {
@@ -80,23 +81,25 @@ func (q *Reader) healthyFingerprints(ctx context.Context, group string, ref plan
 	if err != nil {
 		return nil
 	}
-	fingerprints := map[string]*plan.Fingerprint{}
+	objects := map[string]journal.TrackedObject{}
 	for _, m := range r.State.Members {
 		if t, tracked := r.Detail.Members[m.Name].FindObject(ref.Key()); tracked && m.Phase == rollout.Healthy {
-			fingerprints[m.Name] = t.FingerprintAfter
+			objects[m.Name] = t
 		}
 	}
-	return fingerprints
+	return objects
 }
 
-// isHealthyRow reports whether a member's cache row has a healthy object with the given fingerprint.
-func (q *Reader) isHealthyRow(account string, row plan.Object, want *plan.Fingerprint) bool {
+// isHealthyRow reports whether a member's cache row has a healthy object with the tracked change.
+func (q *Reader) isHealthyRow(account string, row plan.Object, t journal.TrackedObject) bool {
 	object := row.NestedObject("attributes", "manifest")
 	if object == nil {
 		return false
 	}
-	got := object.ContentFingerprint()
-	return want.Matches(got) && want.Replicas == got.Replicas &&
+	// A reduced row lacks most of the spec, but an unchanged generation proves that the spec is the same.
+	got, want := object.ContentFingerprint(), t.FingerprintAfter
+	hasSameGeneration := got.UID == want.UID && t.GenerationAfter > 0 && object.Generation() == t.GenerationAfter
+	return (hasSameGeneration || want.Matches(got)) && want.Replicas == got.Replicas &&
 		q.HealthPolicy.For(account).Assess(object, nil).State == health.Healthy
 }
 
