@@ -54,6 +54,7 @@ func TestAgent_InstallsOnRealAPIServer(t *testing.T) {
 		t.Run("namespaces", x.testNamespacedRBAC)
 	})
 	t.Run("release lifecycle", x.testReleaseLifecycle)
+	t.Run("cache fields", x.testChartCacheFields)
 	t.Run("account removal", x.testAccountRemoval)
 	t.Run("identities", x.testIdentities)
 	t.Run("kustomize", x.testKustomization)

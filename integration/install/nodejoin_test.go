@@ -213,6 +213,8 @@ func (n *nodeInstall) testJoinWithPreviousRelease() {
 	n.shell(fmt.Sprintf(join, "before"))
 	n.awaitAgents("before", "before")
 	n.endEnrollmentWindows()
+	// An older agent rejects this setting, so that a rollback cannot send more than the cluster's owner has chosen.
+	n.shell("sed '/cacheFields:/d' ../before.yaml | kubectl apply -f -")
 	n.shell("kubectl -n before set image deployment --all agent=" + n.pushPreviousRelease(testenv.AgentProgram))
 	n.awaitAgents("before", "before")
 	n.shell("kubectl set image deployment/clouddriver fairlead-bridge=" + n.pushPreviousRelease(testenv.BridgeProgram))

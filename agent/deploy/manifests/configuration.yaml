@@ -11,6 +11,7 @@ data:
       tls: {pin: "PIN"}
       auth: {tokenFile: /etc/fairlead/token/token}
     kubernetes:
+      cacheFields: reduced
       accounts:
         - name: CLUSTER
           serviceAccount: true

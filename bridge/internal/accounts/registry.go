@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -37,6 +38,12 @@ type Account struct {
 	LocalSessionIDs []string
 	// OtherBridges holds the sorted names of the other bridges with a session that serves the account.
 	OtherBridges []string
+}
+
+// CacheFields returns the setting of the agent that last reported the cluster. isKnown is false if no agent has.
+func (a Account) CacheFields() (mode cachefields.Mode, isKnown bool) {
+	mode, _ = cachefields.ParseMode(a.Facts.GetCacheFields()) // Any other value counts as unset.
+	return mode, mode != "" || a.Facts.GetServerVersion() != ""
 }
 
 // IsConnected reports whether an agent serves the account on any bridge.

@@ -21,6 +21,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -87,6 +88,8 @@ type Target struct {
 	PollProblems []polls.Problem
 	// UnlistedResources maps each account that an agent serves to the kinds and namespaces that the agent cannot list.
 	UnlistedResources map[string][]string
+	// AccountsByCacheFields lists the connected accounts by their agent's setting.
+	AccountsByCacheFields map[cachefields.Mode][]string
 	// AccountsWithoutAgent are the names of the accounts that no agent serves.
 	AccountsWithoutAgent []string
 	// RejectedAccounts are the names that exist only in an agent's rejected declaration.
@@ -220,7 +223,7 @@ func SortBySeverity(list []Finding) {
 func allChecks() []check {
 	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), selfChecks(), cacheModeChecks(),
 		cacheProbeChecks(), fastReadChecks(), dialectChecks(), groupChecks(), replacementChecks(), spinnakerChecks(),
-		headerChecks(), tokenChecks(), endpointChecks())
+		cacheFieldChecks(), headerChecks(), tokenChecks(), endpointChecks())
 }
 
 const databaseTimeout = 15 * time.Second

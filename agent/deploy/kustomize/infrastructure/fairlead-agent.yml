@@ -3,6 +3,7 @@ clouddriver:
   tls: {pin: "PIN"}
   auth: {tokenFile: /etc/fairlead/token/token}
 kubernetes:
+  cacheFields: reduced
   accounts:
     - name: CLUSTER
       kubeconfigFile: /kubeconfigfiles/CLUSTER

@@ -3,6 +3,7 @@
 package accountsapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/continuity"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -230,6 +232,9 @@ func (l *AccountsHandler) toProto(a accounts.Account) *adminv1.Account {
 		ProblemCode:   a.Facts.GetProblemCode(),
 		Namespaces:    uint32(len(a.Facts.GetNamespaces())),
 		Labels:        a.Declaration.GetLabels(),
+	}
+	if mode, isKnown := a.CacheFields(); isKnown {
+		m.CacheFields = string(cmp.Or(mode, cachefields.Full))
 	}
 	if a.IsConnected() {
 		m.State, m.ConnectedSince = "connected", timestamppb.New(a.ConnectedSince)

@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/session"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -111,6 +112,7 @@ func (s *StatusHandler) addAccounts(ctx context.Context, target *doctor.Target) 
 	}
 	target.HasNoAccounts = len(list.Msg.GetAccounts()) == 0
 	target.AccountProblems, target.UnlistedResources = map[string]string{}, map[string][]string{}
+	target.AccountsByCacheFields = map[cachefields.Mode][]string{}
 	for _, a := range list.Msg.GetAccounts() {
 		name := a.GetName()
 		if a.GetState() == "refused" {
@@ -135,6 +137,9 @@ func (s *StatusHandler) addAccounts(ctx context.Context, target *doctor.Target) 
 		if isRegistered && registered.IsConnected() {
 			if s.Registry.PauseReason(name) != "" {
 				target.PausedAccounts = append(target.PausedAccounts, name)
+			}
+			if mode, isKnown := registered.CacheFields(); isKnown {
+				target.AccountsByCacheFields[mode] = append(target.AccountsByCacheFields[mode], name)
 			}
 			for _, f := range registered.Facts.GetListFailures() {
 				target.UnlistedResources[name] = append(target.UnlistedResources[name],

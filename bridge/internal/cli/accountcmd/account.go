@@ -77,6 +77,9 @@ func printAccount(o *cmdutil.Options, w io.Writer, r *adminv1.GetAccountResponse
 	output.PrintRow(w, "BRIDGES", output.TruncateList(a.GetBridges()))
 	output.PrintRow(w, "KUBERNETES", a.GetServerVersion())
 	output.PrintRow(w, "NAMESPACES", accounthealth.FormatNamespaceCount(a))
+	if fields := a.GetCacheFields(); fields != "" {
+		output.PrintRow(w, "CACHE FIELDS", fields)
+	}
 	switch live, pending := a.GetKindsLive(), a.GetKindsPending(); {
 	case a.GetPolling():
 		output.PrintRow(w, "CACHE MODE", "polling")

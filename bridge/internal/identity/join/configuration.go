@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/fairlead/fairlead/internal/versions"
 )
 
 // This file renders the agent configuration, and quotes values with %q. For valid UTF-8, a quoted Go string is also a
@@ -13,7 +15,10 @@ import (
 
 // renderAgentConfig returns the content of fairlead-agent.yml.
 func (p *Plan) renderAgentConfig(n resourceNames) string {
-	var proxied, keySecret string
+	var proxied, keySecret, cacheFields string
+	if p.supportsReducedRows() {
+		cacheFields = "  cacheFields: reduced\n"
+	}
 	if p.bindsToken() {
 		keySecret = ", certificateSecret: " + n.keySecretName()
 	}
@@ -25,12 +30,15 @@ func (p *Plan) renderAgentConfig(n resourceNames) string {
   tls: {pin: %q%s}
   auth: {tokenFile: /etc/fairlead/token/token%s}
 kubernetes:
-  accounts:
+%s  accounts:
     - name: %q
       serviceAccount: true
 %sprometheus: {enabled: true}
-`, p.BridgeAddress, p.CAPin, proxied, keySecret, p.Account, p.renderAccountSettings("      "))
+`, p.BridgeAddress, p.CAPin, proxied, keySecret, cacheFields, p.Account, p.renderAccountSettings("      "))
 }
+
+// supportsReducedRows reports whether the agent knows kubernetes.cacheFields. An older one would reject the key.
+func (p *Plan) supportsReducedRows() bool { return versions.IsOlder("0.4.0", p.Release) }
 
 // renderAccountSettings returns the account's labels and permissions as indented lines of YAML.
 func (p *Plan) renderAccountSettings(indent string) string {

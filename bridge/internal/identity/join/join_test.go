@@ -177,3 +177,16 @@ func TestPrepare_AcceptsBridgeWithoutGroups(t *testing.T) {
 		t.Errorf("got the warnings %q", got)
 	}
 }
+
+func TestEnroll_ReducesRowsIfTheAgentCan(t *testing.T) {
+	for tag, want := range map[string]bool{release.Current().Tag(): true, "0.4.0": false} {
+		bridge := newFakeBridge()
+		bridge.status.Release = tag
+		in := bridge.enroll(t, newAgent())
+		for _, s := range append(in.Scripts, join.Script{Name: "manifest", Text: in.Manifest}) {
+			if strings.Contains(strings.ReplaceAll(s.Text, "=", ": "), "cacheFields: reduced") != want {
+				t.Errorf("%s for release %s:\n%s", s.Name, tag, s.Text)
+			}
+		}
+	}
+}

@@ -44,7 +44,19 @@
 {{- end -}}
 {{- end }}
 
-{{/* fairlead-agent.yml. */}}
+{{/* The default of kubernetes.cacheFields: reduced for a new agent, and otherwise the installed value. Without a cluster,
+as in `helm template`, every release looks new, but lookup returns no list. Agents of 0.4 and earlier reject the key. */}}
+{{- define "fairlead-agent.defaultCacheFields" -}}
+{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "fairlead-agent.fullname" .) -}}
+{{- if regexMatch `^v?0\.[1-4]\.` (toString .Values.image.tag) -}}
+{{- else if $installed -}}
+{{- dig "data" "fairlead-agent.yml" "" $installed | fromYaml | dig "kubernetes" "cacheFields" "" -}}
+{{- else if .Release.IsInstall -}}
+{{- if lookup "v1" "ConfigMap" .Release.Namespace "" }}reduced{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* fairlead-agent.yml. The optional .cacheFields is the default of kubernetes.cacheFields. */}}
 {{- define "fairlead-agent.config" -}}
 {{- $tls := dict -}}
 {{- with .Values.bridge.caPin }}{{- $_ := set $tls "pin" . }}{{- end -}}
@@ -70,9 +82,11 @@
 {{- if or $own (hasKey $.Values.kubeconfigs .name) }}{{- $_ := set $account "kubeconfigFile" (printf "/kubeconfigfiles/%s" .name) }}{{- end -}}
 {{- $accounts = append $accounts $account -}}
 {{- end -}}
+{{- $kubernetes := dict "accounts" $accounts -}}
+{{- with .cacheFields }}{{- $_ := set $kubernetes "cacheFields" . }}{{- end -}}
 {{- $config := dict
   "clouddriver" $clouddriver
-  "kubernetes" (dict "accounts" $accounts)
+  "kubernetes" $kubernetes
   "server" (dict "port" 8082)
   "prometheus" (dict "enabled" true "port" 8008)
   "logging" (dict "format" "json") -}}

@@ -7,4 +7,4 @@ metadata:
   labels: {{- include "fairlead-agent.labels" . | nindent 4 }}
 data:
   fairlead-agent.yml: |
-    {{- include "fairlead-agent.config" . | nindent 4 }}
+    {{- include "fairlead-agent.config" (set . "cacheFields" (include "fairlead-agent.defaultCacheFields" .)) | nindent 4 }}

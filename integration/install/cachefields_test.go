@@ -1,0 +1,37 @@
+package install
+
+import (
+	"regexp"
+	"testing"
+
+	"helm.sh/helm/v3/pkg/action"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+// testChartCacheFields checks that only a new release gets reduced rows by default, and that upgrades keep the value.
+func (x *fixture) testChartCacheFields(t *testing.T) {
+	type step struct{ values, want string }
+	for namespace, steps := range map[string][]step{
+		"fields-new": {{"", "reduced"}, {"", "reduced"}, {"config: {kubernetes: {cacheFields: full}}", "full"},
+			{"", "full"}},
+		"fields-old": {{"image: {tag: 0.4.0}", ""}, {"", ""},
+			{"config: {kubernetes: {cacheFields: reduced}}", "reduced"}},
+	} {
+		for i, s := range steps {
+			values, manifest := x.accountValues(t, namespace, s.values), ""
+			if i == 0 {
+				manifest = x.installChart(t, namespace, values).Manifest
+			} else {
+				upgrade := action.NewUpgrade(x.helmConfig(t, namespace))
+				upgrade.Namespace = namespace
+				rel, err := upgrade.RunWithContext(t.Context(), "agent", loadChart(t), values)
+				must.NoError(t, err)
+				manifest = rel.Manifest
+			}
+			if got := regexp.MustCompile(`cacheFields: (\w+)|$`).FindStringSubmatch(manifest)[1]; got != s.want {
+				t.Errorf("%s, step %d: got the setting %q, want %q", namespace, i, got, s.want)
+			}
+		}
+	}
+}
