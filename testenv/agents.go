@@ -81,7 +81,24 @@ func (e *Env) SetAgentPermissions(ctx context.Context, n int, permissions Permis
 	if err := e.Stop(ctx, "agent", n, false); err != nil {
 		return err
 	}
-	content, err := os.ReadFile(e.Agents[n].Config)
+	if err := e.editKubernetesSettings(n, func(settings map[string]any) {
+		for _, account := range settings["accounts"].([]any) {
+			permissions.applyTo(account.(map[string]any))
+		}
+	}); err != nil {
+		return err
+	}
+	return e.Start(ctx, "agent", n)
+}
+
+// SetCacheFields sets kubernetes.cacheFields in the configuration of agent n, which reloads it.
+func (e *Env) SetCacheFields(n int, value string) error {
+	return e.editKubernetesSettings(n, func(settings map[string]any) { settings["cacheFields"] = value })
+}
+
+func (e *Env) editKubernetesSettings(n int, edit func(map[string]any)) error {
+	file := e.Agents[n].Config
+	content, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
@@ -89,14 +106,12 @@ func (e *Env) SetAgentPermissions(ctx context.Context, n int, permissions Permis
 	if err := yaml.Unmarshal(content, &config); err != nil {
 		return err
 	}
-	for _, account := range config["kubernetes"].(map[string]any)["accounts"].([]any) {
-		permissions.applyTo(account.(map[string]any))
-	}
+	edit(config["kubernetes"].(map[string]any))
 	if content, err = yaml.Marshal(config); err != nil {
 		return err
 	}
-	if err := os.WriteFile(e.Agents[n].Config, content, 0o600); err != nil {
+	if err := os.WriteFile(file+".part", content, 0o600); err != nil {
 		return err
 	}
-	return e.Start(ctx, "agent", n)
+	return os.Rename(file+".part", file)
 }

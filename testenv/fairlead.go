@@ -216,7 +216,9 @@ type agentComponent struct {
 	bridgeAddress     string // HOST:PORT
 	account           string
 	permissions       Permissions
-	configure         func(config map[string]any) // optional final changes to the configuration
+	// reducesRows is false if the program may predate kubernetes.cacheFields.
+	reducesRows bool
+	configure   func(config map[string]any) // optional final changes to the configuration
 }
 
 func (a *agentComponent) file(name string) string { return filepath.Join(a.dir, name) }
@@ -250,6 +252,9 @@ func (a *agentComponent) config(pin string) map[string]any {
 		"server":     map[string]any{"host": "127.0.0.1", "port": a.port},
 		"prometheus": map[string]any{"enabled": true, "port": a.metricsPort},
 		"logging":    map[string]any{"level": "info", "format": "text"},
+	}
+	if a.reducesRows {
+		config["kubernetes"].(map[string]any)["cacheFields"] = "reduced" // as in a new installation
 	}
 	if a.configure != nil {
 		a.configure(config)

@@ -62,6 +62,7 @@ func newInstall(t *testing.T) *install {
 		},
 		ConfigureAgent: func(config map[string]any) {
 			k := config["kubernetes"].(map[string]any)
+			k["cacheFields"] = "full" // Rows are compared by resourceVersion.
 			file := k["accounts"].([]any)[0].(map[string]any)["kubeconfigFile"]
 			list := []any{}
 			for _, name := range accounts {

@@ -166,6 +166,7 @@ func startWatchCheckEnv(t *testing.T, bridges, watchCheckSeconds int, accounts .
 		ConfigureAgent: func(config map[string]any) {
 			settings := config["kubernetes"].(map[string]any)
 			settings["accounts"], settings["watchCheckSeconds"] = accounts, watchCheckSeconds
+			settings["cacheFields"] = "full" // Rows are compared by spec.externalName.
 		},
 	})
 }

@@ -19,6 +19,9 @@ import (
 func TestMainJob_ThroughPluginHost(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{
 		Clouddriver: testenv.PluginHost, WithoutKubectl: true,
+		ConfigureAgent: func(config map[string]any) {
+			config["kubernetes"].(map[string]any)["cacheFields"] = "full" // Rows are compared by resourceVersion.
+		},
 		// Two fault tests wait for these timeouts to expire. No test needs to finish before they do.
 		ConfigureBridge: func(config map[string]any) { config["operations"] = map[string]any{"absentWait": "1s"} },
 		Configure: func(config map[string]any) {

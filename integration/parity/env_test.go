@@ -45,6 +45,8 @@ type suite struct {
 	db      *sql.DB
 	pairs   []accountPair
 	*generator
+	// hasFullRows is true while the agent sends whole manifests.
+	hasFullRows bool
 }
 
 // allKindsAccount is the agent account of the second pair.

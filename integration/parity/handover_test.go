@@ -51,12 +51,12 @@ func testReleaseAndResume(t *testing.T, s *suite) {
 	// No row may be missing or orphaned. Each must match the cluster either before or after the cycle.
 	before := s.pairs[0].expectedRows(stateBefore, custom)
 	for id, version := range want {
-		if got[id] != version && (got[id] == "" || got[id] != before[id]) {
+		if got[id] != version.resource && (got[id] == "" || got[id] != before[id].resource) {
 			t.Errorf("after Clouddriver's first cycle %s is at version %q in the rows; in the cluster it was at %q before and is at %q", id, got[id], before[id], version)
 		}
 	}
 	for id := range got {
-		if want[id] == "" {
+		if _, found := want[id]; !found {
 			t.Errorf("after Clouddriver's first cycle the rows have %s and the cluster does not", id)
 		}
 	}

@@ -47,6 +47,7 @@ func TestCachedViews_AgreeWithStock(t *testing.T) {
 				name string
 				test func(*testing.T, *suite)
 			}{
+				{"full rows", testFullRows},
 				{"account released and resumed", testReleaseAndResume},
 				{"applications that polling evicts", testEvictedApplication},
 				{"custom kinds added and removed", testCustomKinds},

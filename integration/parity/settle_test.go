@@ -24,8 +24,8 @@ const (
 	pollTimeout       = 1800
 )
 
-// clusterState holds the resource version of each object that any account may cache, by type and key.
-type clusterState map[cats.Key]string
+// clusterState holds the version of each object that any account may cache, by type and key.
+type clusterState map[cats.Key]objectVersion
 
 // awaitSettled waits until the cluster is stable and the rows of all accounts match it. Each account of the built-in
 // provider must have completed a full poll during which no object changed. If strict is false, those accounts may have
@@ -100,7 +100,7 @@ func (s *suite) readClusterState(ctx context.Context) (all clusterState, custom 
 		if annotations["caching.spinnaker.io/ignore"] == "true" || isVolatile(key.Type) {
 			continue
 		}
-		all[key] = fmt.Sprint(metadata["resourceVersion"])
+		all[key] = objectVersion{resource: fmt.Sprint(metadata["resourceVersion"]), reduced: hashReduced(o)}
 	}
 	return all, custom, nil
 }
@@ -110,10 +110,10 @@ func isVolatile(t cats.Type) bool {
 	return slices.Contains([]cats.Type{"event", "Lease.coordination.k8s.io", "Node"}, t)
 }
 
-// expectedRows returns the resource version of each row that the pair's accounts must have. The keys are row IDs with
+// expectedRows returns the version of each row that the pair's accounts must have. The keys are row IDs with
 // the account name masked.
-func (p accountPair) expectedRows(all clusterState, custom map[cats.Type]bool) map[string]string {
-	want := map[string]string{}
+func (p accountPair) expectedRows(all clusterState, custom map[cats.Type]bool) map[string]objectVersion {
+	want := map[string]objectVersion{}
 	for key, version := range all {
 		cached := slices.Contains(cats.DefaultTypes(), key.Type)
 		if p.allKinds {
@@ -128,7 +128,7 @@ func (p accountPair) expectedRows(all clusterState, custom map[cats.Type]bool) m
 	return want
 }
 
-// cachedVersions returns the resource version of each of an account's rows. The keys are row IDs with the account name
+// cachedVersions returns the version of each of an account's rows. The keys are row IDs with the account name
 // masked.
 func (s *suite) cachedVersions(ctx context.Context, account string) (map[string]string, error) {
 	got := map[string]string{}
@@ -140,9 +140,7 @@ func (s *suite) cachedVersions(ctx context.Context, account string) (map[string]
 		if strings.HasSuffix(table, "_applications") || strings.HasSuffix(table, "_clusters") {
 			continue
 		}
-		query := "SELECT id, " + s.MySQL.Pick("JSON_UNQUOTE(JSON_EXTRACT(body, '$.attributes.manifest.metadata.resourceVersion'))",
-			// PostgreSQL's JSON operators reject an escaped NUL.
-			`replace(body, '\u0000', '\u0020')::json #>> '{attributes,manifest,metadata,resourceVersion}'`) + " FROM `" + table + "` WHERE agent LIKE ?"
+		query := "SELECT id, body FROM `" + table + "` WHERE agent LIKE ?"
 		if err := s.scanVersions(ctx, query, account, got); err != nil {
 			return nil, err
 		}
@@ -151,26 +149,26 @@ func (s *suite) cachedVersions(ctx context.Context, account string) (map[string]
 }
 
 // checkRows returns an error unless the account has the wanted rows. If strict is true, it must have no others.
-func (s *suite) checkRows(ctx context.Context, account string, want map[string]string, strict bool) error {
+func (s *suite) checkRows(ctx context.Context, account string, want map[string]objectVersion, strict bool) error {
 	got, err := s.cachedVersions(ctx, account)
 	if err != nil {
 		return err
 	}
 	for id, version := range want {
-		if got[id] != version {
+		if version := s.rowVersion(account, version); got[id] != version {
 			return fmt.Errorf("account %s: %s is at version %q in the rows and %s in the cluster", account, id,
 				got[id], version)
 		}
 	}
 	for id := range got {
-		if strict && want[id] == "" {
+		if _, found := want[id]; strict && !found {
 			return fmt.Errorf("account %s: the rows have %s and the cluster does not", account, id)
 		}
 	}
 	return nil
 }
 
-// scanVersions runs a query for an account's row IDs and resource versions, and adds them to got.
+// scanVersions runs a query for an account's row IDs and bodies, and adds their versions to got.
 func (s *suite) scanVersions(ctx context.Context, query, account string, got map[string]string) error {
 	rows, err := s.db.QueryContext(ctx, query, account+"/%")
 	if err != nil {
@@ -179,11 +177,13 @@ func (s *suite) scanVersions(ctx context.Context, query, account string, got map
 	defer func() { _ = rows.Close() }() // rows.Err reports any error
 	for rows.Next() {
 		var id string
-		var version sql.NullString
-		if err := rows.Scan(&id, &version); err != nil {
+		var body []byte
+		if err := rows.Scan(&id, &body); err != nil {
 			return err
 		}
-		got[maskText(id, account)] = version.String
+		if got[maskText(id, account)], err = readVersion(body); err != nil {
+			return err
+		}
 	}
 	return rows.Err()
 }

@@ -46,7 +46,7 @@ func TestSplitClouddriver_OnRedis(t *testing.T) {
 	if !t.Run("a deploy appears in the views of the Clouddriver that does not cache", f.testDeploy) {
 		return
 	}
-	t.Run("a polled Secret reaches only Clouddriver", f.testSecret)
+	t.Run("a polled Secret reaches only Clouddriver, and only with full rows", f.testSecret)
 	t.Run("both bridges report a failing poll until it is repaired", f.testFailingPoll)
 	t.Run("the documented procedure clears a removed account", f.testRemovedAccount)
 }
@@ -124,13 +124,17 @@ func (f *splitFixture) testSecret(t *testing.T) {
 	_, err := f.Deploy(ctx, map[string]any{"apiVersion": "v1", "kind": "Secret",
 		"metadata": map[string]any{"name": name, "namespace": namespace}, "data": map[string]any{"greeting": encoded}})
 	must.NoError(t, err)
-	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		n, err := f.env.EvalInCacheRedis(ctx, countValuesScript, "kubernetes:secret:attributes:*"+name+"*", encoded)
-		if must.NoError(t, err); n != 1 {
-			return fmt.Errorf("Redis has %d Secrets with the value, want 1", n)
-		}
-		return nil
-	}))
+	count := func(text string) int {
+		n, err := f.env.EvalInCacheRedis(ctx, countValuesScript, "kubernetes:secret:attributes:*"+name+"*", text)
+		must.NoError(t, err)
+		return n
+	}
+	must.Eventually(t, time.Minute, "the Secret is cached", func() bool { return count(name) == 1 })
+	if count(encoded) != 0 {
+		t.Error("the reduced Secret has its value")
+	}
+	must.NoError(t, f.env.SetCacheFields(0, "full"))
+	must.Eventually(t, time.Minute, "the Secret is cached with its value", func() bool { return count(encoded) == 1 })
 
 	texts := map[string]string{}
 	for n, bridge := range f.env.Bridges {

@@ -104,7 +104,7 @@ func (r *cacheReader) snapshot(ctx context.Context) (*appSnapshot, error) {
 	services, err := readManifests[corev1.Service](ctx, r, displayedTables[3])
 	p.services = len(services)
 	for _, s := range services {
-		line("Service", s.Name, s.Spec.ClusterIP)
+		line("Service", s.Name, string(s.Spec.Type))
 		p.label = s.Labels["freshness"]
 	}
 	return p, err

@@ -53,7 +53,7 @@ func gateTier(unit []string) Plan {
 			suiteStep("mainjob"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
 			withRunPattern(suiteStep("node"), "^TestCanary_"), postgresGateStep(), pluginStep(),
 			suiteStep("pluginhost"), suiteStep("replay"), suiteStep("badinput"), suiteStep("convergence"),
-			journalStep(), packagerStep(),
+			suiteStep("cachefields"), journalStep(), packagerStep(),
 		}},
 	)}
 }
@@ -70,7 +70,8 @@ func fullTier(unit []string) Plan {
 				suiteStep("mainjob"), suiteStep("compat"), suiteStep("groups"), mysqlStep(), suiteStep("atmostonce"),
 				suiteStep("poison"), suiteStep("restart"), suiteStep("bridges"), suiteStep("pluginhost"),
 				suiteStep("badinput"), suiteStep("replay"), suiteStep("sso"), suiteStep("polling"),
-				suiteStep("convergence"), pluginStep(), journalStep(), packagerStep(), containerStep(),
+				suiteStep("convergence"), suiteStep("cachefields"), pluginStep(), journalStep(), packagerStep(),
+				containerStep(),
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
 			}},
 			// This step compiles for five platforms, which would starve any suite next to it.

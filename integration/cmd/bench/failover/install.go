@@ -42,6 +42,7 @@ func (b *bench) setUp(ctx context.Context) error {
 		ConfigureAgent: func(config map[string]any) {
 			// The environment's own agent only serves as the configuration template for the fleet.
 			config["kubernetes"].(map[string]any)["accounts"] = []any{b.accountEntry(0)}
+			config["kubernetes"].(map[string]any)["cacheFields"] = "full" // Rows are compared by resourceVersion.
 		},
 	})
 	if err != nil {

@@ -42,6 +42,7 @@ type applicationSize struct{ workloads, pods, policies int }
 // clusters holds the fake clusters and the expected size of each application.
 type clusters struct {
 	servers      *fakekube.Fleet
+	prefix       string
 	teamClusters int
 	names        []string
 	sizes        map[string]applicationSize
@@ -65,7 +66,7 @@ func (c *clusters) add() (*fakekube.Cluster, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := len(c.names)
-	cluster := c.servers.Add(fmt.Sprintf("fleet-%04d", n))
+	cluster := c.servers.Add(fmt.Sprintf("%s-%04d", c.prefix, n))
 	c.names = append(c.names, cluster.Name)
 	c.install(cluster, platform, 2, 2)
 	if n == 0 {

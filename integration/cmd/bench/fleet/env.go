@@ -28,7 +28,8 @@ func (b *bench) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	b.clusters = &clusters{servers: servers, teamClusters: b.teamClusters, sizes: map[string]applicationSize{}}
+	b.clusters = &clusters{servers: servers, prefix: "fleet", teamClusters: b.teamClusters,
+		sizes: map[string]applicationSize{}}
 	b.Logf("starting Spinnaker and two bridges in %s", b.dir)
 	bridge, err := testenv.FindProgram(ctx, b.dir, testenv.BridgeProgram)
 	if err != nil {

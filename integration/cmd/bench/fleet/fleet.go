@@ -20,6 +20,7 @@ import (
 
 	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
 	"github.com/fairlead/fairlead/integration/figure"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -38,6 +39,7 @@ type options struct {
 	heapMiB, databaseMiB         int
 	churnRate                    float64
 	quick                        bool
+	fields                       cachefields.Mode
 	phases                       []string
 	dir                          string
 	watchCheckInterval           time.Duration
@@ -63,7 +65,7 @@ type bench struct {
 }
 
 func parseOptions(arguments []string) (options, error) {
-	var o options
+	o := options{fields: cachefields.Full}
 	flags := flag.NewFlagSet("bench fleet", flag.ExitOnError)
 	flags.IntVar(&o.accounts, "accounts", 0, "number of accounts (default 2000, or 50 with -quick)")
 	flags.BoolVar(&o.quick, "quick", false, "use a small fleet, with short warm-ups and measurements")
@@ -74,6 +76,10 @@ func parseOptions(arguments []string) (options, error) {
 	flags.IntVar(&o.databaseMiB, "database", 7168, "the database's buffer pool, in MiB")
 	flags.DurationVar(&o.watchCheckInterval, "watch-check", 30*time.Minute,
 		"interval between the agents' watch checks, which is 2m in a real installation")
+	flags.Func("fields", "the fleet's kubernetes.cacheFields (default full)", func(value string) (err error) {
+		o.fields, err = cachefields.ParseMode(value)
+		return err
+	})
 	phases := flags.String("phases", "deploy,load,kill,baseline", "comma-separated phases to run on the full fleet")
 	flags.StringVar(&o.dir, "dir", "", "directory for data and logs, which is not deleted (default temporary)")
 	flags.DurationVar(&o.keepPeriod, "keep", 0, "keep the fleet for this long, and read phases from standard input")
@@ -120,7 +126,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 	// A collection of the fakes' heap takes seconds, and also stalls the clients that time requests. The phases
 	// therefore collect before they measure, and the runtime collects only at the limit.
 	debug.SetGCPercent(-1)
-	debug.SetMemoryLimit(baseMemoryBytes + int64(b.accounts)*clusterMemoryBytes)
+	debug.SetMemoryLimit(baseMemoryBytes + int64(b.accounts+2*cohortAccounts)*clusterMemoryBytes)
 	defer func() { err = errors.Join(err, b.cleanups.Run()) }()
 	if err := b.runPhase(ctx, "start", b.start); err != nil {
 		return err

@@ -49,3 +49,12 @@ func TestCheckObjectives_FailsUnlessMeasuredAndMet(t *testing.T) {
 		}
 	}
 }
+
+func TestFindMaxRate_NeverOverstates(t *testing.T) {
+	for _, limit := range []float64{0, 300, 1000, 5300} {
+		got, err := findMaxRate(func(rate float64) (bool, error) { return rate <= limit, nil })
+		if err != nil || got > limit || got*rateResolution < limit {
+			t.Errorf("got %g for the limit %g (error: %v)", got, limit, err)
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -30,19 +31,10 @@ const maxSyncingAccounts = 200
 
 // grow adds accounts until the fleet has the given size, and measures their first sync.
 func (b *bench) grow(ctx context.Context, size int) error {
-	var accounts []any
 	resources := b.clusters.resources
-	for len(b.clusters.names) < size {
-		cluster, err := b.clusters.add()
-		if err != nil {
-			return err
-		}
-		file := filepath.Join(b.dir, cluster.Name+".kubeconfig")
-		if err := setup.WriteKubeconfig(cluster, file); err != nil {
-			return err
-		}
-		accounts = append(accounts,
-			object{"name": cluster.Name, "kubeconfigFile": file, "permissions": testenv.DefaultPermissions()})
+	accounts, err := b.addClusters(b.clusters, size)
+	if err != nil {
+		return err
 	}
 	resources = b.clusters.resources - resources
 	b.Logf("adding %d accounts, for a total of %d resources", len(accounts), b.clusters.resources)
@@ -70,15 +62,38 @@ func (b *bench) grow(ctx context.Context, size int) error {
 	return b.recordFiatSyncs(began)
 }
 
+// addClusters adds clusters until c has the given size, and returns their accounts.
+func (b *bench) addClusters(c *clusters, size int) (accounts []any, err error) {
+	for len(c.names) < size {
+		cluster, err := c.add()
+		if err != nil {
+			return nil, err
+		}
+		file := filepath.Join(b.dir, cluster.Name+".kubeconfig")
+		if err := setup.WriteKubeconfig(cluster, file); err != nil {
+			return nil, err
+		}
+		accounts = append(accounts,
+			object{"name": cluster.Name, "kubeconfigFile": file, "permissions": testenv.DefaultPermissions()})
+	}
+	return accounts, nil
+}
+
+func (b *bench) startAgent(ctx context.Context, address string, accounts []any, fields cachefields.Mode) (int, error) {
+	// With more than one thread, the schedulers of dozens of agents spin on the same few cores.
+	return b.env.JoinConfiguredAgent(ctx, func(config object) {
+		config["clouddriver"].(object)["grpc"] = address
+		config["kubernetes"] = object{"accounts": accounts, "cacheFields": fields,
+			"watchCheckSeconds": int(b.watchCheckInterval.Seconds())}
+	}, "GOMAXPROCS=1")
+}
+
 func (b *bench) startAgents(ctx context.Context, accounts []any) error {
 	for chunk := range slices.Chunk(accounts, min(maxAccountsPerAgent, max(len(accounts)/minAgentsPerStep, 1))) {
 		if err := b.advanceLoadBalancer(ctx); err != nil {
 			return err
 		}
-		// With more than one thread, the schedulers of dozens of agents spin on the same few cores.
-		if _, err := b.env.JoinConfiguredAgent(ctx, func(config object) {
-			config["kubernetes"] = object{"accounts": chunk, "watchCheckSeconds": int(b.watchCheckInterval.Seconds())}
-		}, "GOMAXPROCS=1"); ctx.Err() != nil {
+		if _, err := b.startAgent(ctx, b.env.Network.Address, chunk, b.fields); ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {
 			b.Logf("an agent is not ready: %v", err) // The next wait fails unless the agent is only slow.

@@ -45,10 +45,14 @@ func (r *results) objectives(accounts int) []objective {
 	}
 }
 
-// checkObjectives prints the objectives, and returns an error for each that was missed or not measured.
 func (b *bench) checkObjectives(context.Context) error {
+	return b.check(b.results.objectives(b.accounts))
+}
+
+// check prints objectives, and returns an error for each that was missed or not measured.
+func (b *bench) check(objectives []objective) error {
 	var errs []error
-	for _, o := range b.results.objectives(b.accounts) {
+	for _, o := range objectives {
 		if !o.isMeasured {
 			errs = append(errs, fmt.Errorf("not measured: %s", o.name))
 			continue

@@ -31,6 +31,7 @@ func (b *bench) findPhase(command string) (phase, error) {
 		"load":        b.measureLoad,
 		"kill":        b.measureBridgeKill,
 		"baseline":    b.measureBaseline,
+		"rows":        b.compareRows,
 		"disconnect":  b.stopAgents,
 		"check":       b.checkObjectives,
 		"clouddriver": func(ctx context.Context) error { return b.restartClouddriver(ctx, file, true) },

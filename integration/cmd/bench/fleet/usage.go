@@ -118,8 +118,16 @@ func (b *bench) measureHeap(ctx context.Context) error {
 	return nil
 }
 
-// measureDisk records the size of Clouddriver's database, without the server's logs.
 func (b *bench) measureDisk(ctx context.Context) error {
+	bytes, err := b.diskBytes(ctx)
+	if err == nil {
+		b.record(fmt.Sprintf("disk for %d resources", b.clusters.resources), bytes/mebibyte, "MiB")
+	}
+	return err
+}
+
+// diskBytes returns the size of Clouddriver's database, without the server's logs.
+func (b *bench) diskBytes(ctx context.Context) (bytes float64, err error) {
 	query := "SELECT SUM(file_size) FROM information_schema.innodb_sys_tablespaces WHERE name LIKE 'clouddriver/%'"
 	switch testenv.DefaultDatabase() {
 	case testenv.MySQLDatabase:
@@ -127,10 +135,6 @@ func (b *bench) measureDisk(ctx context.Context) error {
 	case testenv.PostgresDatabase:
 		query = "SELECT pg_database_size(current_database())"
 	}
-	var bytes float64
-	if err := b.db.QueryRowContext(ctx, query).Scan(&bytes); err != nil {
-		return err
-	}
-	b.record(fmt.Sprintf("disk for %d resources", b.clusters.resources), bytes/mebibyte, "MiB")
-	return nil
+	err = b.db.QueryRowContext(ctx, query).Scan(&bytes)
+	return bytes, err
 }
