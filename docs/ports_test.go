@@ -28,7 +28,6 @@ type listenPort struct {
 const (
 	bridgeProgram, agentProgram = "bridge", "agent"
 	portsPage                   = "secure/README.md"
-	portsBegin, portsEnd        = "<!-- ports: written by go test ./docs -update -->\n", "<!-- end of ports -->\n"
 	noAuthentication            = "none"
 )
 
@@ -92,16 +91,23 @@ func TestPorts_MatchManifests(t *testing.T) {
 		}
 	}
 	generated.Check(t, "images/ports.svg", renderPortsDiagram(), *update)
-	page, err := os.ReadFile(portsPage)
+	checkSection(t, portsPage, "ports", renderPortsTable())
+}
+
+// checkSection checks or updates the generated part of a page.
+func checkSection(t *testing.T, file, name, content string) {
+	t.Helper()
+	page, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	before, rest, begins := strings.Cut(string(page), portsBegin)
-	_, after, ends := strings.Cut(rest, portsEnd)
+	begin, end := "<!-- "+name+": written by go test ./docs -update -->\n", "<!-- end of "+name+" -->\n"
+	before, rest, begins := strings.Cut(string(page), begin)
+	_, after, ends := strings.Cut(rest, end)
 	if !begins || !ends {
-		t.Fatalf("%s has no table between %q and %q", portsPage, portsBegin, portsEnd)
+		t.Fatalf("%s has no section between %q and %q", file, begin, end)
 	}
-	generated.Check(t, portsPage, before+portsBegin+renderPortsTable()+portsEnd+after, *update)
+	generated.Check(t, file, before+begin+content+end+after, *update)
 }
 
 // readManifests returns the concatenated manifests in a directory.
