@@ -63,7 +63,7 @@ func (b *bench) logIn(ctx context.Context) (*testenv.REST, error) {
 		}
 		var user struct{ AllowedAccounts []string }
 		err = gate.Get(ctx, "/auth/user", &user)
-		if got, want := len(user.AllowedAccounts), len(b.accountNames()); err == nil && got != want {
+		if got, want := len(user.AllowedAccounts), len(b.accountNames()); err == nil && got < want {
 			err = fmt.Errorf("the Gate session has %d of %d accounts", got, want)
 		}
 		return err
