@@ -71,7 +71,11 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 	}
 	b.agentUpgrader = &agentupgrade.Upgrader{BridgeName: b.cfg.Name, BridgeVersion: Version(),
 		Directory: b.directory, Accounts: b.accountDeclarations, Runner: b.countingRunner,
-		CheckFreeze: b.freezes.Check, Store: b.store, Log: b.log}
+		CheckFreeze: b.freezes.Check, Store: b.store, Log: b.log,
+		SetsCacheFields: func(name string) bool {
+			account, _ := b.accountRegistry.Get(name)
+			return account.Facts.GetCacheFields() != ""
+		}}
 	agentsAPI := &agentsapi.AgentsHandler{
 		BridgeName: b.cfg.Name,
 		Version:    b.version,

@@ -5,7 +5,7 @@
 //     scalar, so a field that a later Kubernetes release adds is not sent.
 //   - Empty objects and the order of lists are kept, because Clouddriver and the console depend on both.
 //   - A reduced resource has no resourceVersion, so a change to an omitted field does not change its row.
-//   - No mode sends managedFields or a Secret's data.
+//   - No Selection has managedFields or a Secret's data.
 package cachefields
 
 import (
@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/fairlead/fairlead/internal/apigroup"
+	"github.com/fairlead/fairlead/internal/versions"
 )
 
 // Mode is the agent's setting kubernetes.cacheFields. The zero value means that it is unset, and acts like Full.
@@ -33,6 +34,9 @@ func ParseMode(value string) (Mode, error) {
 	}
 	return "", fmt.Errorf("invalid value %.40q: must be %s or %s", value, Reduced, Full)
 }
+
+// IsSupportedBy reports whether an agent of a version knows the setting. An older one rejects its configuration.
+func IsSupportedBy(version string) bool { return versions.IsOlder("0.4.999", version) }
 
 // Selection holds the fields of one kind.
 type Selection struct {

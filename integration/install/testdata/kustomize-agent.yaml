@@ -102,6 +102,7 @@ data:
       tls: {pin: "PIN"}
       auth: {tokenFile: /etc/fairlead/token/token}
     kubernetes:
+      cacheFields: reduced
       accounts:
         - name: CLUSTER
           serviceAccount: true

@@ -110,6 +110,7 @@ data:
       tls: {pin: "PIN"}
       auth: {tokenFile: /etc/fairlead/token/token}
     kubernetes:
+      cacheFields: reduced
       accounts:
         - name: CLUSTER
           kubeconfigFile: /kubeconfigfiles/CLUSTER

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fairlead/fairlead/internal/versions"
+	"github.com/fairlead/fairlead/internal/cachefields"
 )
 
 // This file renders the agent configuration, and quotes values with %q. For valid UTF-8, a quoted Go string is also a
@@ -16,7 +16,7 @@ import (
 // renderAgentConfig returns the content of fairlead-agent.yml.
 func (p *Plan) renderAgentConfig(n resourceNames) string {
 	var proxied, keySecret, cacheFields string
-	if p.supportsReducedRows() {
+	if cachefields.IsSupportedBy(p.Release) {
 		cacheFields = "  cacheFields: reduced\n"
 	}
 	if p.bindsToken() {
@@ -36,9 +36,6 @@ kubernetes:
 %sprometheus: {enabled: true}
 `, p.BridgeAddress, p.CAPin, proxied, keySecret, cacheFields, p.Account, p.renderAccountSettings("      "))
 }
-
-// supportsReducedRows reports whether the agent knows kubernetes.cacheFields. An older one would reject the key.
-func (p *Plan) supportsReducedRows() bool { return versions.IsOlder("0.4.0", p.Release) }
 
 // renderAccountSettings returns the account's labels and permissions as indented lines of YAML.
 func (p *Plan) renderAccountSettings(indent string) string {

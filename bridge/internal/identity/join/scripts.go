@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/internal/shell"
 )
@@ -104,7 +105,7 @@ func (in *Installation) helmScript(n resourceNames) string {
 		// The chart knows that the token's Secret exists, and therefore does not allow the agent to create Secrets.
 		lines = append(lines, "--set token.certificateSecret="+n.secretName())
 	}
-	if in.supportsReducedRows() {
+	if cachefields.IsSupportedBy(in.Release) {
 		lines = append(lines, "--set config.kubernetes.cacheFields=reduced")
 	}
 	lines = append(lines, "--set token.secretName="+n.secretName(),

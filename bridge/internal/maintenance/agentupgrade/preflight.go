@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -41,7 +42,7 @@ func (c *client) preflight(ctx context.Context, to target) (*adminv1.AgentUpgrad
 		return setError(result, StatePending,
 			errorf(reasoncode.Interrupted, "an earlier upgrade was interrupted, and will be repaired first")), s
 	}
-	if err := checkVersion(s, to); err != nil {
+	if err := c.checkVersion(s, to); err != nil {
 		return setError(result, StateSkipped, err), s
 	}
 	if err := c.checkPatchable(ctx, s, result.GetImage()); err != nil {
@@ -92,10 +93,14 @@ func (c *client) checkFreezes(s *snapshot) error {
 	return nil
 }
 
-func checkVersion(s *snapshot, to target) error {
+func (c *client) checkVersion(s *snapshot, to target) error {
 	reported := s.sessions[0].Version
 	if v, err := utilversion.ParseSemantic(reported); err == nil && isTooOld(to.version, v) {
 		return errorf(reasoncode.Unsupported, "cannot downgrade from %s to %s; roll back one release at a time", v, to.version)
+	}
+	if !cachefields.IsSupportedBy(to.build) && c.upgrader.SetsCacheFields(c.account) {
+		return errorf(reasoncode.Unsupported, "version %s caches whole manifests; to accept that, remove "+
+			"kubernetes.cacheFields from the agent configuration, and retry", to.version)
 	}
 	if image := s.container.Image; image == to.imageFor(image) {
 		return errorf(reasoncode.Mismatch, "image %s reports version %s; push the correct image, and restart the agent", image, reported)

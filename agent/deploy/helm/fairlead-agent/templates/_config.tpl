@@ -48,10 +48,9 @@
 as in `helm template`, every release looks new, but lookup returns no list. Agents of 0.4 and earlier reject the key. */}}
 {{- define "fairlead-agent.defaultCacheFields" -}}
 {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "fairlead-agent.fullname" .) -}}
-{{- if regexMatch `^v?0\.[1-4]\.` (toString .Values.image.tag) -}}
-{{- else if $installed -}}
+{{- if $installed -}}
 {{- dig "data" "fairlead-agent.yml" "" $installed | fromYaml | dig "kubernetes" "cacheFields" "" -}}
-{{- else if .Release.IsInstall -}}
+{{- else if and .Release.IsInstall (not (regexMatch `^v?0\.[1-4]\.` (toString .Values.image.tag))) -}}
 {{- if lookup "v1" "ConfigMap" .Release.Namespace "" }}reduced{{ end -}}
 {{- end -}}
 {{- end }}
