@@ -35,8 +35,14 @@ type fixture struct {
 	isSynced bool
 }
 
-func TestCacheFields(t *testing.T) {
-	f := newFixture(t)
+func TestCacheFields_KeepsMarkerOutOfTables(t *testing.T) {
+	f := newFixture(t, testenv.Options{
+		Populate: plant,
+		ConfigureBridge: func(config map[string]any) {
+			config["cache"] = map[string]any{"policies": []any{map[string]any{"accounts": []string{"*"}, "all": true}}}
+		},
+		ConfigureAgent: func(config map[string]any) { delete(config["kubernetes"].(map[string]any), "cacheFields") },
+	})
 	ctx := must.Context(t, 6*time.Minute)
 	f.awaitRows(ctx, t, "full")
 	f.expectDoctorLevel(ctx, t, "warning")
@@ -62,15 +68,9 @@ func TestCacheFields(t *testing.T) {
 	})
 }
 
-// newFixture starts an agent without the setting, and a bridge that requests all kinds.
-func newFixture(t *testing.T) *fixture {
-	f := &fixture{Env: testenv.UpForTest(t, testenv.Options{
-		Clouddriver: testenv.NoClouddriver, WithoutKubectl: true, Populate: plant,
-		ConfigureBridge: func(config map[string]any) {
-			config["cache"] = map[string]any{"policies": []any{map[string]any{"accounts": []string{"*"}, "all": true}}}
-		},
-		ConfigureAgent: func(config map[string]any) { delete(config["kubernetes"].(map[string]any), "cacheFields") },
-	})}
+func newFixture(t *testing.T, options testenv.Options) *fixture {
+	options.Clouddriver, options.WithoutKubectl = testenv.NoClouddriver, true
+	f := &fixture{Env: testenv.UpForTest(t, options)}
 	var err error
 	f.db, err = testenv.OpenDatabase(f.MySQL.DSN)
 	must.NoError(t, err)

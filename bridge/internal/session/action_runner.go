@@ -115,8 +115,18 @@ func (a *actionRunner) startAction(action link.Action) {
 			})
 		})
 	case link.Note:
-		a.runAsync(func(ctx context.Context) { a.deletePolledRows(ctx, act) })
+		a.handleEvent(act)
 	}
+}
+
+// handleEvent handles the events that session.applyEvent queues as actions.
+func (a *actionRunner) handleEvent(n link.Note) {
+	if n.What == link.NoteAgreed {
+		a.runAsync(func(ctx context.Context) { a.deletePolledRows(ctx, n) })
+		return
+	}
+	// This must precede the next Attach action, which acquires the account again. The notifier has no such order.
+	a.session.giveUpCaching(n.Account)
 }
 
 func (a *actionRunner) cache() Cache { return a.session.service.cfg.Cache }

@@ -98,6 +98,7 @@ func (sess *session) applyEvent(n link.Note) {
 		delete(sess.reportedHealth, n.Account)
 		delete(sess.standbyAccounts, n.Account)
 		delete(sess.attachEpochs, n.Account)
+		sess.pendingActions = append(sess.pendingActions, n) // Makes the action runner call giveUpCaching.
 	case link.NoteAttached:
 		delete(sess.rowGroupsInSync, n.Account)
 		sess.markAttached(n)
@@ -106,6 +107,7 @@ func (sess *session) applyEvent(n link.Note) {
 		sess.markAttached(n)
 	case link.NoteDetached:
 		delete(sess.attachEpochs, n.Account)
+		sess.pendingActions = append(sess.pendingActions, n) // Makes the action runner call giveUpCaching.
 	case link.NoteStandby:
 		sess.standbyAccounts[n.Account] = true
 		delete(sess.takeoverEpochs, n.Account)

@@ -3,6 +3,7 @@ package session
 import (
 	"time"
 
+	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -39,7 +40,7 @@ func (nt *notifier) handleEvent(n link.Note) {
 	case link.NoteWithdrawn:
 		cfg.Router.RemoveRoute(sess.id, n.Account)
 		cfg.Directory.RemoveSessionAccount(sess.id, n.Account)
-		sess.giveUpCaching(n.Account)
+		wake.Notify(sess.service.wakeAssigner)
 	case link.NoteAttached, link.NoteContinued:
 		if nt.latestEpochs == nil {
 			nt.latestEpochs = map[string]uint64{}
@@ -51,7 +52,6 @@ func (nt *notifier) handleEvent(n link.Note) {
 	case link.NoteDetached:
 		cfg.Router.AddRoute(sess.id, n.Account, false)
 		sess.log.Info("account detached", "account", n.Account, "epoch", n.Epoch, "reason", n.Reason)
-		sess.giveUpCaching(n.Account)
 	case link.NoteStandby:
 		cfg.Router.AddRoute(sess.id, n.Account, false)
 		sess.log.Info("agent is on standby for an account", "account", n.Account, "reason", n.Reason)
