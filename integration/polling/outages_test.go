@@ -34,12 +34,11 @@ func (f *fixture) testPause(t *testing.T) {
 	f.scaleAndAwaitViews(ctx, t, 3)
 }
 
-// Without a bridge, Clouddriver soon replaces the account's namespaces with an empty list. A poll then runs no command
-// that could fail.
+// Without a bridge, the plugin keeps the last namespaces, so polls continue and fail.
 func (f *fixture) testBridgeDown(t *testing.T) {
 	ctx := must.Context(t, 5*time.Minute)
 	must.NoError(t, f.env.Stop(ctx, "bridge", 0, true))
-	f.expectViewsSurvivePolls(ctx, t, 3, `account "demo" because its namespaces are unknown`)
+	f.expectViewsSurvivePolls(ctx, t, 3, `account "demo": the bridge at `)
 	must.NoError(t, f.env.Start(ctx, "bridge", 0))
 	f.scaleAndAwaitViews(ctx, t, 2)
 }
