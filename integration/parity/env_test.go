@@ -106,6 +106,7 @@ func configureClouddriver(config map[string]any) {
 	first["kinds"] = defaultKinds()
 	second["name"], second["cacheAllApplicationRelationships"], second["customResources"] = allKindsAccount+"-stock",
 		true, customResources
+	second["omitKinds"] = omittedKinds // Spinnaker 1.26 has no cacheOmitKinds.
 	third := maps.Clone(first)
 	third["name"], third["cacheThreads"] = handoverAccount, handoverCacheThreads
 	kubernetes["accounts"] = []any{first, second, third}

@@ -34,11 +34,14 @@ func (f *fixture) testPause(t *testing.T) {
 	f.scaleAndAwaitViews(ctx, t, 3)
 }
 
-// Without a bridge, the plugin keeps the last namespaces, so polls continue and fail.
+// Without a bridge, the plugin keeps the last namespaces, so polls continue and fail. After a restart, it has none, and
+// a poll then runs no command that could fail.
 func (f *fixture) testBridgeDown(t *testing.T) {
 	ctx := must.Context(t, 5*time.Minute)
 	must.NoError(t, f.env.Stop(ctx, "bridge", 0, true))
 	f.expectViewsSurvivePolls(ctx, t, 3, `account "demo": the bridge at `)
+	must.NoError(t, f.env.Restart(ctx, "clouddriver", 0, false))
+	f.expectViewsSurvivePolls(ctx, t, 3, `account "demo" because its namespaces are unknown`)
 	must.NoError(t, f.env.Start(ctx, "bridge", 0))
 	f.scaleAndAwaitViews(ctx, t, 2)
 }
