@@ -59,6 +59,9 @@ func runConfigCheck(out io.Writer, file string) error {
 	for _, f := range settings.Files {
 		fmt.Fprintln(out, "read   ", f)
 	}
+	if fields := settings.Kubernetes.CacheFields; fields != "" {
+		fmt.Fprintln(out, "cache  ", fields, "rows")
+	}
 	for _, n := range settings.Notes {
 		label := "note   "
 		if n.Warning {

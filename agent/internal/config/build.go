@@ -17,7 +17,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/fairlead/fairlead/internal/accountname"
-	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/netproxy"
 	"github.com/fairlead/fairlead/internal/yamltree"
 	"github.com/fairlead/fairlead/proto/certfile"
@@ -273,12 +272,7 @@ func (b *builder) buildOtherSections(d *configDocument) {
 		}
 	}
 	b.setWatchCheckInterval(d.Kubernetes.WatchCheckSeconds)
-	if value := d.Kubernetes.CacheFields; value != nil {
-		var err error
-		if c.Kubernetes.CacheFields, err = cachefields.ParseMode(*value); err != nil {
-			b.addErrorf("kubernetes.cacheFields: %v", err)
-		}
-	}
+	b.setCacheFields(d.Kubernetes.CacheFields)
 	b.buildServerSideApply(d.Kubernetes.ServerSideApply)
 	c.Kubernetes.ExecPlugins = d.Kubernetes.ExecPlugins
 	c.Kubernetes.Impersonate = d.Kubernetes.Impersonate

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -98,7 +99,6 @@ func New(cfg *config.Config, opts Options) *Fleet {
 		credentialReadCounter: credentials.NewReadCounter(),
 		schemaCache:           execute.NewSchemaCache(),
 		changed:               make(chan struct{}, 1),
-		settings:              sharedSettingsFrom(cfg),
 		accounts:              map[string]*managedAccount{},
 		probeSlots:            make(chan struct{}, maxConcurrentProbes),
 	}
@@ -168,6 +168,9 @@ func (f *Fleet) updateAccounts(cfg *config.Config) (needCredentials []*managedAc
 	f.cfg = cfg
 	settings := sharedSettingsFrom(cfg)
 	settingsChanged := !reflect.DeepEqual(f.settings, settings)
+	if settingsChanged {
+		f.log.Info("selected the cached fields", "cache_fields", cmp.Or(settings.cacheFields, cachefields.Full))
+	}
 	f.settings = settings
 	vaultChanged := f.updateSecretReader(cfg.Secrets.Vault)
 	next := make(map[string]*managedAccount, len(cfg.Accounts)+len(f.dynamicAccounts))

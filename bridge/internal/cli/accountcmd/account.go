@@ -83,10 +83,11 @@ func printAccount(o *cmdutil.Options, w io.Writer, r *adminv1.GetAccountResponse
 	switch live, pending := a.GetKindsLive(), a.GetKindsPending(); {
 	case a.GetPolling():
 		output.PrintRow(w, "CACHE MODE", "polling")
-	case len(live)+len(pending) == 0 && a.GetState() == "connected":
+	case len(live)+len(pending) == 0:
 		text := "unknown"
-		if code := reasoncode.Code(a.GetProblemCode()); code == "" || code.IsListFailure() {
-			text += "; run this command against the bridge that caches the account"
+		if code := reasoncode.Code(a.GetProblemCode()); a.GetState() == "connected" &&
+			(code == "" || code.IsListFailure()) {
+			text += "; retry, or run this command against the bridge that caches the account"
 		}
 		output.PrintRow(w, "KINDS PENDING", text)
 	default:

@@ -9,6 +9,15 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
+func TestPrintAccount_DoesNotClaimThatDisconnectedAccountIsSynced(t *testing.T) {
+	var out strings.Builder
+	account := &adminv1.Account{Name: "prod", State: "stale"}
+	printAccount(&cmdutil.Options{}, &out, &adminv1.GetAccountResponse{Account: account}, time.Now())
+	if !strings.Contains(out.String(), "KINDS PENDING\tunknown\n") {
+		t.Errorf("got %s", &out)
+	}
+}
+
 func TestPrintAccount_SuggestsAnotherBridgeOnlyIfKindsCanBeKnown(t *testing.T) {
 	for code, want := range map[string]bool{"": true, "ListFailed": true, "Unreachable": false, "Unauthorized": false} {
 		var out strings.Builder
