@@ -31,6 +31,7 @@ type accountPair struct {
 	stock, agent string
 	// allKinds is true if the pair caches all kinds, not only those that Spinnaker displays.
 	allKinds bool
+	omitted  omittedKinds
 	// dialect determines which IDs are too long to store.
 	dialect cats.Dialect
 }
@@ -59,9 +60,19 @@ const (
 	handoverCacheThreads = 2
 )
 
-// omittedKinds are excluded from the second pair. Kubernetes has removed the first two, and they would fail the
-// built-in provider's entire poll. Events never stop changing.
-var omittedKinds = []string{"podPreset", "podSecurityPolicy", "event"}
+// omittedKinds are excluded from the second pair.
+type omittedKinds []string
+
+func omittedKindsOf(version string) omittedKinds {
+	// Kubernetes has removed the first two, and they would fail the built-in provider's entire poll. Events never stop
+	// changing.
+	kinds := omittedKinds{"podPreset", "podSecurityPolicy", "event"}
+	if version == "1.26" {
+		// Unlike later releases and agents, this one assigns no application to Kubernetes' own "system:" roles.
+		kinds = append(kinds, "clusterRole", "clusterRoleBinding", "role", "roleBinding")
+	}
+	return kinds
+}
 
 // customResources maps one custom resource to server groups. Other custom resources are discovered.
 var customResources = []any{map[string]any{"kubernetesKind": "CronTab.stable.example.com",
@@ -70,11 +81,11 @@ var customResources = []any{map[string]any{"kubernetesKind": "CronTab.stable.exa
 // newSuite starts an environment whose cluster contains the corpus and random objects.
 func newSuite(t testing.TB, version string, seed uint64) *suite {
 	t.Helper()
-	g := newGenerator(seed)
+	g, omitted := newGenerator(seed), omittedKindsOf(version)
 	env := testenv.UpForTest(t, testenv.Options{
-		Clouddriver: version, Stock: true, Configure: configureClouddriver, ConfigureBridge: configureBridge,
-		ConfigureAgent: configureAgent,
-		Populate:       func(ctx context.Context, kubeconfig string) error { return populate(ctx, kubeconfig, g) },
+		Clouddriver: version, Stock: true, Configure: omitted.configureClouddriver,
+		ConfigureBridge: omitted.configureBridge, ConfigureAgent: configureAgent,
+		Populate: func(ctx context.Context, kubeconfig string) error { return populate(ctx, kubeconfig, g) },
 	})
 	dialect := cats.MySQL
 	if testenv.IsPostgresDSN(env.MySQL.DSN) {
@@ -82,7 +93,7 @@ func newSuite(t testing.TB, version string, seed uint64) *suite {
 	}
 	s := &suite{Env: env, generator: g, pairs: []accountPair{
 		{stock: env.Clusters[0].StockAccount, agent: env.Clusters[0].Account, dialect: dialect},
-		{stock: allKindsAccount + "-stock", agent: allKindsAccount, allKinds: true, dialect: dialect},
+		{stock: allKindsAccount + "-stock", agent: allKindsAccount, allKinds: true, omitted: omitted, dialect: dialect},
 	}}
 	var err error
 	s.cluster, err = golden.OpenCluster(env.Clusters[0].Kubeconfig)
@@ -97,16 +108,16 @@ func newSuite(t testing.TB, version string, seed uint64) *suite {
 
 // configureClouddriver adds more accounts for the built-in provider, and sets a polling interval so long that polls
 // happen only on request. See runPoll.
-func configureClouddriver(config map[string]any) {
+func (omitted omittedKinds) configureClouddriver(config map[string]any) {
 	kubernetes := config["kubernetes"].(map[string]any)
 	// This applies to all accounts of the built-in provider. The first account restricts it with its kinds.
-	kubernetes["cache"] = map[string]any{"cacheAll": true, "cacheOmitKinds": omittedKinds}
+	kubernetes["cache"] = map[string]any{"cacheAll": true, "cacheOmitKinds": omitted}
 	first := kubernetes["accounts"].([]any)[0].(map[string]any)
 	second := maps.Clone(first)
 	first["kinds"] = defaultKinds()
 	second["name"], second["cacheAllApplicationRelationships"], second["customResources"] = allKindsAccount+"-stock",
 		true, customResources
-	second["omitKinds"] = omittedKinds // Spinnaker 1.26 has no cacheOmitKinds.
+	second["omitKinds"] = omitted // Spinnaker 1.26 has no cacheOmitKinds.
 	third := maps.Clone(first)
 	third["name"], third["cacheThreads"] = handoverAccount, handoverCacheThreads
 	kubernetes["accounts"] = []any{first, second, third}
@@ -115,9 +126,9 @@ func configureClouddriver(config map[string]any) {
 	}}
 }
 
-func configureBridge(config map[string]any) {
+func (omitted omittedKinds) configureBridge(config map[string]any) {
 	config["cache"] = map[string]any{"policies": []any{map[string]any{"accounts": []string{allKindsAccount},
-		"all": true, "omitKinds": omittedKinds}}}
+		"all": true, "omitKinds": omitted}}}
 }
 
 func configureAgent(config map[string]any) {

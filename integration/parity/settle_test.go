@@ -118,7 +118,7 @@ func (p accountPair) expectedRows(all clusterState, custom map[cats.Type]bool) m
 		cached := slices.Contains(cats.DefaultTypes(), key.Type)
 		if p.allKinds {
 			cached = (slices.Contains(cats.NativeTypes(), key.Type) || custom[key.Type]) &&
-				!slices.Contains(omittedKinds, string(key.Type))
+				!slices.Contains(p.omitted, string(key.Type))
 		}
 		// Neither provider writes an ID that is too long for its column.
 		if id, err := p.dialect.ID(key, accountPlaceholder); cached && err == nil {
