@@ -189,7 +189,7 @@ bench-accounts: bin/bench ## Benchmark Clouddriver startup and new accounts with
 	@bin/bench accounts $(ARGS)
 
 .PHONY: bench-fleet
-bench-fleet: bin/bench ## Benchmark 2,000 full clusters through Clouddriver, Gate, Fiat and Orca (ARGS=-quick takes five minutes)
+bench-fleet: bin/bench ## Benchmark 2,000 full clusters through Clouddriver, Gate, Fiat and Orca (ARGS=-quick takes about five minutes after startup)
 	@bin/bench fleet $(ARGS)
 
 .PHONY: bench-rollouts
