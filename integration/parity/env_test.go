@@ -137,8 +137,9 @@ func configureAgent(config map[string]any) {
 	second := maps.Clone(accounts[0].(map[string]any))
 	second["name"], second["cacheAllApplicationRelationships"], second["customResources"] = allKindsAccount, true,
 		customResources
-	// Use the same kinds as the built-in provider's account, because they also restrict some views.
-	accounts[0].(map[string]any)["kinds"] = defaultKinds()
+	// Use the same kinds as the built-in provider's account, because they also restrict some views. Spinnaker 1.26
+	// deploys only listed kinds, so add ConfigMaps, which the bridge does not cache for this account.
+	accounts[0].(map[string]any)["kinds"] = append(defaultKinds(), "configMap")
 	third := maps.Clone(accounts[0].(map[string]any))
 	third["name"] = handoverAccount
 	kubernetes["accounts"] = append(accounts, second, third)

@@ -71,7 +71,8 @@ var compiledSelections = sync.OnceValue(func() *selections {
 	all := &selections{
 		full:       Selection{Sent: full, Decoded: full},
 		fullSecret: Selection{Sent: secret, Decoded: secret},
-		custom:     Selection{Sent: allExcept(OmittedFromCustomKinds()...), Decoded: allExcept(managedFields, lastApplied)},
+		custom: Selection{Sent: allExcept(OmittedFromCustomKinds()...),
+			Decoded: allExcept(managedFields, lastApplied)},
 		otherKinds: compileKind(""),
 		byKind:     map[string]Selection{},
 	}

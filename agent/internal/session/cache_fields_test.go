@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -38,7 +37,7 @@ func TestInventoryStream_OmitsUnreadFields(t *testing.T) {
 					must.NoError(t, err)
 					hasMarker = hasMarker || bytes.Contains(encoded, []byte(marker))
 					for _, c := range f.GetBatch().GetChanges() {
-						if key := c.GetPutRow().GetKey(); slices.Contains(cats.NativeTypes(), cats.Type(key.GetType())) {
+						if key := c.GetPutRow().GetKey(); cats.Type(key.GetType()).Native() {
 							rows[key.GetName()]++
 						}
 					}

@@ -311,7 +311,7 @@ func (c *fakeCluster) withStatus(stored plan.Object) plan.Object {
 	image := cmp.Or(c.behavior, o.NestedObject("spec", "template").StringField("image"))
 	switch ref := o.Ref(); {
 	case ref.IsController():
-		generation := crc32.ChecksumIEEE([]byte(toJSON(o.NestedObject("spec")))) // A real one also changes with the spec.
+		generation := crc32.ChecksumIEEE([]byte(toJSON(o.NestedObject("spec")))) // changes with the spec
 		o.NestedObject("metadata")["generation"] = generation
 		replicas, ready := o.NestedObject("spec")["replicas"], o.NestedObject("spec")["replicas"]
 		if image == crashingImage || image == failingImage {
