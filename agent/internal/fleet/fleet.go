@@ -167,6 +167,9 @@ func (f *Fleet) reconcile(ctx context.Context, cfg *config.Config) {
 func (f *Fleet) updateAccounts(cfg *config.Config) (needCredentials []*managedAccount) {
 	f.cfg = cfg
 	settings := sharedSettingsFrom(cfg)
+	if len(cfg.Refused) > 0 { // The account may be rejected for a mistyped cacheFields, which must not widen the rows.
+		settings.cacheFields = cmp.Or(settings.cacheFields, f.settings.cacheFields)
+	}
 	settingsChanged := !reflect.DeepEqual(f.settings, settings)
 	if settingsChanged {
 		f.log.Info("selected the cached fields", "cache_fields", cmp.Or(settings.cacheFields, cachefields.Full))

@@ -19,7 +19,7 @@ func cacheFieldChecks() []check {
 			case env.AccountsByCacheFields == nil:
 				return requiresBridge
 			case len(env.AccountsByCacheFields) == 0:
-				return "no agent has reported its cluster"
+				return "no connected agent has reported its cluster"
 			}
 			return ""
 		},
