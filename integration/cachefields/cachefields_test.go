@@ -172,7 +172,11 @@ func (f *fixture) testNoWrites(ctx context.Context, t *testing.T) {
 	f.awaitRows(ctx, t, "reduced")
 	after, err := f.WaitForIdleCache(ctx)
 	must.NoError(t, err)
-	if n := after["cats_v1_service"] - before["cats_v1_service"]; n != 1 {
+	want := int64(1)
+	if testenv.DefaultDatabase() == testenv.MySQLDatabase {
+		want = 2 // MySQL counts an upsert as an attempted insert and an update.
+	}
+	if n := after["cats_v1_service"] - before["cats_v1_service"]; n != want {
 		t.Errorf("%d rows of Services were written, want only the one with the new label", n)
 	}
 }

@@ -19,7 +19,8 @@ func (x *fixture) testChartCacheFields(t *testing.T) {
 			{"config: {kubernetes: {cacheFields: reduced}}", "reduced"}},
 	} {
 		for i, s := range steps {
-			values, manifest := x.accountValues(t, namespace, s.values), ""
+			var manifest string
+			values := x.accountValues(t, namespace, s.values)
 			if i == 0 {
 				manifest = x.installChart(t, namespace, values).Manifest
 			} else {

@@ -214,7 +214,7 @@ func (d *DB) CountRows(t testing.TB, table, condition string, args ...any) int {
 }
 
 // RowsChanged returns the total number of row writes to the database's cache tables. On MySQL, the count includes all
-// tables of the server.
+// tables of the server except the revisions.
 func (d *DB) RowsChanged(t testing.TB) int {
 	t.Helper()
 	if d.IsPostgres {
@@ -223,7 +223,9 @@ func (d *DB) RowsChanged(t testing.TB) int {
 	query := `SELECT SUM(ROWS_CHANGED) FROM information_schema.TABLE_STATISTICS WHERE TABLE_SCHEMA = '` + d.Name +
 		`' AND TABLE_NAME LIKE 'cats\_v1%'`
 	if !d.IsMariaDB {
-		query = `SELECT SUM(COUNT) FROM information_schema.INNODB_METRICS WHERE NAME IN ('dml_inserts', 'dml_updates', 'dml_deletes')`
+		query = `SELECT SUM(COUNT) - (SELECT COUNT(*) FROM fairlead_cache_revision) - (SELECT SUM(COUNT_UPDATE)
+ FROM performance_schema.table_io_waits_summary_by_table WHERE OBJECT_NAME = 'fairlead_cache_revision')
+ FROM information_schema.INNODB_METRICS WHERE NAME IN ('dml_inserts', 'dml_updates', 'dml_deletes')`
 	}
 	var n sql.NullInt64
 	if err := d.SQL.QueryRowContext(t.Context(), query).Scan(&n); err != nil {
