@@ -16,6 +16,7 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 
 	"github.com/fairlead/fairlead/agent/internal/identity"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -69,6 +70,10 @@ func TestSecretStore_WorksWithDocumentedRBAC(t *testing.T) {
 		return k
 	}
 	store := storeFor("agent")
+	must.Eventually(t, time.Minute, "the API server applies the RoleBinding", func() bool {
+		_, err := store.Load(ctx)
+		return err == nil
+	})
 	// Replicas that start together agree on one key.
 	results := make([]string, 4)
 	var group sync.WaitGroup
