@@ -33,7 +33,7 @@ type cohort struct {
 	seconds, diskBytes, sentBytes, rate float64
 }
 
-// compareRows measures reduced and full rows on the same installation. It stops the fleet's agents for good.
+// compareRows measures reduced and full rows on the same installation. It permanently stops the fleet's agents.
 func (b *bench) compareRows(ctx context.Context) error {
 	if !b.isDisconnected {
 		if err := b.stopAgents(ctx); err != nil {
