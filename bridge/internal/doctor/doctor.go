@@ -20,43 +20,26 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/reasoncode"
-	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
-// Level is the severity of a finding.
-type Level string
+// Finding is one result of a check, and Level is its severity.
+type (
+	Finding = problem.Finding
+	Level   = problem.Level
+)
 
 // The severity levels.
 const (
-	OK Level = "ok"
-	// Warning means that the installation works, but may fail later or for some users.
-	Warning Level = "warning"
-	Fault   Level = "fault"
-	// Skipped means that the check could not run.
-	Skipped Level = "skipped"
+	OK      = problem.OK
+	Warning = problem.Warning
+	Fault   = problem.Fault
+	Skipped = problem.Skipped
 )
-
-// Finding is one result of a check.
-type Finding struct {
-	// Check is the name of the check. Names are stable, and docs/reference/doctor-checks.md lists them.
-	Check string
-	Level Level
-	// Text describes the result in one sentence. Fix is the remedy, or empty if none is needed.
-	Text, Fix string
-	// Code is the reason for the result. A check that passed or was skipped can leave it empty.
-	Code reasoncode.Code
-}
-
-// ToProto returns the API message for the finding, which always has a reason code.
-func (f Finding) ToProto() *adminv1.Finding {
-	defaults := map[Level]reasoncode.Code{OK: reasoncode.Succeeded, Skipped: reasoncode.Skipped}
-	return &adminv1.Finding{Check: f.Check, Level: string(f.Level), Text: f.Text, Fix: f.Fix,
-		ReasonCode: string(cmp.Or(f.Code, defaults[f.Level], reasoncode.Unknown))}
-}
 
 // Target is the installation to check. If a field is nil, the checks that need the field are skipped.
 type Target struct {

@@ -1,0 +1,44 @@
+// Package problem defines one entry of the list behind "fairlead status", "fairlead doctor", the console and the
+// metrics. It has no dependencies in the bridge, so that any component can report its own problems.
+//
+// A component reports a problem only while it lasts, and only after the time that an ordinary restart takes. Texts
+// never contain secrets.
+package problem
+
+import (
+	"cmp"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// Level is the severity of a finding.
+type Level string
+
+// The severity levels.
+const (
+	OK Level = "ok"
+	// Warning means that the installation works, but may fail later or for some users.
+	Warning Level = "warning"
+	Fault   Level = "fault"
+	// Skipped means that the check could not run.
+	Skipped Level = "skipped"
+)
+
+// Finding is one result of a check.
+type Finding struct {
+	// Check is the name of the check. Names are stable, and docs/reference/doctor-checks.md lists them.
+	Check string
+	Level Level
+	// Text describes the result in one sentence. Fix is the remedy, or empty if none is needed.
+	Text, Fix string
+	// Code is the reason for the result. A check that passed or was skipped can leave it empty.
+	Code reasoncode.Code
+}
+
+// ToProto returns the API message for the finding, which always has a reason code.
+func (f Finding) ToProto() *adminv1.Finding {
+	defaults := map[Level]reasoncode.Code{OK: reasoncode.Succeeded, Skipped: reasoncode.Skipped}
+	return &adminv1.Finding{Check: f.Check, Level: string(f.Level), Text: f.Text, Fix: f.Fix,
+		ReasonCode: string(cmp.Or(f.Code, defaults[f.Level], reasoncode.Unknown))}
+}
