@@ -206,3 +206,6 @@ func FromError(err error) Code {
 	coded, _ := errors.AsType[codedError](err)
 	return coded.code
 }
+
+// IsPollFailure reports whether the code describes Clouddriver's polls of an account.
+func (c Code) IsPollFailure() bool { return c == PollsFailed || c == PollsDenied || c == PollsMissing }
