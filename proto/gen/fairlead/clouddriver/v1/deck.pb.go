@@ -275,10 +275,15 @@ func (x *RolloutView) GetHasVerification() bool {
 // AccountsView omits the accounts and groups that the user cannot read.
 type AccountsView struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Set only in the view "fairlead-members", from which Clouddriver fills Deck's resource pickers.
+	// Set only in the view "fairlead-members", from which Clouddriver fills Deck's resource pickers, and Deck labels
+	// the members.
 	Groups []*AccountsView_GroupSummary `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	// Only the accounts and groups that are stale or frozen.
-	Notices       []*AccountsView_Notice `protobuf:"bytes,2,rep,name=notices,proto3" json:"notices,omitempty"`
+	Notices []*AccountsView_Notice `protobuf:"bytes,2,rep,name=notices,proto3" json:"notices,omitempty"`
+	// The members that are behind a release of the request's application. Bridges of 0.4.0 and earlier report none.
+	Behind []*AccountsView_Behind `protobuf:"bytes,3,rep,name=behind,proto3" json:"behind,omitempty"`
+	// The bridge could not check which members are behind.
+	BehindUnknown bool `protobuf:"varint,4,opt,name=behind_unknown,json=behindUnknown,proto3" json:"behind_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -325,6 +330,20 @@ func (x *AccountsView) GetNotices() []*AccountsView_Notice {
 		return x.Notices
 	}
 	return nil
+}
+
+func (x *AccountsView) GetBehind() []*AccountsView_Behind {
+	if x != nil {
+		return x.Behind
+	}
+	return nil
+}
+
+func (x *AccountsView) GetBehindUnknown() bool {
+	if x != nil {
+		return x.BehindUnknown
+	}
+	return false
 }
 
 // GroupView describes how a rollout to a group would run now.
@@ -389,6 +408,76 @@ func (x *GroupView) GetProblem() string {
 	return ""
 }
 
+// Behind lists the members of a group that are not up to date for the same resources.
+type AccountsView_Behind struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Group    string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Accounts []string               `protobuf:"bytes,2,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	// A few of the resources, such as "deployment web", and the number of the others.
+	Resources        []string `protobuf:"bytes,3,rep,name=resources,proto3" json:"resources,omitempty"`
+	OmittedResources uint32   `protobuf:"varint,4,opt,name=omitted_resources,json=omittedResources,proto3" json:"omitted_resources,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *AccountsView_Behind) Reset() {
+	*x = AccountsView_Behind{}
+	mi := &file_fairlead_clouddriver_v1_deck_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccountsView_Behind) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccountsView_Behind) ProtoMessage() {}
+
+func (x *AccountsView_Behind) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_deck_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccountsView_Behind.ProtoReflect.Descriptor instead.
+func (*AccountsView_Behind) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_deck_proto_rawDescGZIP(), []int{3, 0}
+}
+
+func (x *AccountsView_Behind) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *AccountsView_Behind) GetAccounts() []string {
+	if x != nil {
+		return x.Accounts
+	}
+	return nil
+}
+
+func (x *AccountsView_Behind) GetResources() []string {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+func (x *AccountsView_Behind) GetOmittedResources() uint32 {
+	if x != nil {
+		return x.OmittedResources
+	}
+	return 0
+}
+
 type AccountsView_GroupSummary struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -399,7 +488,7 @@ type AccountsView_GroupSummary struct {
 
 func (x *AccountsView_GroupSummary) Reset() {
 	*x = AccountsView_GroupSummary{}
-	mi := &file_fairlead_clouddriver_v1_deck_proto_msgTypes[5]
+	mi := &file_fairlead_clouddriver_v1_deck_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -411,7 +500,7 @@ func (x *AccountsView_GroupSummary) String() string {
 func (*AccountsView_GroupSummary) ProtoMessage() {}
 
 func (x *AccountsView_GroupSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_deck_proto_msgTypes[5]
+	mi := &file_fairlead_clouddriver_v1_deck_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -424,7 +513,7 @@ func (x *AccountsView_GroupSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsView_GroupSummary.ProtoReflect.Descriptor instead.
 func (*AccountsView_GroupSummary) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_deck_proto_rawDescGZIP(), []int{3, 0}
+	return file_fairlead_clouddriver_v1_deck_proto_rawDescGZIP(), []int{3, 1}
 }
 
 func (x *AccountsView_GroupSummary) GetName() string {
@@ -460,7 +549,7 @@ type AccountsView_Notice struct {
 
 func (x *AccountsView_Notice) Reset() {
 	*x = AccountsView_Notice{}
-	mi := &file_fairlead_clouddriver_v1_deck_proto_msgTypes[6]
+	mi := &file_fairlead_clouddriver_v1_deck_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -472,7 +561,7 @@ func (x *AccountsView_Notice) String() string {
 func (*AccountsView_Notice) ProtoMessage() {}
 
 func (x *AccountsView_Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_deck_proto_msgTypes[6]
+	mi := &file_fairlead_clouddriver_v1_deck_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -485,7 +574,7 @@ func (x *AccountsView_Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsView_Notice.ProtoReflect.Descriptor instead.
 func (*AccountsView_Notice) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_deck_proto_rawDescGZIP(), []int{3, 1}
+	return file_fairlead_clouddriver_v1_deck_proto_rawDescGZIP(), []int{3, 2}
 }
 
 func (x *AccountsView_Notice) GetAccount() string {
@@ -556,10 +645,17 @@ const file_fairlead_clouddriver_v1_deck_proto_rawDesc = "" +
 	"\arollout\x18\x01 \x01(\v2\x1a.fairlead.admin.v1.RolloutR\arollout\x12\x1f\n" +
 	"\vconsole_url\x18\x02 \x01(\tR\n" +
 	"consoleUrl\x12)\n" +
-	"\x10has_verification\x18\x03 \x01(\bR\x0fhasVerification\"\xf8\x03\n" +
+	"\x10has_verification\x18\x03 \x01(\bR\x0fhasVerification\"\xed\x05\n" +
 	"\fAccountsView\x12J\n" +
 	"\x06groups\x18\x01 \x03(\v22.fairlead.clouddriver.v1.AccountsView.GroupSummaryR\x06groups\x12F\n" +
-	"\anotices\x18\x02 \x03(\v2,.fairlead.clouddriver.v1.AccountsView.NoticeR\anotices\x1a<\n" +
+	"\anotices\x18\x02 \x03(\v2,.fairlead.clouddriver.v1.AccountsView.NoticeR\anotices\x12D\n" +
+	"\x06behind\x18\x03 \x03(\v2,.fairlead.clouddriver.v1.AccountsView.BehindR\x06behind\x12%\n" +
+	"\x0ebehind_unknown\x18\x04 \x01(\bR\rbehindUnknown\x1a\x85\x01\n" +
+	"\x06Behind\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
+	"\baccounts\x18\x02 \x03(\tR\baccounts\x12\x1c\n" +
+	"\tresources\x18\x03 \x03(\tR\tresources\x12+\n" +
+	"\x11omitted_resources\x18\x04 \x01(\rR\x10omittedResources\x1a<\n" +
 	"\fGroupSummary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amembers\x18\x02 \x03(\tR\amembers\x1a\x95\x02\n" +
@@ -590,35 +686,37 @@ func file_fairlead_clouddriver_v1_deck_proto_rawDescGZIP() []byte {
 	return file_fairlead_clouddriver_v1_deck_proto_rawDescData
 }
 
-var file_fairlead_clouddriver_v1_deck_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_fairlead_clouddriver_v1_deck_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_fairlead_clouddriver_v1_deck_proto_goTypes = []any{
 	(*GetDeckViewResponse)(nil),       // 0: fairlead.clouddriver.v1.GetDeckViewResponse
 	(*ViewProblem)(nil),               // 1: fairlead.clouddriver.v1.ViewProblem
 	(*RolloutView)(nil),               // 2: fairlead.clouddriver.v1.RolloutView
 	(*AccountsView)(nil),              // 3: fairlead.clouddriver.v1.AccountsView
 	(*GroupView)(nil),                 // 4: fairlead.clouddriver.v1.GroupView
-	(*AccountsView_GroupSummary)(nil), // 5: fairlead.clouddriver.v1.AccountsView.GroupSummary
-	(*AccountsView_Notice)(nil),       // 6: fairlead.clouddriver.v1.AccountsView.Notice
-	(*v1.Rollout)(nil),                // 7: fairlead.admin.v1.Rollout
-	(*v1.Group_Wave)(nil),             // 8: fairlead.admin.v1.Group.Wave
-	(*timestamppb.Timestamp)(nil),     // 9: google.protobuf.Timestamp
+	(*AccountsView_Behind)(nil),       // 5: fairlead.clouddriver.v1.AccountsView.Behind
+	(*AccountsView_GroupSummary)(nil), // 6: fairlead.clouddriver.v1.AccountsView.GroupSummary
+	(*AccountsView_Notice)(nil),       // 7: fairlead.clouddriver.v1.AccountsView.Notice
+	(*v1.Rollout)(nil),                // 8: fairlead.admin.v1.Rollout
+	(*v1.Group_Wave)(nil),             // 9: fairlead.admin.v1.Group.Wave
+	(*timestamppb.Timestamp)(nil),     // 10: google.protobuf.Timestamp
 }
 var file_fairlead_clouddriver_v1_deck_proto_depIdxs = []int32{
 	1,  // 0: fairlead.clouddriver.v1.GetDeckViewResponse.problem:type_name -> fairlead.clouddriver.v1.ViewProblem
 	2,  // 1: fairlead.clouddriver.v1.GetDeckViewResponse.rollout:type_name -> fairlead.clouddriver.v1.RolloutView
 	3,  // 2: fairlead.clouddriver.v1.GetDeckViewResponse.accounts:type_name -> fairlead.clouddriver.v1.AccountsView
 	4,  // 3: fairlead.clouddriver.v1.GetDeckViewResponse.group:type_name -> fairlead.clouddriver.v1.GroupView
-	7,  // 4: fairlead.clouddriver.v1.RolloutView.rollout:type_name -> fairlead.admin.v1.Rollout
-	5,  // 5: fairlead.clouddriver.v1.AccountsView.groups:type_name -> fairlead.clouddriver.v1.AccountsView.GroupSummary
-	6,  // 6: fairlead.clouddriver.v1.AccountsView.notices:type_name -> fairlead.clouddriver.v1.AccountsView.Notice
-	8,  // 7: fairlead.clouddriver.v1.GroupView.waves:type_name -> fairlead.admin.v1.Group.Wave
-	9,  // 8: fairlead.clouddriver.v1.AccountsView.Notice.stale_since:type_name -> google.protobuf.Timestamp
-	9,  // 9: fairlead.clouddriver.v1.AccountsView.Notice.frozen_until:type_name -> google.protobuf.Timestamp
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	8,  // 4: fairlead.clouddriver.v1.RolloutView.rollout:type_name -> fairlead.admin.v1.Rollout
+	6,  // 5: fairlead.clouddriver.v1.AccountsView.groups:type_name -> fairlead.clouddriver.v1.AccountsView.GroupSummary
+	7,  // 6: fairlead.clouddriver.v1.AccountsView.notices:type_name -> fairlead.clouddriver.v1.AccountsView.Notice
+	5,  // 7: fairlead.clouddriver.v1.AccountsView.behind:type_name -> fairlead.clouddriver.v1.AccountsView.Behind
+	9,  // 8: fairlead.clouddriver.v1.GroupView.waves:type_name -> fairlead.admin.v1.Group.Wave
+	10, // 9: fairlead.clouddriver.v1.AccountsView.Notice.stale_since:type_name -> google.protobuf.Timestamp
+	10, // 10: fairlead.clouddriver.v1.AccountsView.Notice.frozen_until:type_name -> google.protobuf.Timestamp
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_deck_proto_init() }
@@ -638,7 +736,7 @@ func file_fairlead_clouddriver_v1_deck_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_deck_proto_rawDesc), len(file_fairlead_clouddriver_v1_deck_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

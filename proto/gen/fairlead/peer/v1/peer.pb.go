@@ -26,6 +26,86 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ProbeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProbeRequest) Reset() {
+	*x = ProbeRequest{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProbeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProbeRequest) ProtoMessage() {}
+
+func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
+func (*ProbeRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+}
+
+type ProbeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Problems      []*v1.Finding          `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProbeResponse) Reset() {
+	*x = ProbeResponse{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProbeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProbeResponse) ProtoMessage() {}
+
+func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
+func (*ProbeResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ProbeResponse) GetProblems() []*v1.Finding {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
 type DrainRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -34,7 +114,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -46,7 +126,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -59,7 +139,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{2}
 }
 
 type DrainResponse struct {
@@ -70,7 +150,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -82,7 +162,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -95,7 +175,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{1}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 type ResyncRequest struct {
@@ -109,7 +189,7 @@ type ResyncRequest struct {
 
 func (x *ResyncRequest) Reset() {
 	*x = ResyncRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -121,7 +201,7 @@ func (x *ResyncRequest) String() string {
 func (*ResyncRequest) ProtoMessage() {}
 
 func (x *ResyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -134,7 +214,7 @@ func (x *ResyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncRequest.ProtoReflect.Descriptor instead.
 func (*ResyncRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ResyncRequest) GetAccount() string {
@@ -161,7 +241,7 @@ type ResyncResponse struct {
 
 func (x *ResyncResponse) Reset() {
 	*x = ResyncResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -173,7 +253,7 @@ func (x *ResyncResponse) String() string {
 func (*ResyncResponse) ProtoMessage() {}
 
 func (x *ResyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -186,7 +266,7 @@ func (x *ResyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncResponse.ProtoReflect.Descriptor instead.
 func (*ResyncResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ResyncResponse) GetResult() *v1.ResyncAccountResponse {
@@ -204,7 +284,7 @@ type PollsRequest struct {
 
 func (x *PollsRequest) Reset() {
 	*x = PollsRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -216,7 +296,7 @@ func (x *PollsRequest) String() string {
 func (*PollsRequest) ProtoMessage() {}
 
 func (x *PollsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -229,7 +309,7 @@ func (x *PollsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollsRequest.ProtoReflect.Descriptor instead.
 func (*PollsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 type PollsResponse struct {
@@ -244,7 +324,7 @@ type PollsResponse struct {
 
 func (x *PollsResponse) Reset() {
 	*x = PollsResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -256,7 +336,7 @@ func (x *PollsResponse) String() string {
 func (*PollsResponse) ProtoMessage() {}
 
 func (x *PollsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -269,7 +349,7 @@ func (x *PollsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollsResponse.ProtoReflect.Descriptor instead.
 func (*PollsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PollsResponse) GetLastPollAgeMs() map[string]int64 {
@@ -296,7 +376,7 @@ type AccountPolls struct {
 
 func (x *AccountPolls) Reset() {
 	*x = AccountPolls{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -308,7 +388,7 @@ func (x *AccountPolls) String() string {
 func (*AccountPolls) ProtoMessage() {}
 
 func (x *AccountPolls) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -321,7 +401,7 @@ func (x *AccountPolls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountPolls.ProtoReflect.Descriptor instead.
 func (*AccountPolls) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AccountPolls) GetAccount() string {
@@ -354,7 +434,7 @@ type PolledList struct {
 
 func (x *PolledList) Reset() {
 	*x = PolledList{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -366,7 +446,7 @@ func (x *PolledList) String() string {
 func (*PolledList) ProtoMessage() {}
 
 func (x *PolledList) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -379,7 +459,7 @@ func (x *PolledList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolledList.ProtoReflect.Descriptor instead.
 func (*PolledList) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PolledList) GetHash() uint64 {
@@ -419,7 +499,7 @@ type KindsRequest struct {
 
 func (x *KindsRequest) Reset() {
 	*x = KindsRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -431,7 +511,7 @@ func (x *KindsRequest) String() string {
 func (*KindsRequest) ProtoMessage() {}
 
 func (x *KindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -444,7 +524,7 @@ func (x *KindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindsRequest.ProtoReflect.Descriptor instead.
 func (*KindsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *KindsRequest) GetAccounts() []string {
@@ -464,7 +544,7 @@ type KindsResponse struct {
 
 func (x *KindsResponse) Reset() {
 	*x = KindsResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -476,7 +556,7 @@ func (x *KindsResponse) String() string {
 func (*KindsResponse) ProtoMessage() {}
 
 func (x *KindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -489,7 +569,7 @@ func (x *KindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindsResponse.ProtoReflect.Descriptor instead.
 func (*KindsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *KindsResponse) GetAccounts() []*AccountKinds {
@@ -511,7 +591,7 @@ type AccountKinds struct {
 
 func (x *AccountKinds) Reset() {
 	*x = AccountKinds{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -523,7 +603,7 @@ func (x *AccountKinds) String() string {
 func (*AccountKinds) ProtoMessage() {}
 
 func (x *AccountKinds) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -536,7 +616,7 @@ func (x *AccountKinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountKinds.ProtoReflect.Descriptor instead.
 func (*AccountKinds) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AccountKinds) GetAccount() string {
@@ -569,7 +649,7 @@ type ServingRequest struct {
 
 func (x *ServingRequest) Reset() {
 	*x = ServingRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +661,7 @@ func (x *ServingRequest) String() string {
 func (*ServingRequest) ProtoMessage() {}
 
 func (x *ServingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +674,7 @@ func (x *ServingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingRequest.ProtoReflect.Descriptor instead.
 func (*ServingRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ServingRequest) GetAccounts() []string {
@@ -614,7 +694,7 @@ type ServingResponse struct {
 
 func (x *ServingResponse) Reset() {
 	*x = ServingResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -626,7 +706,7 @@ func (x *ServingResponse) String() string {
 func (*ServingResponse) ProtoMessage() {}
 
 func (x *ServingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -639,7 +719,7 @@ func (x *ServingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingResponse.ProtoReflect.Descriptor instead.
 func (*ServingResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ServingResponse) GetSessions() []*ServingSession {
@@ -659,7 +739,7 @@ type ServingSession struct {
 
 func (x *ServingSession) Reset() {
 	*x = ServingSession{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -671,7 +751,7 @@ func (x *ServingSession) String() string {
 func (*ServingSession) ProtoMessage() {}
 
 func (x *ServingSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -684,7 +764,7 @@ func (x *ServingSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSession.ProtoReflect.Descriptor instead.
 func (*ServingSession) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ServingSession) GetAccount() string {
@@ -714,7 +794,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -726,7 +806,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -739,7 +819,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RelayRequest) GetRequest() isRelayRequest_Request {
@@ -798,7 +878,7 @@ type OpenRelay struct {
 
 func (x *OpenRelay) Reset() {
 	*x = OpenRelay{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +890,7 @@ func (x *OpenRelay) String() string {
 func (*OpenRelay) ProtoMessage() {}
 
 func (x *OpenRelay) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +903,7 @@ func (x *OpenRelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRelay.ProtoReflect.Descriptor instead.
 func (*OpenRelay) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *OpenRelay) GetSession() string {
@@ -862,7 +942,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +954,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +967,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RelayResponse) GetResponse() isRelayResponse_Response {
@@ -974,7 +1054,7 @@ type RelayClosing struct {
 
 func (x *RelayClosing) Reset() {
 	*x = RelayClosing{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -986,7 +1066,7 @@ func (x *RelayClosing) String() string {
 func (*RelayClosing) ProtoMessage() {}
 
 func (x *RelayClosing) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -999,7 +1079,7 @@ func (x *RelayClosing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayClosing.ProtoReflect.Descriptor instead.
 func (*RelayClosing) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 type RelayOpened struct {
@@ -1012,7 +1092,7 @@ type RelayOpened struct {
 
 func (x *RelayOpened) Reset() {
 	*x = RelayOpened{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1024,7 +1104,7 @@ func (x *RelayOpened) String() string {
 func (*RelayOpened) ProtoMessage() {}
 
 func (x *RelayOpened) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1037,7 +1117,7 @@ func (x *RelayOpened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayOpened.ProtoReflect.Descriptor instead.
 func (*RelayOpened) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RelayOpened) GetInstance() string {
@@ -1052,6 +1132,9 @@ var File_fairlead_peer_v1_peer_proto protoreflect.FileDescriptor
 const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"\x1bfairlead/peer/v1/peer.proto\x12\x10fairlead.peer.v1\x1a\x1dfairlead/admin/v1/admin.proto\x1a\x1bfairlead/link/v1/link.proto\"\x0e\n" +
+	"\fProbeRequest\"G\n" +
+	"\rProbeResponse\x126\n" +
+	"\bproblems\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.FindingR\bproblems\"\x0e\n" +
 	"\fDrainRequest\"\x0f\n" +
 	"\rDrainResponse\"=\n" +
 	"\rResyncRequest\x12\x18\n" +
@@ -1107,13 +1190,14 @@ const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\bresponse\"\x0e\n" +
 	"\fRelayClosing\")\n" +
 	"\vRelayOpened\x12\x1a\n" +
-	"\binstance\x18\x01 \x01(\tR\binstance2\x8c\x03\n" +
+	"\binstance\x18\x01 \x01(\tR\binstance2\xd6\x03\n" +
 	"\vPeerService\x12L\n" +
 	"\x05Relay\x12\x1e.fairlead.peer.v1.RelayRequest\x1a\x1f.fairlead.peer.v1.RelayResponse(\x010\x01\x12N\n" +
 	"\aServing\x12 .fairlead.peer.v1.ServingRequest\x1a!.fairlead.peer.v1.ServingResponse\x12H\n" +
 	"\x05Kinds\x12\x1e.fairlead.peer.v1.KindsRequest\x1a\x1f.fairlead.peer.v1.KindsResponse\x12K\n" +
 	"\x06Resync\x12\x1f.fairlead.peer.v1.ResyncRequest\x1a .fairlead.peer.v1.ResyncResponse\x12H\n" +
-	"\x05Polls\x12\x1e.fairlead.peer.v1.PollsRequest\x1a\x1f.fairlead.peer.v1.PollsResponse2\xfc\x01\n" +
+	"\x05Polls\x12\x1e.fairlead.peer.v1.PollsRequest\x1a\x1f.fairlead.peer.v1.PollsResponse\x12H\n" +
+	"\x05Probe\x12\x1e.fairlead.peer.v1.ProbeRequest\x1a\x1f.fairlead.peer.v1.ProbeResponse2\xfc\x01\n" +
 	"\rStreamService\x12O\n" +
 	"\tInventory\x12\x1d.fairlead.link.v1.InventoryUp\x1a\x1f.fairlead.link.v1.InventoryDown(\x010\x01\x12P\n" +
 	"\n" +
@@ -1132,67 +1216,73 @@ func file_fairlead_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_fairlead_peer_v1_peer_proto_rawDescData
 }
 
-var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_fairlead_peer_v1_peer_proto_goTypes = []any{
-	(*DrainRequest)(nil),             // 0: fairlead.peer.v1.DrainRequest
-	(*DrainResponse)(nil),            // 1: fairlead.peer.v1.DrainResponse
-	(*ResyncRequest)(nil),            // 2: fairlead.peer.v1.ResyncRequest
-	(*ResyncResponse)(nil),           // 3: fairlead.peer.v1.ResyncResponse
-	(*PollsRequest)(nil),             // 4: fairlead.peer.v1.PollsRequest
-	(*PollsResponse)(nil),            // 5: fairlead.peer.v1.PollsResponse
-	(*AccountPolls)(nil),             // 6: fairlead.peer.v1.AccountPolls
-	(*PolledList)(nil),               // 7: fairlead.peer.v1.PolledList
-	(*KindsRequest)(nil),             // 8: fairlead.peer.v1.KindsRequest
-	(*KindsResponse)(nil),            // 9: fairlead.peer.v1.KindsResponse
-	(*AccountKinds)(nil),             // 10: fairlead.peer.v1.AccountKinds
-	(*ServingRequest)(nil),           // 11: fairlead.peer.v1.ServingRequest
-	(*ServingResponse)(nil),          // 12: fairlead.peer.v1.ServingResponse
-	(*ServingSession)(nil),           // 13: fairlead.peer.v1.ServingSession
-	(*RelayRequest)(nil),             // 14: fairlead.peer.v1.RelayRequest
-	(*OpenRelay)(nil),                // 15: fairlead.peer.v1.OpenRelay
-	(*RelayResponse)(nil),            // 16: fairlead.peer.v1.RelayResponse
-	(*RelayClosing)(nil),             // 17: fairlead.peer.v1.RelayClosing
-	(*RelayOpened)(nil),              // 18: fairlead.peer.v1.RelayOpened
-	nil,                              // 19: fairlead.peer.v1.PollsResponse.LastPollAgeMsEntry
-	(*v1.ResyncAccountResponse)(nil), // 20: fairlead.admin.v1.ResyncAccountResponse
-	(*v11.OperationDown)(nil),        // 21: fairlead.link.v1.OperationDown
-	(*v11.OperationUp)(nil),          // 22: fairlead.link.v1.OperationUp
-	(*v11.InventoryUp)(nil),          // 23: fairlead.link.v1.InventoryUp
-	(*v11.InventoryDown)(nil),        // 24: fairlead.link.v1.InventoryDown
+	(*ProbeRequest)(nil),             // 0: fairlead.peer.v1.ProbeRequest
+	(*ProbeResponse)(nil),            // 1: fairlead.peer.v1.ProbeResponse
+	(*DrainRequest)(nil),             // 2: fairlead.peer.v1.DrainRequest
+	(*DrainResponse)(nil),            // 3: fairlead.peer.v1.DrainResponse
+	(*ResyncRequest)(nil),            // 4: fairlead.peer.v1.ResyncRequest
+	(*ResyncResponse)(nil),           // 5: fairlead.peer.v1.ResyncResponse
+	(*PollsRequest)(nil),             // 6: fairlead.peer.v1.PollsRequest
+	(*PollsResponse)(nil),            // 7: fairlead.peer.v1.PollsResponse
+	(*AccountPolls)(nil),             // 8: fairlead.peer.v1.AccountPolls
+	(*PolledList)(nil),               // 9: fairlead.peer.v1.PolledList
+	(*KindsRequest)(nil),             // 10: fairlead.peer.v1.KindsRequest
+	(*KindsResponse)(nil),            // 11: fairlead.peer.v1.KindsResponse
+	(*AccountKinds)(nil),             // 12: fairlead.peer.v1.AccountKinds
+	(*ServingRequest)(nil),           // 13: fairlead.peer.v1.ServingRequest
+	(*ServingResponse)(nil),          // 14: fairlead.peer.v1.ServingResponse
+	(*ServingSession)(nil),           // 15: fairlead.peer.v1.ServingSession
+	(*RelayRequest)(nil),             // 16: fairlead.peer.v1.RelayRequest
+	(*OpenRelay)(nil),                // 17: fairlead.peer.v1.OpenRelay
+	(*RelayResponse)(nil),            // 18: fairlead.peer.v1.RelayResponse
+	(*RelayClosing)(nil),             // 19: fairlead.peer.v1.RelayClosing
+	(*RelayOpened)(nil),              // 20: fairlead.peer.v1.RelayOpened
+	nil,                              // 21: fairlead.peer.v1.PollsResponse.LastPollAgeMsEntry
+	(*v1.Finding)(nil),               // 22: fairlead.admin.v1.Finding
+	(*v1.ResyncAccountResponse)(nil), // 23: fairlead.admin.v1.ResyncAccountResponse
+	(*v11.OperationDown)(nil),        // 24: fairlead.link.v1.OperationDown
+	(*v11.OperationUp)(nil),          // 25: fairlead.link.v1.OperationUp
+	(*v11.InventoryUp)(nil),          // 26: fairlead.link.v1.InventoryUp
+	(*v11.InventoryDown)(nil),        // 27: fairlead.link.v1.InventoryDown
 }
 var file_fairlead_peer_v1_peer_proto_depIdxs = []int32{
-	20, // 0: fairlead.peer.v1.ResyncResponse.result:type_name -> fairlead.admin.v1.ResyncAccountResponse
-	19, // 1: fairlead.peer.v1.PollsResponse.last_poll_age_ms:type_name -> fairlead.peer.v1.PollsResponse.LastPollAgeMsEntry
-	6,  // 2: fairlead.peer.v1.PollsResponse.accounts:type_name -> fairlead.peer.v1.AccountPolls
-	7,  // 3: fairlead.peer.v1.AccountPolls.lists:type_name -> fairlead.peer.v1.PolledList
-	10, // 4: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
-	13, // 5: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
-	15, // 6: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
-	21, // 7: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
-	18, // 8: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
-	22, // 9: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
-	17, // 10: fairlead.peer.v1.RelayResponse.closing:type_name -> fairlead.peer.v1.RelayClosing
-	14, // 11: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
-	11, // 12: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
-	8,  // 13: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
-	2,  // 14: fairlead.peer.v1.PeerService.Resync:input_type -> fairlead.peer.v1.ResyncRequest
-	4,  // 15: fairlead.peer.v1.PeerService.Polls:input_type -> fairlead.peer.v1.PollsRequest
-	23, // 16: fairlead.peer.v1.StreamService.Inventory:input_type -> fairlead.link.v1.InventoryUp
-	22, // 17: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
-	0,  // 18: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
-	16, // 19: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
-	12, // 20: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
-	9,  // 21: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
-	3,  // 22: fairlead.peer.v1.PeerService.Resync:output_type -> fairlead.peer.v1.ResyncResponse
-	5,  // 23: fairlead.peer.v1.PeerService.Polls:output_type -> fairlead.peer.v1.PollsResponse
-	24, // 24: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
-	21, // 25: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
-	1,  // 26: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
-	19, // [19:27] is the sub-list for method output_type
-	11, // [11:19] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	22, // 0: fairlead.peer.v1.ProbeResponse.problems:type_name -> fairlead.admin.v1.Finding
+	23, // 1: fairlead.peer.v1.ResyncResponse.result:type_name -> fairlead.admin.v1.ResyncAccountResponse
+	21, // 2: fairlead.peer.v1.PollsResponse.last_poll_age_ms:type_name -> fairlead.peer.v1.PollsResponse.LastPollAgeMsEntry
+	8,  // 3: fairlead.peer.v1.PollsResponse.accounts:type_name -> fairlead.peer.v1.AccountPolls
+	9,  // 4: fairlead.peer.v1.AccountPolls.lists:type_name -> fairlead.peer.v1.PolledList
+	12, // 5: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
+	15, // 6: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
+	17, // 7: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
+	24, // 8: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
+	20, // 9: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
+	25, // 10: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
+	19, // 11: fairlead.peer.v1.RelayResponse.closing:type_name -> fairlead.peer.v1.RelayClosing
+	16, // 12: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
+	13, // 13: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
+	10, // 14: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
+	4,  // 15: fairlead.peer.v1.PeerService.Resync:input_type -> fairlead.peer.v1.ResyncRequest
+	6,  // 16: fairlead.peer.v1.PeerService.Polls:input_type -> fairlead.peer.v1.PollsRequest
+	0,  // 17: fairlead.peer.v1.PeerService.Probe:input_type -> fairlead.peer.v1.ProbeRequest
+	26, // 18: fairlead.peer.v1.StreamService.Inventory:input_type -> fairlead.link.v1.InventoryUp
+	25, // 19: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
+	2,  // 20: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
+	18, // 21: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
+	14, // 22: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
+	11, // 23: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
+	5,  // 24: fairlead.peer.v1.PeerService.Resync:output_type -> fairlead.peer.v1.ResyncResponse
+	7,  // 25: fairlead.peer.v1.PeerService.Polls:output_type -> fairlead.peer.v1.PollsResponse
+	1,  // 26: fairlead.peer.v1.PeerService.Probe:output_type -> fairlead.peer.v1.ProbeResponse
+	27, // 27: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
+	24, // 28: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
+	3,  // 29: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
+	21, // [21:30] is the sub-list for method output_type
+	12, // [12:21] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_peer_v1_peer_proto_init() }
@@ -1200,11 +1290,11 @@ func file_fairlead_peer_v1_peer_proto_init() {
 	if File_fairlead_peer_v1_peer_proto != nil {
 		return
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[14].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[16].OneofWrappers = []any{
 		(*RelayRequest_Open)(nil),
 		(*RelayRequest_Frame)(nil),
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[16].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[18].OneofWrappers = []any{
 		(*RelayResponse_Opened)(nil),
 		(*RelayResponse_Frame)(nil),
 		(*RelayResponse_Returned)(nil),
@@ -1216,7 +1306,7 @@ func file_fairlead_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_peer_v1_peer_proto_rawDesc), len(file_fairlead_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

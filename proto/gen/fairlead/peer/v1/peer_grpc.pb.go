@@ -28,6 +28,7 @@ const (
 	PeerService_Kinds_FullMethodName   = "/fairlead.peer.v1.PeerService/Kinds"
 	PeerService_Resync_FullMethodName  = "/fairlead.peer.v1.PeerService/Resync"
 	PeerService_Polls_FullMethodName   = "/fairlead.peer.v1.PeerService/Polls"
+	PeerService_Probe_FullMethodName   = "/fairlead.peer.v1.PeerService/Probe"
 )
 
 // PeerServiceClient is the client API for PeerService service.
@@ -58,6 +59,11 @@ type PeerServiceClient interface {
 	Resync(ctx context.Context, in *ResyncRequest, opts ...grpc.CallOption) (*ResyncResponse, error)
 	// Polls returns the results of Clouddriver's recent polls through the called bridge in polling mode.
 	Polls(ctx context.Context, in *PollsRequest, opts ...grpc.CallOption) (*PollsResponse, error)
+	// Probe returns the called bridge's own problems. Each bridge calls it on every other live bridge, to check that the
+	// advertised address is reachable. The TLS handshake verifies the called bridge's name.
+	//
+	// Errors: UNIMPLEMENTED (the called bridge is version 0.4.0 or earlier).
+	Probe(ctx context.Context, in *ProbeRequest, opts ...grpc.CallOption) (*ProbeResponse, error)
 }
 
 type peerServiceClient struct {
@@ -121,6 +127,16 @@ func (c *peerServiceClient) Polls(ctx context.Context, in *PollsRequest, opts ..
 	return out, nil
 }
 
+func (c *peerServiceClient) Probe(ctx context.Context, in *ProbeRequest, opts ...grpc.CallOption) (*ProbeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ProbeResponse)
+	err := c.cc.Invoke(ctx, PeerService_Probe_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PeerServiceServer is the server API for PeerService service.
 // All implementations must embed UnimplementedPeerServiceServer
 // for forward compatibility.
@@ -149,6 +165,11 @@ type PeerServiceServer interface {
 	Resync(context.Context, *ResyncRequest) (*ResyncResponse, error)
 	// Polls returns the results of Clouddriver's recent polls through the called bridge in polling mode.
 	Polls(context.Context, *PollsRequest) (*PollsResponse, error)
+	// Probe returns the called bridge's own problems. Each bridge calls it on every other live bridge, to check that the
+	// advertised address is reachable. The TLS handshake verifies the called bridge's name.
+	//
+	// Errors: UNIMPLEMENTED (the called bridge is version 0.4.0 or earlier).
+	Probe(context.Context, *ProbeRequest) (*ProbeResponse, error)
 	mustEmbedUnimplementedPeerServiceServer()
 }
 
@@ -173,6 +194,9 @@ func (UnimplementedPeerServiceServer) Resync(context.Context, *ResyncRequest) (*
 }
 func (UnimplementedPeerServiceServer) Polls(context.Context, *PollsRequest) (*PollsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Polls not implemented")
+}
+func (UnimplementedPeerServiceServer) Probe(context.Context, *ProbeRequest) (*ProbeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Probe not implemented")
 }
 func (UnimplementedPeerServiceServer) mustEmbedUnimplementedPeerServiceServer() {}
 func (UnimplementedPeerServiceServer) testEmbeddedByValue()                     {}
@@ -274,6 +298,24 @@ func _PeerService_Polls_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _PeerService_Probe_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ProbeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServiceServer).Probe(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PeerService_Probe_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServiceServer).Probe(ctx, req.(*ProbeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // PeerService_ServiceDesc is the grpc.ServiceDesc for PeerService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -296,6 +338,10 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Polls",
 			Handler:    _PeerService_Polls_Handler,
+		},
+		{
+			MethodName: "Probe",
+			Handler:    _PeerService_Probe_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
