@@ -31,6 +31,69 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type Problem_Type int32
+
+const (
+	Problem_TYPE_UNSPECIFIED Problem_Type = 0
+	// The account is configured, but not declared. The message is empty until the first attempt to load it has failed.
+	Problem_TYPE_ACCOUNT_NOT_LOADED Problem_Type = 1
+	// The client certificate in the account's kubeconfig expires soon.
+	Problem_TYPE_ACCOUNT_CERTIFICATE Problem_Type = 2
+	// The agent rejected its configuration files, or an account without a valid name.
+	Problem_TYPE_CONFIGURATION Problem_Type = 3
+	// The agent's stored key or token is lost.
+	Problem_TYPE_STORED_IDENTITY Problem_Type = 4
+	// The agent's own certificate is overdue for renewal.
+	Problem_TYPE_AGENT_CERTIFICATE Problem_Type = 5
+)
+
+// Enum value maps for Problem_Type.
+var (
+	Problem_Type_name = map[int32]string{
+		0: "TYPE_UNSPECIFIED",
+		1: "TYPE_ACCOUNT_NOT_LOADED",
+		2: "TYPE_ACCOUNT_CERTIFICATE",
+		3: "TYPE_CONFIGURATION",
+		4: "TYPE_STORED_IDENTITY",
+		5: "TYPE_AGENT_CERTIFICATE",
+	}
+	Problem_Type_value = map[string]int32{
+		"TYPE_UNSPECIFIED":         0,
+		"TYPE_ACCOUNT_NOT_LOADED":  1,
+		"TYPE_ACCOUNT_CERTIFICATE": 2,
+		"TYPE_CONFIGURATION":       3,
+		"TYPE_STORED_IDENTITY":     4,
+		"TYPE_AGENT_CERTIFICATE":   5,
+	}
+)
+
+func (x Problem_Type) Enum() *Problem_Type {
+	p := new(Problem_Type)
+	*p = x
+	return p
+}
+
+func (x Problem_Type) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Problem_Type) Descriptor() protoreflect.EnumDescriptor {
+	return file_fairlead_link_v1_link_proto_enumTypes[0].Descriptor()
+}
+
+func (Problem_Type) Type() protoreflect.EnumType {
+	return &file_fairlead_link_v1_link_proto_enumTypes[0]
+}
+
+func (x Problem_Type) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Problem_Type.Descriptor instead.
+func (Problem_Type) EnumDescriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{19, 0}
+}
+
 type Close_Code int32
 
 const (
@@ -82,11 +145,11 @@ func (x Close_Code) String() string {
 }
 
 func (Close_Code) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_link_v1_link_proto_enumTypes[0].Descriptor()
+	return file_fairlead_link_v1_link_proto_enumTypes[1].Descriptor()
 }
 
 func (Close_Code) Type() protoreflect.EnumType {
-	return &file_fairlead_link_v1_link_proto_enumTypes[0]
+	return &file_fairlead_link_v1_link_proto_enumTypes[1]
 }
 
 func (x Close_Code) Number() protoreflect.EnumNumber {
@@ -95,7 +158,7 @@ func (x Close_Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Close_Code.Descriptor instead.
 func (Close_Code) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35, 0}
 }
 
 type Outcome_State int32
@@ -145,11 +208,11 @@ func (x Outcome_State) String() string {
 }
 
 func (Outcome_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_link_v1_link_proto_enumTypes[1].Descriptor()
+	return file_fairlead_link_v1_link_proto_enumTypes[2].Descriptor()
 }
 
 func (Outcome_State) Type() protoreflect.EnumType {
-	return &file_fairlead_link_v1_link_proto_enumTypes[1]
+	return &file_fairlead_link_v1_link_proto_enumTypes[2]
 }
 
 func (x Outcome_State) Number() protoreflect.EnumNumber {
@@ -158,7 +221,7 @@ func (x Outcome_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Outcome_State.Descriptor instead.
 func (Outcome_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58, 0}
 }
 
 type Cause_Type int32
@@ -230,11 +293,11 @@ func (x Cause_Type) String() string {
 }
 
 func (Cause_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_link_v1_link_proto_enumTypes[2].Descriptor()
+	return file_fairlead_link_v1_link_proto_enumTypes[3].Descriptor()
 }
 
 func (Cause_Type) Type() protoreflect.EnumType {
-	return &file_fairlead_link_v1_link_proto_enumTypes[2]
+	return &file_fairlead_link_v1_link_proto_enumTypes[3]
 }
 
 func (x Cause_Type) Number() protoreflect.EnumNumber {
@@ -243,7 +306,7 @@ func (x Cause_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Cause_Type.Descriptor instead.
 func (Cause_Type) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59, 0}
 }
 
 type Failure_Cause int32
@@ -289,11 +352,11 @@ func (x Failure_Cause) String() string {
 }
 
 func (Failure_Cause) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_link_v1_link_proto_enumTypes[3].Descriptor()
+	return file_fairlead_link_v1_link_proto_enumTypes[4].Descriptor()
 }
 
 func (Failure_Cause) Type() protoreflect.EnumType {
-	return &file_fairlead_link_v1_link_proto_enumTypes[3]
+	return &file_fairlead_link_v1_link_proto_enumTypes[4]
 }
 
 func (x Failure_Cause) Number() protoreflect.EnumNumber {
@@ -302,7 +365,7 @@ func (x Failure_Cause) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failure_Cause.Descriptor instead.
 func (Failure_Cause) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61, 0}
 }
 
 // SessionUp is a frame from the agent on the session stream. The first frame is Hello, preceded by a Proof if the
@@ -321,6 +384,7 @@ type SessionUp struct {
 	//	*SessionUp_Metrics
 	//	*SessionUp_Assigned
 	//	*SessionUp_Relisted
+	//	*SessionUp_ProblemReport
 	Frame         isSessionUp_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -453,6 +517,15 @@ func (x *SessionUp) GetRelisted() *Relisted {
 	return nil
 }
 
+func (x *SessionUp) GetProblemReport() *ProblemReport {
+	if x != nil {
+		if x, ok := x.Frame.(*SessionUp_ProblemReport); ok {
+			return x.ProblemReport
+		}
+	}
+	return nil
+}
+
 type isSessionUp_Frame interface {
 	isSessionUp_Frame()
 }
@@ -497,6 +570,10 @@ type SessionUp_Relisted struct {
 	Relisted *Relisted `protobuf:"bytes,10,opt,name=relisted,proto3,oneof"`
 }
 
+type SessionUp_ProblemReport struct {
+	ProblemReport *ProblemReport `protobuf:"bytes,11,opt,name=problem_report,json=problemReport,proto3,oneof"`
+}
+
 func (*SessionUp_Hello) isSessionUp_Frame() {}
 
 func (*SessionUp_Accounts) isSessionUp_Frame() {}
@@ -517,6 +594,8 @@ func (*SessionUp_Assigned) isSessionUp_Frame() {}
 
 func (*SessionUp_Relisted) isSessionUp_Frame() {}
 
+func (*SessionUp_ProblemReport) isSessionUp_Frame() {}
+
 // SessionDown is a frame from the bridge on the session stream. The first frame is Welcome or Close, preceded by a
 // Challenge if the agent requested one.
 type SessionDown struct {
@@ -535,6 +614,7 @@ type SessionDown struct {
 	//	*SessionDown_Assign
 	//	*SessionDown_Withdraw
 	//	*SessionDown_Relist
+	//	*SessionDown_ServedElsewhere
 	Frame isSessionDown_Frame `protobuf_oneof:"frame"`
 	// An opaque value that the agent returns in its next Hello, so that a bridge can detect a restored database. If it is
 	// empty, the agent keeps the previous value.
@@ -688,6 +768,15 @@ func (x *SessionDown) GetRelist() *Relist {
 	return nil
 }
 
+func (x *SessionDown) GetServedElsewhere() *ServedElsewhere {
+	if x != nil {
+		if x, ok := x.Frame.(*SessionDown_ServedElsewhere); ok {
+			return x.ServedElsewhere
+		}
+	}
+	return nil
+}
+
 func (x *SessionDown) GetDatabaseMark() []byte {
 	if x != nil {
 		return x.DatabaseMark
@@ -747,6 +836,10 @@ type SessionDown_Relist struct {
 	Relist *Relist `protobuf:"bytes,12,opt,name=relist,proto3,oneof"`
 }
 
+type SessionDown_ServedElsewhere struct {
+	ServedElsewhere *ServedElsewhere `protobuf:"bytes,14,opt,name=served_elsewhere,json=servedElsewhere,proto3,oneof"`
+}
+
 func (*SessionDown_Welcome) isSessionDown_Frame() {}
 
 func (*SessionDown_Verdict) isSessionDown_Frame() {}
@@ -770,6 +863,8 @@ func (*SessionDown_Assign) isSessionDown_Frame() {}
 func (*SessionDown_Withdraw) isSessionDown_Frame() {}
 
 func (*SessionDown_Relist) isSessionDown_Frame() {}
+
+func (*SessionDown_ServedElsewhere) isSessionDown_Frame() {}
 
 // Challenge authenticates the bridge to the agent, and asks the agent to prove possession of its certificate. It is
 // used when a proxy terminates TLS.
@@ -2061,6 +2156,169 @@ func (x *Metrics) GetText() []byte {
 	return nil
 }
 
+// ProblemReport lists the problems that Facts cannot carry. It replaces the session's previous report.
+type ProblemReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Problems      []*Problem             `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProblemReport) Reset() {
+	*x = ProblemReport{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProblemReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProblemReport) ProtoMessage() {}
+
+func (x *ProblemReport) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProblemReport.ProtoReflect.Descriptor instead.
+func (*ProblemReport) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ProblemReport) GetProblems() []*Problem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+// Problem is a problem of an agent or of one of its accounts.
+type Problem struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Type  Problem_Type           `protobuf:"varint,1,opt,name=type,proto3,enum=fairlead.link.v1.Problem_Type" json:"type,omitempty"`
+	// Empty for a problem of the agent itself.
+	Account    string `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
+	ReasonCode string `protobuf:"bytes,3,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
+	// A human-readable cause that contains no credentials.
+	Message       string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Problem) Reset() {
+	*x = Problem{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Problem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Problem) ProtoMessage() {}
+
+func (x *Problem) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Problem.ProtoReflect.Descriptor instead.
+func (*Problem) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Problem) GetType() Problem_Type {
+	if x != nil {
+		return x.Type
+	}
+	return Problem_TYPE_UNSPECIFIED
+}
+
+func (x *Problem) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *Problem) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
+}
+
+func (x *Problem) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+// ServedElsewhere is the response to a ProblemReport that has accounts which are not loaded.
+type ServedElsewhere struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Maps each of those accounts to whether another agent serves it, or may only be reconnecting. The value is false for
+	// an account that this agent may not serve.
+	Accounts      map[string]bool `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServedElsewhere) Reset() {
+	*x = ServedElsewhere{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServedElsewhere) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServedElsewhere) ProtoMessage() {}
+
+func (x *ServedElsewhere) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServedElsewhere.ProtoReflect.Descriptor instead.
+func (*ServedElsewhere) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ServedElsewhere) GetAccounts() map[string]bool {
+	if x != nil {
+		return x.Accounts
+	}
+	return nil
+}
+
 // Goodbye announces a graceful agent shutdown (SIGTERM). The agent's accounts become stale, but are never removed by
 // it.
 type Goodbye struct {
@@ -2072,7 +2330,7 @@ type Goodbye struct {
 
 func (x *Goodbye) Reset() {
 	*x = Goodbye{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2084,7 +2342,7 @@ func (x *Goodbye) String() string {
 func (*Goodbye) ProtoMessage() {}
 
 func (x *Goodbye) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2097,7 +2355,7 @@ func (x *Goodbye) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Goodbye.ProtoReflect.Descriptor instead.
 func (*Goodbye) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{18}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Goodbye) GetReason() string {
@@ -2138,13 +2396,15 @@ type Welcome struct {
 	// Types whose rows the bridge monitors itself, requesting a comparison when another writer changes them. The agent
 	// compares these types no more often than other types.
 	OverseenTypes []string `protobuf:"bytes,14,rep,name=overseen_types,json=overseenTypes,proto3" json:"overseen_types,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The bridge responds to a ProblemReport.
+	AcceptsProblemReports bool `protobuf:"varint,15,opt,name=accepts_problem_reports,json=acceptsProblemReports,proto3" json:"accepts_problem_reports,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2156,7 +2416,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2169,7 +2429,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{19}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Welcome) GetCapability() uint32 {
@@ -2270,6 +2530,13 @@ func (x *Welcome) GetOverseenTypes() []string {
 	return nil
 }
 
+func (x *Welcome) GetAcceptsProblemReports() bool {
+	if x != nil {
+		return x.AcceptsProblemReports
+	}
+	return false
+}
+
 // AccountVerdict is the response to each declared or removed account.
 type AccountVerdict struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -2290,7 +2557,7 @@ type AccountVerdict struct {
 
 func (x *AccountVerdict) Reset() {
 	*x = AccountVerdict{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2302,7 +2569,7 @@ func (x *AccountVerdict) String() string {
 func (*AccountVerdict) ProtoMessage() {}
 
 func (x *AccountVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2315,7 +2582,7 @@ func (x *AccountVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountVerdict.ProtoReflect.Descriptor instead.
 func (*AccountVerdict) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{20}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AccountVerdict) GetAccount() string {
@@ -2383,7 +2650,7 @@ type AccountSettings struct {
 
 func (x *AccountSettings) Reset() {
 	*x = AccountSettings{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2662,7 @@ func (x *AccountSettings) String() string {
 func (*AccountSettings) ProtoMessage() {}
 
 func (x *AccountSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2675,7 @@ func (x *AccountSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountSettings.ProtoReflect.Descriptor instead.
 func (*AccountSettings) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{21}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AccountSettings) GetLogLevel() string {
@@ -2481,7 +2748,7 @@ type CachePolicy struct {
 
 func (x *CachePolicy) Reset() {
 	*x = CachePolicy{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2493,7 +2760,7 @@ func (x *CachePolicy) String() string {
 func (*CachePolicy) ProtoMessage() {}
 
 func (x *CachePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2506,7 +2773,7 @@ func (x *CachePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachePolicy.ProtoReflect.Descriptor instead.
 func (*CachePolicy) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{22}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CachePolicy) GetKinds() []string {
@@ -2569,7 +2836,7 @@ type Assign struct {
 
 func (x *Assign) Reset() {
 	*x = Assign{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2581,7 +2848,7 @@ func (x *Assign) String() string {
 func (*Assign) ProtoMessage() {}
 
 func (x *Assign) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2594,7 +2861,7 @@ func (x *Assign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assign.ProtoReflect.Descriptor instead.
 func (*Assign) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{23}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Assign) GetAccount() string {
@@ -2641,7 +2908,7 @@ type Assigned struct {
 
 func (x *Assigned) Reset() {
 	*x = Assigned{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2653,7 +2920,7 @@ func (x *Assigned) String() string {
 func (*Assigned) ProtoMessage() {}
 
 func (x *Assigned) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2666,7 +2933,7 @@ func (x *Assigned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assigned.ProtoReflect.Descriptor instead.
 func (*Assigned) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{24}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Assigned) GetAccount() string {
@@ -2708,7 +2975,7 @@ type Withdraw struct {
 
 func (x *Withdraw) Reset() {
 	*x = Withdraw{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2720,7 +2987,7 @@ func (x *Withdraw) String() string {
 func (*Withdraw) ProtoMessage() {}
 
 func (x *Withdraw) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2733,7 +3000,7 @@ func (x *Withdraw) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Withdraw.ProtoReflect.Descriptor instead.
 func (*Withdraw) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Withdraw) GetAccount() string {
@@ -2758,7 +3025,7 @@ type Attached struct {
 
 func (x *Attached) Reset() {
 	*x = Attached{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2770,7 +3037,7 @@ func (x *Attached) String() string {
 func (*Attached) ProtoMessage() {}
 
 func (x *Attached) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2783,7 +3050,7 @@ func (x *Attached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attached.ProtoReflect.Descriptor instead.
 func (*Attached) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Attached) GetAccount() string {
@@ -2821,7 +3088,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2833,7 +3100,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2846,7 +3113,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{27}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Survey) GetAccount() string {
@@ -2887,7 +3154,7 @@ type Relist struct {
 
 func (x *Relist) Reset() {
 	*x = Relist{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2899,7 +3166,7 @@ func (x *Relist) String() string {
 func (*Relist) ProtoMessage() {}
 
 func (x *Relist) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2912,7 +3179,7 @@ func (x *Relist) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relist.ProtoReflect.Descriptor instead.
 func (*Relist) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Relist) GetAccount() string {
@@ -2960,7 +3227,7 @@ type Relisted struct {
 
 func (x *Relisted) Reset() {
 	*x = Relisted{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2972,7 +3239,7 @@ func (x *Relisted) String() string {
 func (*Relisted) ProtoMessage() {}
 
 func (x *Relisted) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2985,7 +3252,7 @@ func (x *Relisted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relisted.ProtoReflect.Descriptor instead.
 func (*Relisted) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Relisted) GetAccount() string {
@@ -3035,7 +3302,7 @@ type Detached struct {
 
 func (x *Detached) Reset() {
 	*x = Detached{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3047,7 +3314,7 @@ func (x *Detached) String() string {
 func (*Detached) ProtoMessage() {}
 
 func (x *Detached) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3060,7 +3327,7 @@ func (x *Detached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Detached.ProtoReflect.Descriptor instead.
 func (*Detached) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Detached) GetAccount() string {
@@ -3097,7 +3364,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3109,7 +3376,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3122,7 +3389,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Drain) GetGraceMs() uint32 {
@@ -3158,7 +3425,7 @@ type Close struct {
 
 func (x *Close) Reset() {
 	*x = Close{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3170,7 +3437,7 @@ func (x *Close) String() string {
 func (*Close) ProtoMessage() {}
 
 func (x *Close) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3183,7 +3450,7 @@ func (x *Close) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Close.ProtoReflect.Descriptor instead.
 func (*Close) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Close) GetCode() Close_Code {
@@ -3226,7 +3493,7 @@ type InventoryUp struct {
 
 func (x *InventoryUp) Reset() {
 	*x = InventoryUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3238,7 +3505,7 @@ func (x *InventoryUp) String() string {
 func (*InventoryUp) ProtoMessage() {}
 
 func (x *InventoryUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3251,7 +3518,7 @@ func (x *InventoryUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryUp.ProtoReflect.Descriptor instead.
 func (*InventoryUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *InventoryUp) GetAccount() string {
@@ -3341,7 +3608,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3353,7 +3620,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3366,7 +3633,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Batch) GetChanges() []*Change {
@@ -3392,7 +3659,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3404,7 +3671,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3417,7 +3684,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Change) GetChange() isChange_Change {
@@ -3506,7 +3773,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3518,7 +3785,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3531,7 +3798,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Key) GetType() string {
@@ -3566,7 +3833,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3578,7 +3845,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3591,7 +3858,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Row) GetKey() *Key {
@@ -3619,7 +3886,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3631,7 +3898,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3644,7 +3911,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Link) GetFrom() *Key {
@@ -3672,7 +3939,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3684,7 +3951,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3697,7 +3964,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Group) GetType() string {
@@ -3727,7 +3994,7 @@ type Digest struct {
 
 func (x *Digest) Reset() {
 	*x = Digest{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3739,7 +4006,7 @@ func (x *Digest) String() string {
 func (*Digest) ProtoMessage() {}
 
 func (x *Digest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3752,7 +4019,7 @@ func (x *Digest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Digest.ProtoReflect.Descriptor instead.
 func (*Digest) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Digest) GetGroup() *Group {
@@ -3790,7 +4057,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3802,7 +4069,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3815,7 +4082,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Page) GetGroup() *Group {
@@ -3859,7 +4126,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3871,7 +4138,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3884,7 +4151,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Entry) GetKey() string {
@@ -3918,7 +4185,7 @@ type InventoryDown struct {
 
 func (x *InventoryDown) Reset() {
 	*x = InventoryDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3930,7 +4197,7 @@ func (x *InventoryDown) String() string {
 func (*InventoryDown) ProtoMessage() {}
 
 func (x *InventoryDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3943,7 +4210,7 @@ func (x *InventoryDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryDown.ProtoReflect.Descriptor instead.
 func (*InventoryDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *InventoryDown) GetFrame() isInventoryDown_Frame {
@@ -4044,7 +4311,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4056,7 +4323,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4069,7 +4336,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Ack) GetAccount() string {
@@ -4103,7 +4370,7 @@ type Credit struct {
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4115,7 +4382,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4128,7 +4395,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Credit) GetBytes() uint64 {
@@ -4156,7 +4423,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4168,7 +4435,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4181,7 +4448,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Verdict) GetAccount() string {
@@ -4239,7 +4506,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4251,7 +4518,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4264,7 +4531,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Want) GetAccount() string {
@@ -4309,7 +4576,7 @@ type Rejected struct {
 
 func (x *Rejected) Reset() {
 	*x = Rejected{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4321,7 +4588,7 @@ func (x *Rejected) String() string {
 func (*Rejected) ProtoMessage() {}
 
 func (x *Rejected) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4334,7 +4601,7 @@ func (x *Rejected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejected.ProtoReflect.Descriptor instead.
 func (*Rejected) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Rejected) GetAccount() string {
@@ -4392,7 +4659,7 @@ type OperationDown struct {
 
 func (x *OperationDown) Reset() {
 	*x = OperationDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4404,7 +4671,7 @@ func (x *OperationDown) String() string {
 func (*OperationDown) ProtoMessage() {}
 
 func (x *OperationDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4417,7 +4684,7 @@ func (x *OperationDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationDown.ProtoReflect.Descriptor instead.
 func (*OperationDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *OperationDown) GetId() string {
@@ -4527,7 +4794,7 @@ type Start struct {
 
 func (x *Start) Reset() {
 	*x = Start{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4539,7 +4806,7 @@ func (x *Start) String() string {
 func (*Start) ProtoMessage() {}
 
 func (x *Start) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4552,7 +4819,7 @@ func (x *Start) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Start.ProtoReflect.Descriptor instead.
 func (*Start) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Start) GetAccount() string {
@@ -4606,7 +4873,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4618,7 +4885,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4631,7 +4898,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Cancel) GetReason() string {
@@ -4649,7 +4916,7 @@ type Received struct {
 
 func (x *Received) Reset() {
 	*x = Received{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4661,7 +4928,7 @@ func (x *Received) String() string {
 func (*Received) ProtoMessage() {}
 
 func (x *Received) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4674,7 +4941,7 @@ func (x *Received) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Received.ProtoReflect.Descriptor instead.
 func (*Received) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
 }
 
 // OperationUp is a frame from the agent about one operation.
@@ -4692,7 +4959,7 @@ type OperationUp struct {
 
 func (x *OperationUp) Reset() {
 	*x = OperationUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4704,7 +4971,7 @@ func (x *OperationUp) String() string {
 func (*OperationUp) ProtoMessage() {}
 
 func (x *OperationUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4717,7 +4984,7 @@ func (x *OperationUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationUp.ProtoReflect.Descriptor instead.
 func (*OperationUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *OperationUp) GetId() string {
@@ -4779,7 +5046,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4791,7 +5058,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4804,7 +5071,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Output) GetOffset() uint64 {
@@ -4860,7 +5127,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4872,7 +5139,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4885,7 +5152,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Outcome) GetState() Outcome_State {
@@ -5007,7 +5274,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5019,7 +5286,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5032,7 +5299,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Cause) GetType() Cause_Type {
@@ -5113,7 +5380,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5125,7 +5392,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5138,7 +5405,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Effect) GetResource() string {
@@ -5191,7 +5458,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5203,7 +5470,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5216,7 +5483,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Failure) GetCause() Failure_Cause {
@@ -5299,7 +5566,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5311,7 +5578,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5324,7 +5591,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Operation) GetOperation() isOperation_Operation {
@@ -5596,7 +5863,7 @@ type Rehearsal struct {
 
 func (x *Rehearsal) Reset() {
 	*x = Rehearsal{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5608,7 +5875,7 @@ func (x *Rehearsal) String() string {
 func (*Rehearsal) ProtoMessage() {}
 
 func (x *Rehearsal) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5621,7 +5888,7 @@ func (x *Rehearsal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rehearsal.ProtoReflect.Descriptor instead.
 func (*Rehearsal) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Rehearsal) GetOperation() *Operation {
@@ -5644,7 +5911,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5656,7 +5923,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5669,7 +5936,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Caller) GetUser() string {
@@ -5711,7 +5978,7 @@ type Get struct {
 
 func (x *Get) Reset() {
 	*x = Get{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5723,7 +5990,7 @@ func (x *Get) String() string {
 func (*Get) ProtoMessage() {}
 
 func (x *Get) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5736,7 +6003,7 @@ func (x *Get) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Get.ProtoReflect.Descriptor instead.
 func (*Get) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Get) GetKind() string {
@@ -5816,7 +6083,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5828,7 +6095,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5841,7 +6108,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *List) GetKinds() []string {
@@ -5912,7 +6179,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5924,7 +6191,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5937,7 +6204,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Apply) GetManifests() []byte {
@@ -6003,7 +6270,7 @@ type Create struct {
 
 func (x *Create) Reset() {
 	*x = Create{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6015,7 +6282,7 @@ func (x *Create) String() string {
 func (*Create) ProtoMessage() {}
 
 func (x *Create) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6028,7 +6295,7 @@ func (x *Create) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Create.ProtoReflect.Descriptor instead.
 func (*Create) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Create) GetManifests() []byte {
@@ -6079,7 +6346,7 @@ type Replace struct {
 
 func (x *Replace) Reset() {
 	*x = Replace{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6091,7 +6358,7 @@ func (x *Replace) String() string {
 func (*Replace) ProtoMessage() {}
 
 func (x *Replace) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6104,7 +6371,7 @@ func (x *Replace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replace.ProtoReflect.Descriptor instead.
 func (*Replace) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Replace) GetManifests() []byte {
@@ -6160,7 +6427,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6172,7 +6439,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6185,7 +6452,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Delete) GetKind() string {
@@ -6285,7 +6552,7 @@ type Logs struct {
 
 func (x *Logs) Reset() {
 	*x = Logs{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6297,7 +6564,7 @@ func (x *Logs) String() string {
 func (*Logs) ProtoMessage() {}
 
 func (x *Logs) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6310,7 +6577,7 @@ func (x *Logs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Logs.ProtoReflect.Descriptor instead.
 func (*Logs) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Logs) GetKind() string {
@@ -6406,7 +6673,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6418,7 +6685,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6431,7 +6698,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Scale) GetKind() string {
@@ -6494,7 +6761,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6506,7 +6773,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6519,7 +6786,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Patch) GetKind() string {
@@ -6585,7 +6852,7 @@ type RolloutHistory struct {
 
 func (x *RolloutHistory) Reset() {
 	*x = RolloutHistory{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6597,7 +6864,7 @@ func (x *RolloutHistory) String() string {
 func (*RolloutHistory) ProtoMessage() {}
 
 func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6610,7 +6877,7 @@ func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutHistory.ProtoReflect.Descriptor instead.
 func (*RolloutHistory) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RolloutHistory) GetKind() string {
@@ -6655,7 +6922,7 @@ type RolloutUndo struct {
 
 func (x *RolloutUndo) Reset() {
 	*x = RolloutUndo{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6667,7 +6934,7 @@ func (x *RolloutUndo) String() string {
 func (*RolloutUndo) ProtoMessage() {}
 
 func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6680,7 +6947,7 @@ func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutUndo.ProtoReflect.Descriptor instead.
 func (*RolloutUndo) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RolloutUndo) GetKind() string {
@@ -6723,7 +6990,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6735,7 +7002,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6748,7 +7015,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Rollout) GetKind() string {
@@ -6786,7 +7053,7 @@ type Top struct {
 
 func (x *Top) Reset() {
 	*x = Top{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6798,7 +7065,7 @@ func (x *Top) String() string {
 func (*Top) ProtoMessage() {}
 
 func (x *Top) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6811,7 +7078,7 @@ func (x *Top) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Top.ProtoReflect.Descriptor instead.
 func (*Top) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{74}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Top) GetNamespace() string {
@@ -6846,7 +7113,7 @@ var File_fairlead_link_v1_link_proto protoreflect.FileDescriptor
 
 const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfairlead/link/v1/link.proto\x12\x10fairlead.link.v1\"\xba\x04\n" +
+	"\x1bfairlead/link/v1/link.proto\x12\x10fairlead.link.v1\"\x84\x05\n" +
 	"\tSessionUp\x12/\n" +
 	"\x05hello\x18\x01 \x01(\v2\x17.fairlead.link.v1.HelloH\x00R\x05hello\x128\n" +
 	"\baccounts\x18\x02 \x01(\v2\x1a.fairlead.link.v1.AccountsH\x00R\baccounts\x12/\n" +
@@ -6858,8 +7125,9 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\ametrics\x18\b \x01(\v2\x19.fairlead.link.v1.MetricsH\x00R\ametrics\x128\n" +
 	"\bassigned\x18\t \x01(\v2\x1a.fairlead.link.v1.AssignedH\x00R\bassigned\x128\n" +
 	"\brelisted\x18\n" +
-	" \x01(\v2\x1a.fairlead.link.v1.RelistedH\x00R\brelistedB\a\n" +
-	"\x05frame\"\xd6\x05\n" +
+	" \x01(\v2\x1a.fairlead.link.v1.RelistedH\x00R\brelisted\x12H\n" +
+	"\x0eproblem_report\x18\v \x01(\v2\x1f.fairlead.link.v1.ProblemReportH\x00R\rproblemReportB\a\n" +
+	"\x05frame\"\xa6\x06\n" +
 	"\vSessionDown\x125\n" +
 	"\awelcome\x18\x01 \x01(\v2\x19.fairlead.link.v1.WelcomeH\x00R\awelcome\x12<\n" +
 	"\averdict\x18\x02 \x01(\v2 .fairlead.link.v1.AccountVerdictH\x00R\averdict\x128\n" +
@@ -6873,7 +7141,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x06assign\x18\n" +
 	" \x01(\v2\x18.fairlead.link.v1.AssignH\x00R\x06assign\x128\n" +
 	"\bwithdraw\x18\v \x01(\v2\x1a.fairlead.link.v1.WithdrawH\x00R\bwithdraw\x122\n" +
-	"\x06relist\x18\f \x01(\v2\x18.fairlead.link.v1.RelistH\x00R\x06relist\x12#\n" +
+	"\x06relist\x18\f \x01(\v2\x18.fairlead.link.v1.RelistH\x00R\x06relist\x12N\n" +
+	"\x10served_elsewhere\x18\x0e \x01(\v2!.fairlead.link.v1.ServedElsewhereH\x00R\x0fservedElsewhere\x12#\n" +
 	"\rdatabase_mark\x18\r \x01(\fR\fdatabaseMarkB\a\n" +
 	"\x05frame\"}\n" +
 	"\tChallenge\x12\x14\n" +
@@ -6993,9 +7262,29 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12-\n" +
 	"\x05agent\x18\x02 \x01(\v2\x17.fairlead.link.v1.AgentR\x05agent\"\x1d\n" +
 	"\aMetrics\x12\x12\n" +
-	"\x04text\x18\x01 \x01(\fR\x04text\"!\n" +
+	"\x04text\x18\x01 \x01(\fR\x04text\"F\n" +
+	"\rProblemReport\x125\n" +
+	"\bproblems\x18\x01 \x03(\v2\x19.fairlead.link.v1.ProblemR\bproblems\"\xba\x02\n" +
+	"\aProblem\x122\n" +
+	"\x04type\x18\x01 \x01(\x0e2\x1e.fairlead.link.v1.Problem.TypeR\x04type\x12\x18\n" +
+	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x1f\n" +
+	"\vreason_code\x18\x03 \x01(\tR\n" +
+	"reasonCode\x12\x18\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\"\xa5\x01\n" +
+	"\x04Type\x12\x14\n" +
+	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x1b\n" +
+	"\x17TYPE_ACCOUNT_NOT_LOADED\x10\x01\x12\x1c\n" +
+	"\x18TYPE_ACCOUNT_CERTIFICATE\x10\x02\x12\x16\n" +
+	"\x12TYPE_CONFIGURATION\x10\x03\x12\x18\n" +
+	"\x14TYPE_STORED_IDENTITY\x10\x04\x12\x1a\n" +
+	"\x16TYPE_AGENT_CERTIFICATE\x10\x05\"\x9b\x01\n" +
+	"\x0fServedElsewhere\x12K\n" +
+	"\baccounts\x18\x01 \x03(\v2/.fairlead.link.v1.ServedElsewhere.AccountsEntryR\baccounts\x1a;\n" +
+	"\rAccountsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"!\n" +
 	"\aGoodbye\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\tR\x06reason\"\xa8\x04\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\"\xe0\x04\n" +
 	"\aWelcome\x12\x1e\n" +
 	"\n" +
 	"capability\x18\x01 \x01(\rR\n" +
@@ -7015,7 +7304,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x11check_interval_ms\x18\v \x01(\rR\x0fcheckIntervalMs\x12.\n" +
 	"\x13metrics_interval_ms\x18\f \x01(\rR\x11metricsIntervalMs\x12.\n" +
 	"\x13maximum_frame_bytes\x18\r \x01(\rR\x11maximumFrameBytes\x12%\n" +
-	"\x0eoverseen_types\x18\x0e \x03(\tR\roverseenTypes\"\xec\x01\n" +
+	"\x0eoverseen_types\x18\x0e \x03(\tR\roverseenTypes\x126\n" +
+	"\x17accepts_problem_reports\x18\x0f \x01(\bR\x15acceptsProblemReports\"\xec\x01\n" +
 	"\x0eAccountVerdict\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\bR\baccepted\x12\x16\n" +
@@ -7415,192 +7705,202 @@ func file_fairlead_link_v1_link_proto_rawDescGZIP() []byte {
 	return file_fairlead_link_v1_link_proto_rawDescData
 }
 
-var file_fairlead_link_v1_link_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
+var file_fairlead_link_v1_link_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
 var file_fairlead_link_v1_link_proto_goTypes = []any{
-	(Close_Code)(0),         // 0: fairlead.link.v1.Close.Code
-	(Outcome_State)(0),      // 1: fairlead.link.v1.Outcome.State
-	(Cause_Type)(0),         // 2: fairlead.link.v1.Cause.Type
-	(Failure_Cause)(0),      // 3: fairlead.link.v1.Failure.Cause
-	(*SessionUp)(nil),       // 4: fairlead.link.v1.SessionUp
-	(*SessionDown)(nil),     // 5: fairlead.link.v1.SessionDown
-	(*Challenge)(nil),       // 6: fairlead.link.v1.Challenge
-	(*Proof)(nil),           // 7: fairlead.link.v1.Proof
-	(*Hello)(nil),           // 8: fairlead.link.v1.Hello
-	(*Agent)(nil),           // 9: fairlead.link.v1.Agent
-	(*Resume)(nil),          // 10: fairlead.link.v1.Resume
-	(*Account)(nil),         // 11: fairlead.link.v1.Account
-	(*RawResources)(nil),    // 12: fairlead.link.v1.RawResources
-	(*Roles)(nil),           // 13: fairlead.link.v1.Roles
-	(*CustomResource)(nil),  // 14: fairlead.link.v1.CustomResource
-	(*CachingPolicy)(nil),   // 15: fairlead.link.v1.CachingPolicy
-	(*Accounts)(nil),        // 16: fairlead.link.v1.Accounts
-	(*Facts)(nil),           // 17: fairlead.link.v1.Facts
-	(*ListFailure)(nil),     // 18: fairlead.link.v1.ListFailure
-	(*Compared)(nil),        // 19: fairlead.link.v1.Compared
-	(*Heartbeat)(nil),       // 20: fairlead.link.v1.Heartbeat
-	(*Metrics)(nil),         // 21: fairlead.link.v1.Metrics
-	(*Goodbye)(nil),         // 22: fairlead.link.v1.Goodbye
-	(*Welcome)(nil),         // 23: fairlead.link.v1.Welcome
-	(*AccountVerdict)(nil),  // 24: fairlead.link.v1.AccountVerdict
-	(*AccountSettings)(nil), // 25: fairlead.link.v1.AccountSettings
-	(*CachePolicy)(nil),     // 26: fairlead.link.v1.CachePolicy
-	(*Assign)(nil),          // 27: fairlead.link.v1.Assign
-	(*Assigned)(nil),        // 28: fairlead.link.v1.Assigned
-	(*Withdraw)(nil),        // 29: fairlead.link.v1.Withdraw
-	(*Attached)(nil),        // 30: fairlead.link.v1.Attached
-	(*Survey)(nil),          // 31: fairlead.link.v1.Survey
-	(*Relist)(nil),          // 32: fairlead.link.v1.Relist
-	(*Relisted)(nil),        // 33: fairlead.link.v1.Relisted
-	(*Detached)(nil),        // 34: fairlead.link.v1.Detached
-	(*Drain)(nil),           // 35: fairlead.link.v1.Drain
-	(*Close)(nil),           // 36: fairlead.link.v1.Close
-	(*InventoryUp)(nil),     // 37: fairlead.link.v1.InventoryUp
-	(*Batch)(nil),           // 38: fairlead.link.v1.Batch
-	(*Change)(nil),          // 39: fairlead.link.v1.Change
-	(*Key)(nil),             // 40: fairlead.link.v1.Key
-	(*Row)(nil),             // 41: fairlead.link.v1.Row
-	(*Link)(nil),            // 42: fairlead.link.v1.Link
-	(*Group)(nil),           // 43: fairlead.link.v1.Group
-	(*Digest)(nil),          // 44: fairlead.link.v1.Digest
-	(*Page)(nil),            // 45: fairlead.link.v1.Page
-	(*Entry)(nil),           // 46: fairlead.link.v1.Entry
-	(*InventoryDown)(nil),   // 47: fairlead.link.v1.InventoryDown
-	(*Ack)(nil),             // 48: fairlead.link.v1.Ack
-	(*Credit)(nil),          // 49: fairlead.link.v1.Credit
-	(*Verdict)(nil),         // 50: fairlead.link.v1.Verdict
-	(*Want)(nil),            // 51: fairlead.link.v1.Want
-	(*Rejected)(nil),        // 52: fairlead.link.v1.Rejected
-	(*OperationDown)(nil),   // 53: fairlead.link.v1.OperationDown
-	(*Start)(nil),           // 54: fairlead.link.v1.Start
-	(*Cancel)(nil),          // 55: fairlead.link.v1.Cancel
-	(*Received)(nil),        // 56: fairlead.link.v1.Received
-	(*OperationUp)(nil),     // 57: fairlead.link.v1.OperationUp
-	(*Output)(nil),          // 58: fairlead.link.v1.Output
-	(*Outcome)(nil),         // 59: fairlead.link.v1.Outcome
-	(*Cause)(nil),           // 60: fairlead.link.v1.Cause
-	(*Effect)(nil),          // 61: fairlead.link.v1.Effect
-	(*Failure)(nil),         // 62: fairlead.link.v1.Failure
-	(*Operation)(nil),       // 63: fairlead.link.v1.Operation
-	(*Rehearsal)(nil),       // 64: fairlead.link.v1.Rehearsal
-	(*Caller)(nil),          // 65: fairlead.link.v1.Caller
-	(*Get)(nil),             // 66: fairlead.link.v1.Get
-	(*List)(nil),            // 67: fairlead.link.v1.List
-	(*Apply)(nil),           // 68: fairlead.link.v1.Apply
-	(*Create)(nil),          // 69: fairlead.link.v1.Create
-	(*Replace)(nil),         // 70: fairlead.link.v1.Replace
-	(*Delete)(nil),          // 71: fairlead.link.v1.Delete
-	(*Logs)(nil),            // 72: fairlead.link.v1.Logs
-	(*Scale)(nil),           // 73: fairlead.link.v1.Scale
-	(*Patch)(nil),           // 74: fairlead.link.v1.Patch
-	(*RolloutHistory)(nil),  // 75: fairlead.link.v1.RolloutHistory
-	(*RolloutUndo)(nil),     // 76: fairlead.link.v1.RolloutUndo
-	(*Rollout)(nil),         // 77: fairlead.link.v1.Rollout
-	(*Top)(nil),             // 78: fairlead.link.v1.Top
-	nil,                     // 79: fairlead.link.v1.Account.PermissionsEntry
-	nil,                     // 80: fairlead.link.v1.Account.LabelsEntry
+	(Problem_Type)(0),       // 0: fairlead.link.v1.Problem.Type
+	(Close_Code)(0),         // 1: fairlead.link.v1.Close.Code
+	(Outcome_State)(0),      // 2: fairlead.link.v1.Outcome.State
+	(Cause_Type)(0),         // 3: fairlead.link.v1.Cause.Type
+	(Failure_Cause)(0),      // 4: fairlead.link.v1.Failure.Cause
+	(*SessionUp)(nil),       // 5: fairlead.link.v1.SessionUp
+	(*SessionDown)(nil),     // 6: fairlead.link.v1.SessionDown
+	(*Challenge)(nil),       // 7: fairlead.link.v1.Challenge
+	(*Proof)(nil),           // 8: fairlead.link.v1.Proof
+	(*Hello)(nil),           // 9: fairlead.link.v1.Hello
+	(*Agent)(nil),           // 10: fairlead.link.v1.Agent
+	(*Resume)(nil),          // 11: fairlead.link.v1.Resume
+	(*Account)(nil),         // 12: fairlead.link.v1.Account
+	(*RawResources)(nil),    // 13: fairlead.link.v1.RawResources
+	(*Roles)(nil),           // 14: fairlead.link.v1.Roles
+	(*CustomResource)(nil),  // 15: fairlead.link.v1.CustomResource
+	(*CachingPolicy)(nil),   // 16: fairlead.link.v1.CachingPolicy
+	(*Accounts)(nil),        // 17: fairlead.link.v1.Accounts
+	(*Facts)(nil),           // 18: fairlead.link.v1.Facts
+	(*ListFailure)(nil),     // 19: fairlead.link.v1.ListFailure
+	(*Compared)(nil),        // 20: fairlead.link.v1.Compared
+	(*Heartbeat)(nil),       // 21: fairlead.link.v1.Heartbeat
+	(*Metrics)(nil),         // 22: fairlead.link.v1.Metrics
+	(*ProblemReport)(nil),   // 23: fairlead.link.v1.ProblemReport
+	(*Problem)(nil),         // 24: fairlead.link.v1.Problem
+	(*ServedElsewhere)(nil), // 25: fairlead.link.v1.ServedElsewhere
+	(*Goodbye)(nil),         // 26: fairlead.link.v1.Goodbye
+	(*Welcome)(nil),         // 27: fairlead.link.v1.Welcome
+	(*AccountVerdict)(nil),  // 28: fairlead.link.v1.AccountVerdict
+	(*AccountSettings)(nil), // 29: fairlead.link.v1.AccountSettings
+	(*CachePolicy)(nil),     // 30: fairlead.link.v1.CachePolicy
+	(*Assign)(nil),          // 31: fairlead.link.v1.Assign
+	(*Assigned)(nil),        // 32: fairlead.link.v1.Assigned
+	(*Withdraw)(nil),        // 33: fairlead.link.v1.Withdraw
+	(*Attached)(nil),        // 34: fairlead.link.v1.Attached
+	(*Survey)(nil),          // 35: fairlead.link.v1.Survey
+	(*Relist)(nil),          // 36: fairlead.link.v1.Relist
+	(*Relisted)(nil),        // 37: fairlead.link.v1.Relisted
+	(*Detached)(nil),        // 38: fairlead.link.v1.Detached
+	(*Drain)(nil),           // 39: fairlead.link.v1.Drain
+	(*Close)(nil),           // 40: fairlead.link.v1.Close
+	(*InventoryUp)(nil),     // 41: fairlead.link.v1.InventoryUp
+	(*Batch)(nil),           // 42: fairlead.link.v1.Batch
+	(*Change)(nil),          // 43: fairlead.link.v1.Change
+	(*Key)(nil),             // 44: fairlead.link.v1.Key
+	(*Row)(nil),             // 45: fairlead.link.v1.Row
+	(*Link)(nil),            // 46: fairlead.link.v1.Link
+	(*Group)(nil),           // 47: fairlead.link.v1.Group
+	(*Digest)(nil),          // 48: fairlead.link.v1.Digest
+	(*Page)(nil),            // 49: fairlead.link.v1.Page
+	(*Entry)(nil),           // 50: fairlead.link.v1.Entry
+	(*InventoryDown)(nil),   // 51: fairlead.link.v1.InventoryDown
+	(*Ack)(nil),             // 52: fairlead.link.v1.Ack
+	(*Credit)(nil),          // 53: fairlead.link.v1.Credit
+	(*Verdict)(nil),         // 54: fairlead.link.v1.Verdict
+	(*Want)(nil),            // 55: fairlead.link.v1.Want
+	(*Rejected)(nil),        // 56: fairlead.link.v1.Rejected
+	(*OperationDown)(nil),   // 57: fairlead.link.v1.OperationDown
+	(*Start)(nil),           // 58: fairlead.link.v1.Start
+	(*Cancel)(nil),          // 59: fairlead.link.v1.Cancel
+	(*Received)(nil),        // 60: fairlead.link.v1.Received
+	(*OperationUp)(nil),     // 61: fairlead.link.v1.OperationUp
+	(*Output)(nil),          // 62: fairlead.link.v1.Output
+	(*Outcome)(nil),         // 63: fairlead.link.v1.Outcome
+	(*Cause)(nil),           // 64: fairlead.link.v1.Cause
+	(*Effect)(nil),          // 65: fairlead.link.v1.Effect
+	(*Failure)(nil),         // 66: fairlead.link.v1.Failure
+	(*Operation)(nil),       // 67: fairlead.link.v1.Operation
+	(*Rehearsal)(nil),       // 68: fairlead.link.v1.Rehearsal
+	(*Caller)(nil),          // 69: fairlead.link.v1.Caller
+	(*Get)(nil),             // 70: fairlead.link.v1.Get
+	(*List)(nil),            // 71: fairlead.link.v1.List
+	(*Apply)(nil),           // 72: fairlead.link.v1.Apply
+	(*Create)(nil),          // 73: fairlead.link.v1.Create
+	(*Replace)(nil),         // 74: fairlead.link.v1.Replace
+	(*Delete)(nil),          // 75: fairlead.link.v1.Delete
+	(*Logs)(nil),            // 76: fairlead.link.v1.Logs
+	(*Scale)(nil),           // 77: fairlead.link.v1.Scale
+	(*Patch)(nil),           // 78: fairlead.link.v1.Patch
+	(*RolloutHistory)(nil),  // 79: fairlead.link.v1.RolloutHistory
+	(*RolloutUndo)(nil),     // 80: fairlead.link.v1.RolloutUndo
+	(*Rollout)(nil),         // 81: fairlead.link.v1.Rollout
+	(*Top)(nil),             // 82: fairlead.link.v1.Top
+	nil,                     // 83: fairlead.link.v1.Account.PermissionsEntry
+	nil,                     // 84: fairlead.link.v1.Account.LabelsEntry
+	nil,                     // 85: fairlead.link.v1.ServedElsewhere.AccountsEntry
 }
 var file_fairlead_link_v1_link_proto_depIdxs = []int32{
-	8,  // 0: fairlead.link.v1.SessionUp.hello:type_name -> fairlead.link.v1.Hello
-	16, // 1: fairlead.link.v1.SessionUp.accounts:type_name -> fairlead.link.v1.Accounts
-	17, // 2: fairlead.link.v1.SessionUp.facts:type_name -> fairlead.link.v1.Facts
-	20, // 3: fairlead.link.v1.SessionUp.heartbeat:type_name -> fairlead.link.v1.Heartbeat
-	22, // 4: fairlead.link.v1.SessionUp.goodbye:type_name -> fairlead.link.v1.Goodbye
-	7,  // 5: fairlead.link.v1.SessionUp.proof:type_name -> fairlead.link.v1.Proof
-	19, // 6: fairlead.link.v1.SessionUp.compared:type_name -> fairlead.link.v1.Compared
-	21, // 7: fairlead.link.v1.SessionUp.metrics:type_name -> fairlead.link.v1.Metrics
-	28, // 8: fairlead.link.v1.SessionUp.assigned:type_name -> fairlead.link.v1.Assigned
-	33, // 9: fairlead.link.v1.SessionUp.relisted:type_name -> fairlead.link.v1.Relisted
-	23, // 10: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
-	24, // 11: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
-	30, // 12: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
-	34, // 13: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
-	20, // 14: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
-	35, // 15: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
-	36, // 16: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
-	6,  // 17: fairlead.link.v1.SessionDown.challenge:type_name -> fairlead.link.v1.Challenge
-	31, // 18: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
-	27, // 19: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
-	29, // 20: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
-	32, // 21: fairlead.link.v1.SessionDown.relist:type_name -> fairlead.link.v1.Relist
-	9,  // 22: fairlead.link.v1.Hello.agent:type_name -> fairlead.link.v1.Agent
-	11, // 23: fairlead.link.v1.Hello.accounts:type_name -> fairlead.link.v1.Account
-	10, // 24: fairlead.link.v1.Hello.resumes:type_name -> fairlead.link.v1.Resume
-	14, // 25: fairlead.link.v1.Account.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	79, // 26: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
-	15, // 27: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	12, // 28: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
-	80, // 29: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
-	11, // 30: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
-	14, // 31: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	18, // 32: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
-	43, // 33: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
-	43, // 34: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
-	9,  // 35: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
-	26, // 36: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
-	25, // 37: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
-	15, // 38: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	43, // 39: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
-	18, // 40: fairlead.link.v1.Relisted.failures:type_name -> fairlead.link.v1.ListFailure
-	0,  // 41: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
-	38, // 42: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
-	44, // 43: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
-	45, // 44: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
-	39, // 45: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
-	41, // 46: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
-	40, // 47: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
-	42, // 48: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
-	42, // 49: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
-	40, // 50: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
-	40, // 51: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
-	40, // 52: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
-	43, // 53: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
-	43, // 54: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
-	46, // 55: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
-	48, // 56: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
-	49, // 57: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
-	50, // 58: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
-	51, // 59: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
-	52, // 60: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
-	43, // 61: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
-	43, // 62: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
-	43, // 63: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
-	54, // 64: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
-	55, // 65: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
-	56, // 66: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
-	63, // 67: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
-	58, // 68: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
-	59, // 69: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
-	1,  // 70: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
-	62, // 71: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
-	61, // 72: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
-	60, // 73: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
-	2,  // 74: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
-	3,  // 75: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
-	66, // 76: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
-	67, // 77: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
-	68, // 78: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
-	69, // 79: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
-	70, // 80: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
-	71, // 81: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
-	72, // 82: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
-	73, // 83: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
-	74, // 84: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
-	75, // 85: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
-	76, // 86: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
-	77, // 87: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
-	77, // 88: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
-	77, // 89: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
-	78, // 90: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
-	64, // 91: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
-	65, // 92: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
-	63, // 93: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
-	13, // 94: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
-	95, // [95:95] is the sub-list for method output_type
-	95, // [95:95] is the sub-list for method input_type
-	95, // [95:95] is the sub-list for extension type_name
-	95, // [95:95] is the sub-list for extension extendee
-	0,  // [0:95] is the sub-list for field type_name
+	9,   // 0: fairlead.link.v1.SessionUp.hello:type_name -> fairlead.link.v1.Hello
+	17,  // 1: fairlead.link.v1.SessionUp.accounts:type_name -> fairlead.link.v1.Accounts
+	18,  // 2: fairlead.link.v1.SessionUp.facts:type_name -> fairlead.link.v1.Facts
+	21,  // 3: fairlead.link.v1.SessionUp.heartbeat:type_name -> fairlead.link.v1.Heartbeat
+	26,  // 4: fairlead.link.v1.SessionUp.goodbye:type_name -> fairlead.link.v1.Goodbye
+	8,   // 5: fairlead.link.v1.SessionUp.proof:type_name -> fairlead.link.v1.Proof
+	20,  // 6: fairlead.link.v1.SessionUp.compared:type_name -> fairlead.link.v1.Compared
+	22,  // 7: fairlead.link.v1.SessionUp.metrics:type_name -> fairlead.link.v1.Metrics
+	32,  // 8: fairlead.link.v1.SessionUp.assigned:type_name -> fairlead.link.v1.Assigned
+	37,  // 9: fairlead.link.v1.SessionUp.relisted:type_name -> fairlead.link.v1.Relisted
+	23,  // 10: fairlead.link.v1.SessionUp.problem_report:type_name -> fairlead.link.v1.ProblemReport
+	27,  // 11: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
+	28,  // 12: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
+	34,  // 13: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
+	38,  // 14: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
+	21,  // 15: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
+	39,  // 16: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
+	40,  // 17: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
+	7,   // 18: fairlead.link.v1.SessionDown.challenge:type_name -> fairlead.link.v1.Challenge
+	35,  // 19: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
+	31,  // 20: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
+	33,  // 21: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
+	36,  // 22: fairlead.link.v1.SessionDown.relist:type_name -> fairlead.link.v1.Relist
+	25,  // 23: fairlead.link.v1.SessionDown.served_elsewhere:type_name -> fairlead.link.v1.ServedElsewhere
+	10,  // 24: fairlead.link.v1.Hello.agent:type_name -> fairlead.link.v1.Agent
+	12,  // 25: fairlead.link.v1.Hello.accounts:type_name -> fairlead.link.v1.Account
+	11,  // 26: fairlead.link.v1.Hello.resumes:type_name -> fairlead.link.v1.Resume
+	15,  // 27: fairlead.link.v1.Account.custom_resources:type_name -> fairlead.link.v1.CustomResource
+	83,  // 28: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
+	16,  // 29: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	13,  // 30: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
+	84,  // 31: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
+	12,  // 32: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
+	15,  // 33: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
+	19,  // 34: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
+	47,  // 35: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
+	47,  // 36: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
+	10,  // 37: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
+	24,  // 38: fairlead.link.v1.ProblemReport.problems:type_name -> fairlead.link.v1.Problem
+	0,   // 39: fairlead.link.v1.Problem.type:type_name -> fairlead.link.v1.Problem.Type
+	85,  // 40: fairlead.link.v1.ServedElsewhere.accounts:type_name -> fairlead.link.v1.ServedElsewhere.AccountsEntry
+	30,  // 41: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
+	29,  // 42: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
+	16,  // 43: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	47,  // 44: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
+	19,  // 45: fairlead.link.v1.Relisted.failures:type_name -> fairlead.link.v1.ListFailure
+	1,   // 46: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
+	42,  // 47: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
+	48,  // 48: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
+	49,  // 49: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
+	43,  // 50: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
+	45,  // 51: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
+	44,  // 52: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
+	46,  // 53: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
+	46,  // 54: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
+	44,  // 55: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
+	44,  // 56: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
+	44,  // 57: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
+	47,  // 58: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
+	47,  // 59: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
+	50,  // 60: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
+	52,  // 61: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
+	53,  // 62: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
+	54,  // 63: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
+	55,  // 64: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
+	56,  // 65: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
+	47,  // 66: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
+	47,  // 67: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
+	47,  // 68: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
+	58,  // 69: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
+	59,  // 70: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
+	60,  // 71: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
+	67,  // 72: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
+	62,  // 73: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
+	63,  // 74: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
+	2,   // 75: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
+	66,  // 76: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
+	65,  // 77: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
+	64,  // 78: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
+	3,   // 79: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
+	4,   // 80: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
+	70,  // 81: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
+	71,  // 82: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
+	72,  // 83: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
+	73,  // 84: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
+	74,  // 85: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
+	75,  // 86: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
+	76,  // 87: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
+	77,  // 88: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
+	78,  // 89: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
+	79,  // 90: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
+	80,  // 91: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
+	81,  // 92: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
+	81,  // 93: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
+	81,  // 94: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
+	82,  // 95: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
+	68,  // 96: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
+	69,  // 97: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
+	67,  // 98: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
+	14,  // 99: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
+	100, // [100:100] is the sub-list for method output_type
+	100, // [100:100] is the sub-list for method input_type
+	100, // [100:100] is the sub-list for extension type_name
+	100, // [100:100] is the sub-list for extension extendee
+	0,   // [0:100] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_link_v1_link_proto_init() }
@@ -7619,6 +7919,7 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*SessionUp_Metrics)(nil),
 		(*SessionUp_Assigned)(nil),
 		(*SessionUp_Relisted)(nil),
+		(*SessionUp_ProblemReport)(nil),
 	}
 	file_fairlead_link_v1_link_proto_msgTypes[1].OneofWrappers = []any{
 		(*SessionDown_Welcome)(nil),
@@ -7633,37 +7934,38 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*SessionDown_Assign)(nil),
 		(*SessionDown_Withdraw)(nil),
 		(*SessionDown_Relist)(nil),
+		(*SessionDown_ServedElsewhere)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[33].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[36].OneofWrappers = []any{
 		(*InventoryUp_Batch)(nil),
 		(*InventoryUp_Digest)(nil),
 		(*InventoryUp_Page)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[35].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[38].OneofWrappers = []any{
 		(*Change_PutRow)(nil),
 		(*Change_DeleteRow)(nil),
 		(*Change_PutLink)(nil),
 		(*Change_DeleteLink)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[43].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[46].OneofWrappers = []any{
 		(*InventoryDown_Ack)(nil),
 		(*InventoryDown_Credit)(nil),
 		(*InventoryDown_Verdict)(nil),
 		(*InventoryDown_Want)(nil),
 		(*InventoryDown_Rejected)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[49].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[52].OneofWrappers = []any{
 		(*OperationDown_Start)(nil),
 		(*OperationDown_Cancel)(nil),
 		(*OperationDown_Received)(nil),
 		(*OperationDown_OutputCredit)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[53].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[56].OneofWrappers = []any{
 		(*OperationUp_Output)(nil),
 		(*OperationUp_Outcome)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[55].OneofWrappers = []any{}
-	file_fairlead_link_v1_link_proto_msgTypes[59].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[58].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[62].OneofWrappers = []any{
 		(*Operation_Get)(nil),
 		(*Operation_List)(nil),
 		(*Operation_Apply)(nil),
@@ -7681,15 +7983,15 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*Operation_Top)(nil),
 		(*Operation_Rehearsal)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[68].OneofWrappers = []any{}
-	file_fairlead_link_v1_link_proto_msgTypes[69].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[71].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[72].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_link_v1_link_proto_rawDesc), len(file_fairlead_link_v1_link_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   77,
+			NumEnums:      5,
+			NumMessages:   81,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
