@@ -17,6 +17,7 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 		RemoteAuth:    b.pluginRemoteAuth(),
 		Accounts:      b.groups.Directory,
 		TaskLeases:    b.groups.Supervisor.TaskLeases,
+		RoleSyncs:     b.store,
 		Polling:       b.pluginPolling(),
 		CacheProber:   b.cacheProber,
 		Runner:        b.groupRunner(),

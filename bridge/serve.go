@@ -69,6 +69,7 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 			ListBridges:       b.store.Bridges,
 			Accounts:          catalog.RegistryWithGroups{Registry: b.accountRegistry, Groups: b.groups},
 			MayReplaceBuiltIn: b.accountRegistry.BuiltIn().MayReplace,
+			Delegations:       b.store,
 			OutdatedPlugins:   b.pluginServer.OutdatedPlugins(),
 			Log:               b.log,
 		})

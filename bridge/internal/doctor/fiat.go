@@ -3,10 +3,12 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/fiat"
 	"github.com/fairlead/fairlead/bridge/internal/profile"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
 // usesFiat reports whether Clouddriver uses Fiat, according to its plugin or else its profiles.
@@ -33,7 +35,7 @@ func fiatSkipReason(env *checkInput) string {
 	return ""
 }
 
-// checkFiat warns if the bridge cannot trigger role syncs in Fiat.
+// checkFiat warns if neither the bridge nor its plugin can trigger role syncs in Fiat.
 func checkFiat(ctx context.Context, env *checkInput) []Finding {
 	const effect = "users are denied access to a new account for up to 10 minutes"
 	if env.Config.Fiat.URL == "" {
@@ -42,10 +44,29 @@ func checkFiat(ctx context.Context, env *checkInput) []Finding {
 			"set the bridge's fiat.url (FAIRLEAD_FIAT_URL) to "+
 				cmp.Or(env.mergedProfile().get("services.fiat.baseUrl"), "http://spin-fiat:7003"))
 	}
-	if err := fiat.Probe(ctx, env.Config.Fiat.URL); err != nil {
-		return warningFinding(reasoncode.Unreachable, "Fiat is unavailable at fiat.url, so "+effect+": "+err.Error(),
-			"check that Fiat is running, and that the bridge's fiat.url (FAIRLEAD_FIAT_URL) equals Clouddriver's "+
-				"services.fiat.baseUrl")
+	var plugin *clouddriverv1.SelfCheck
+	if env.Plugin != nil {
+		plugin = env.Plugin.SelfCheck
 	}
-	return nil
+	hasPluginResult := plugin != nil && plugin.FiatError != nil
+	if hasPluginResult && plugin.GetFiatError() == "" { // The plugin sends the syncs that the bridge cannot.
+		return nil
+	}
+	err := fiat.Probe(ctx, env.Config.Fiat.URL)
+	if err == nil {
+		return nil
+	}
+	fix := "check that Fiat is running, and that the bridge's fiat.url (FAIRLEAD_FIAT_URL) equals Clouddriver's " +
+		"services.fiat.baseUrl"
+	switch isTLS := strings.HasPrefix(env.Config.Fiat.URL, "https:"); {
+	case hasPluginResult:
+		fix = "check that Fiat is running, and that Clouddriver can reach it at services.fiat.baseUrl"
+	case isTLS && (plugin == nil || plugin.GetProcess() != ""):
+		return []Finding{{Level: Skipped, Text: "no plugin has reported to this bridge whether it can reach Fiat, " +
+			"and only Clouddriver has the certificates for mutual TLS: " + err.Error()}}
+	case isTLS:
+		fix = "if Fiat uses mutual TLS or a private CA, upgrade the plugin, which then calls Fiat with Clouddriver's " +
+			"certificates; otherwise, " + fix
+	}
+	return warningFinding(reasoncode.Unreachable, "Fiat is unavailable at fiat.url, so "+effect+": "+err.Error(), fix)
 }

@@ -51,3 +51,26 @@ func TestFiat_ContactsFiat(t *testing.T) {
 		}
 	}
 }
+
+func TestFiat_ReliesOnPluginForMutualTLS(t *testing.T) {
+	fake := httptest.NewTLSServer(nil)
+	defer fake.Close()
+	for name, c := range map[string]struct {
+		plugin *clouddriverv1.SelfCheck
+		level  Level
+		fix    string
+	}{
+		"plugin reaches Fiat": {&clouddriverv1.SelfCheck{Process: "p", FiatError: new("")}, OK, ""},
+		"plugin fails":        {&clouddriverv1.SelfCheck{Process: "p", FiatError: new("503")}, Warning, "can reach"},
+		"plugin is starting":  {&clouddriverv1.SelfCheck{Process: "p"}, Skipped, ""},
+		"older plugin":        {&clouddriverv1.SelfCheck{}, Warning, "upgrade the plugin"},
+		"no plugin":           {nil, Skipped, ""},
+	} {
+		all := Run(t.Context(), &Target{Config: &config.Config{Fiat: config.Fiat{URL: fake.URL}},
+			Plugin: &PluginStatus{SelfCheck: c.plugin}})
+		f := all[slices.IndexFunc(all, func(f Finding) bool { return f.Check == "clouddriver-fiat" })]
+		if f.Level != c.level || !strings.Contains(f.Fix, c.fix) {
+			t.Errorf("%s: got %+v, want %s with %q", name, f, c.level, c.fix)
+		}
+	}
+}

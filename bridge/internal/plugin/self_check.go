@@ -41,6 +41,9 @@ func (t *selfCheckTracker) record(reported *clouddriverv1.SelfCheck, now time.Ti
 	if reported.OrcaError != nil {
 		result.OrcaError = new(truncate.Bytes(reported.GetOrcaError(), maxSelfCheckTextBytes))
 	}
+	if reported.FiatError != nil {
+		result.FiatError = new(truncate.Bytes(reported.GetFiatError(), maxSelfCheckTextBytes))
+	}
 	for _, warning := range reported.GetWarnings()[:min(len(reported.GetWarnings()), maxSelfCheckWarnings)] {
 		result.Warnings = append(result.Warnings, truncate.Bytes(warning, maxSelfCheckTextBytes))
 	}

@@ -63,6 +63,7 @@ type Options struct {
 	Groups        GroupRunner
 	HealthChecker HealthChecker
 	TaskLeases    TaskLeases
+	RoleSyncs     RoleSyncs
 	DeckViews     DeckViews
 	// IsGroup reports whether an account is a group.
 	IsGroup func(account string) bool
@@ -106,6 +107,7 @@ type Server struct {
 	callTracker      *CallTracker
 	headerUsage      headerUsageTracker
 	selfCheck        selfCheckTracker
+	problems         problemTracker
 	operationSlots   chan struct{} // semaphore with one slot for each operation
 	pollAdmissions   chan struct{} // semaphore with one slot for each waiting or running poll
 	pollSlots        chan struct{} // semaphore with one slot for each running poll
@@ -239,6 +241,7 @@ func (s *Server) GetStatus(_ context.Context, request *connect.Request[clouddriv
 	*connect.Response[clouddriverv1.GetStatusResponse], error) {
 	s.headerUsage.record(request.Header(), time.Now())
 	s.selfCheck.record(request.Msg.GetSelfCheck(), time.Now())
+	s.problems.record(request.Msg.GetSelfCheck(), time.Now())
 	var probe *clouddriverv1.CacheProbe
 	if s.opts.CacheProber != nil {
 		probe = s.opts.CacheProber.Exchange(request.Msg.GetCacheProbeResult())

@@ -54,7 +54,9 @@ type Options struct {
 	// OutdatedPlugins receives a value when a plugin with an outdated account list connects to this bridge. Fiat may
 	// have read that list.
 	OutdatedPlugins <-chan struct{}
-	Log             *slog.Logger
+	// Delegations, if set, passes a sync to a plugin when the bridge cannot read from Fiat at URL.
+	Delegations Delegations
+	Log         *slog.Logger
 }
 
 // Syncer triggers a role sync in Fiat when accounts or their permissions change.
@@ -131,7 +133,7 @@ func (s *Syncer) syncIfResponsible(ctx context.Context) {
 		return
 	}
 	start := time.Now()
-	err = s.requestSync(ctx)
+	err = s.runSync(ctx)
 	end := time.Now()
 	if isHostNotFound(err) {
 		s.recordHostNotFound(end)
@@ -143,7 +145,7 @@ func (s *Syncer) syncIfResponsible(ctx context.Context) {
 		s.schedule.recordSuccess(start, end)
 		s.failing = false
 		s.opts.Log.Info("synced Fiat roles after account changes", "fiat", s.opts.URL, "duration", end.Sub(start))
-	case isDialError(err):
+	case isDialError(err) || errors.Is(err, errNotClaimed):
 		s.schedule.recordUnreachable(end)
 		s.logFailure(ctx, err)
 	default:

@@ -3,7 +3,7 @@ package job
 import "time"
 
 // minProgressInterval is the minimum time between two ordinary lines. maxProgressInterval is the time after which an
-// unchanged line is repeated, because Orca can restart a task that logs nothing for five minutes.
+// unchanged line is repeated, to show that the task is still running.
 const minProgressInterval, maxProgressInterval = 5 * time.Second, time.Minute
 
 // Progress limits the lines that a rollout or a rollback writes to its task log. The zero value discards all lines.

@@ -69,6 +69,12 @@ const (
 	// ClouddriverServiceReportStageProcedure is the fully-qualified name of the ClouddriverService's
 	// ReportStage RPC.
 	ClouddriverServiceReportStageProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ReportStage"
+	// ClouddriverServiceClaimRoleSyncProcedure is the fully-qualified name of the ClouddriverService's
+	// ClaimRoleSync RPC.
+	ClouddriverServiceClaimRoleSyncProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ClaimRoleSync"
+	// ClouddriverServiceReportRoleSyncProcedure is the fully-qualified name of the ClouddriverService's
+	// ReportRoleSync RPC.
+	ClouddriverServiceReportRoleSyncProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ReportRoleSync"
 	// ClouddriverServiceGetDeckViewProcedure is the fully-qualified name of the ClouddriverService's
 	// GetDeckView RPC.
 	ClouddriverServiceGetDeckViewProcedure = "/fairlead.clouddriver.v1.ClouddriverService/GetDeckView"
@@ -124,6 +130,11 @@ type ClouddriverServiceClient interface {
 	ListOverdueStages(context.Context, *connect.Request[v1.ListOverdueStagesRequest]) (*connect.Response[v1.ListOverdueStagesResponse], error)
 	// ReportStage reports the status of a rollout's stage. The bridge continues, pauses or stops the rollout.
 	ReportStage(context.Context, *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error)
+	// ClaimRoleSync returns a role sync that a bridge cannot send to Fiat itself. The plugin calls it every 2 s while
+	// Clouddriver uses Fiat. Only one caller gets each sync.
+	ClaimRoleSync(context.Context, *connect.Request[v1.ClaimRoleSyncRequest]) (*connect.Response[v1.ClaimRoleSyncResponse], error)
+	// ReportRoleSync reports the state of a claimed sync to any bridge, every 2 s until the sync has ended.
+	ReportRoleSync(context.Context, *connect.Request[v1.ReportRoleSyncRequest]) (*connect.Response[v1.ReportRoleSyncResponse], error)
 	// GetDeckView returns data for the Deck plugin. It contacts no cluster.
 	GetDeckView(context.Context, *connect.Request[v1.GetDeckViewRequest]) (*connect.Response[v1.GetDeckViewResponse], error)
 	// WatchAccounts streams the full account list, immediately and after every change. It sends a message at least every
@@ -213,6 +224,18 @@ func NewClouddriverServiceClient(httpClient connect.HTTPClient, baseURL string, 
 			connect.WithSchema(clouddriverServiceMethods.ByName("ReportStage")),
 			connect.WithClientOptions(opts...),
 		),
+		claimRoleSync: connect.NewClient[v1.ClaimRoleSyncRequest, v1.ClaimRoleSyncResponse](
+			httpClient,
+			baseURL+ClouddriverServiceClaimRoleSyncProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("ClaimRoleSync")),
+			connect.WithClientOptions(opts...),
+		),
+		reportRoleSync: connect.NewClient[v1.ReportRoleSyncRequest, v1.ReportRoleSyncResponse](
+			httpClient,
+			baseURL+ClouddriverServiceReportRoleSyncProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("ReportRoleSync")),
+			connect.WithClientOptions(opts...),
+		),
 		getDeckView: connect.NewClient[v1.GetDeckViewRequest, v1.GetDeckViewResponse](
 			httpClient,
 			baseURL+ClouddriverServiceGetDeckViewProcedure,
@@ -275,6 +298,8 @@ type clouddriverServiceClient struct {
 	reportTaskPolls       *connect.Client[v1.ReportTaskPollsRequest, v1.ReportTaskPollsResponse]
 	listOverdueStages     *connect.Client[v1.ListOverdueStagesRequest, v1.ListOverdueStagesResponse]
 	reportStage           *connect.Client[v1.ReportStageRequest, v1.ReportStageResponse]
+	claimRoleSync         *connect.Client[v1.ClaimRoleSyncRequest, v1.ClaimRoleSyncResponse]
+	reportRoleSync        *connect.Client[v1.ReportRoleSyncRequest, v1.ReportRoleSyncResponse]
 	getDeckView           *connect.Client[v1.GetDeckViewRequest, v1.GetDeckViewResponse]
 	watchAccounts         *connect.Client[v1.WatchAccountsRequest, v1.WatchAccountsResponse]
 	holdNewAccounts       *connect.Client[v1.HoldNewAccountsRequest, v1.HoldNewAccountsResponse]
@@ -328,6 +353,16 @@ func (c *clouddriverServiceClient) ListOverdueStages(ctx context.Context, req *c
 // ReportStage calls fairlead.clouddriver.v1.ClouddriverService.ReportStage.
 func (c *clouddriverServiceClient) ReportStage(ctx context.Context, req *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error) {
 	return c.reportStage.CallUnary(ctx, req)
+}
+
+// ClaimRoleSync calls fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync.
+func (c *clouddriverServiceClient) ClaimRoleSync(ctx context.Context, req *connect.Request[v1.ClaimRoleSyncRequest]) (*connect.Response[v1.ClaimRoleSyncResponse], error) {
+	return c.claimRoleSync.CallUnary(ctx, req)
+}
+
+// ReportRoleSync calls fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync.
+func (c *clouddriverServiceClient) ReportRoleSync(ctx context.Context, req *connect.Request[v1.ReportRoleSyncRequest]) (*connect.Response[v1.ReportRoleSyncResponse], error) {
+	return c.reportRoleSync.CallUnary(ctx, req)
 }
 
 // GetDeckView calls fairlead.clouddriver.v1.ClouddriverService.GetDeckView.
@@ -400,6 +435,11 @@ type ClouddriverServiceHandler interface {
 	ListOverdueStages(context.Context, *connect.Request[v1.ListOverdueStagesRequest]) (*connect.Response[v1.ListOverdueStagesResponse], error)
 	// ReportStage reports the status of a rollout's stage. The bridge continues, pauses or stops the rollout.
 	ReportStage(context.Context, *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error)
+	// ClaimRoleSync returns a role sync that a bridge cannot send to Fiat itself. The plugin calls it every 2 s while
+	// Clouddriver uses Fiat. Only one caller gets each sync.
+	ClaimRoleSync(context.Context, *connect.Request[v1.ClaimRoleSyncRequest]) (*connect.Response[v1.ClaimRoleSyncResponse], error)
+	// ReportRoleSync reports the state of a claimed sync to any bridge, every 2 s until the sync has ended.
+	ReportRoleSync(context.Context, *connect.Request[v1.ReportRoleSyncRequest]) (*connect.Response[v1.ReportRoleSyncResponse], error)
 	// GetDeckView returns data for the Deck plugin. It contacts no cluster.
 	GetDeckView(context.Context, *connect.Request[v1.GetDeckViewRequest]) (*connect.Response[v1.GetDeckViewResponse], error)
 	// WatchAccounts streams the full account list, immediately and after every change. It sends a message at least every
@@ -485,6 +525,18 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 		connect.WithSchema(clouddriverServiceMethods.ByName("ReportStage")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clouddriverServiceClaimRoleSyncHandler := connect.NewUnaryHandler(
+		ClouddriverServiceClaimRoleSyncProcedure,
+		svc.ClaimRoleSync,
+		connect.WithSchema(clouddriverServiceMethods.ByName("ClaimRoleSync")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clouddriverServiceReportRoleSyncHandler := connect.NewUnaryHandler(
+		ClouddriverServiceReportRoleSyncProcedure,
+		svc.ReportRoleSync,
+		connect.WithSchema(clouddriverServiceMethods.ByName("ReportRoleSync")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clouddriverServiceGetDeckViewHandler := connect.NewUnaryHandler(
 		ClouddriverServiceGetDeckViewProcedure,
 		svc.GetDeckView,
@@ -553,6 +605,10 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 			clouddriverServiceListOverdueStagesHandler.ServeHTTP(w, r)
 		case ClouddriverServiceReportStageProcedure:
 			clouddriverServiceReportStageHandler.ServeHTTP(w, r)
+		case ClouddriverServiceClaimRoleSyncProcedure:
+			clouddriverServiceClaimRoleSyncHandler.ServeHTTP(w, r)
+		case ClouddriverServiceReportRoleSyncProcedure:
+			clouddriverServiceReportRoleSyncHandler.ServeHTTP(w, r)
 		case ClouddriverServiceGetDeckViewProcedure:
 			clouddriverServiceGetDeckViewHandler.ServeHTTP(w, r)
 		case ClouddriverServiceWatchAccountsProcedure:
@@ -612,6 +668,14 @@ func (UnimplementedClouddriverServiceHandler) ListOverdueStages(context.Context,
 
 func (UnimplementedClouddriverServiceHandler) ReportStage(context.Context, *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ReportStage is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) ClaimRoleSync(context.Context, *connect.Request[v1.ClaimRoleSyncRequest]) (*connect.Response[v1.ClaimRoleSyncResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) ReportRoleSync(context.Context, *connect.Request[v1.ReportRoleSyncRequest]) (*connect.Response[v1.ReportRoleSyncResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync is not implemented"))
 }
 
 func (UnimplementedClouddriverServiceHandler) GetDeckView(context.Context, *connect.Request[v1.GetDeckViewRequest]) (*connect.Response[v1.GetDeckViewResponse], error) {

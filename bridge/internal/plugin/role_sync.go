@@ -1,0 +1,40 @@
+package plugin
+
+import (
+	"context"
+	"time"
+
+	"connectrpc.com/connect"
+
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+)
+
+const roleSyncQueryTimeout = 5 * time.Second
+
+// RoleSyncs stores the Fiat role syncs that bridges delegate to plugins. It is implemented by store.Store.
+type RoleSyncs interface {
+	ClaimRoleSync(ctx context.Context) (id string, err error)
+	UpdateRoleSync(ctx context.Context, id string, isFinished bool, problem string) error
+}
+
+// ClaimRoleSync gives the plugin a pending role sync of any bridge.
+func (s *Server) ClaimRoleSync(ctx context.Context, _ *connect.Request[clouddriverv1.ClaimRoleSyncRequest],
+) (*connect.Response[clouddriverv1.ClaimRoleSyncResponse], error) {
+	ctx, cancel := context.WithTimeout(ctx, roleSyncQueryTimeout)
+	defer cancel()
+	id, err := s.opts.RoleSyncs.ClaimRoleSync(ctx)
+	return responseOrUnavailable(&clouddriverv1.ClaimRoleSyncResponse{Id: id}, err)
+}
+
+// ReportRoleSync stores the state of a claimed role sync.
+func (s *Server) ReportRoleSync(ctx context.Context, request *connect.Request[clouddriverv1.ReportRoleSyncRequest],
+) (*connect.Response[clouddriverv1.ReportRoleSyncResponse], error) {
+	m := request.Msg
+	if err := validateIDs("id", maxTaskIDLength, m.GetId()); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, roleSyncQueryTimeout)
+	defer cancel()
+	return responseOrUnavailable(&clouddriverv1.ReportRoleSyncResponse{},
+		s.opts.RoleSyncs.UpdateRoleSync(ctx, m.GetId(), m.GetFinished(), m.GetError()))
+}
