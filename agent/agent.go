@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/server"
 	"github.com/fairlead/fairlead/agent/internal/session"
 	"github.com/fairlead/fairlead/internal/container"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // ErrConnectsAnew is returned by Agent.Run when the settings for the bridge connection have changed and the agent is
@@ -73,6 +74,7 @@ func New(cfg *config.Config, o Options) (*Agent, error) {
 	sessionCfg.AssignmentHandler = f
 	var r *fleet.Reloader
 	sessionCfg.Trust.ReloadedCAPin = func() string { return r.CAPin() }
+	sessionCfg.ListProblems = func() []*linkv1.Problem { return r.Problems() }
 	s, err := session.New(sessionCfg, served)
 	if err != nil {
 		return nil, err

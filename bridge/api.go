@@ -107,6 +107,8 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		DynamicAccounts:     b.dynamicAccounts,
 		Rejections:          b.rejections,
 		TeamTokenPatterns:   b.trustManager.Tokens().TeamTokenPatterns,
+		ExplainDisconnect:   b.trustManager.Tokens().ExplainDisconnect,
+		IsBuiltIn:           b.accountRegistry.BuiltIn().IsReported,
 		KindSyncStatus:      b.sessionService.KindStatus,
 		QueryPeerKindStatus: b.peerClient.Kinds,
 		Repairs:             b.restoreDetector.Repairs,

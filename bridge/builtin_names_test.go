@@ -119,6 +119,19 @@ func TestBuiltInNames_ReportSurvivesRestart(t *testing.T) {
 	}
 }
 
+func TestBuiltInNames_RejectedClaimIsNotDisconnected(t *testing.T) {
+	t.Parallel()
+	b := startWithBuiltIn(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN), opsAccount("prod"))
+	b.ConnectAgentWithToken(b.Token("prod"), bridgetest.NewHello("claimant", "prod"))
+	b.WaitFor("the rejection is listed", func() bool {
+		_, text := b.Get("http://" + b.Config.Metrics.Address + "/metrics")
+		return strings.Contains(text, `account="prod",why="refused"`)
+	})
+	for _, want := range []string{`"degraded"`, "The built-in account is not affected"} {
+		expectAdminResponse(t, b, "GetAccount", `{"name":"prod"}`, http.StatusOK, want)
+	}
+}
+
 func TestBuiltInNames_CachedRowsProtectUnreportedAccount(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)

@@ -201,9 +201,13 @@ const (
 
 // SetConfigProblem records why the account's new configuration or credentials cannot be used. The account keeps running
 // with its previous settings. An empty text clears the problem.
-func (c *Cluster) SetConfigProblem(text string) {
-	if text != "" {
+func (c *Cluster) SetConfigProblem(code reasoncode.Code, text string) {
+	switch {
+	case text == "":
+	case code != reasoncode.InvalidConfiguration:
+		text = "the account keeps its previous credentials because they cannot be reloaded: " + text
+	default:
 		text = "the account keeps its previous settings because the new configuration cannot be used: " + text
 	}
-	c.infoCollector.setProblem(configProblemKey, accountProblem{reasoncode.InvalidConfiguration, text})
+	c.infoCollector.setProblem(configProblemKey, accountProblem{code, text})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/credentials"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
@@ -180,14 +181,14 @@ func (f *fixture) sendRequest() {
 func TestSetConfigProblem_ReportsToBridge(t *testing.T) {
 	f, _, _ := newFakeKubeFixture(t)
 	f.run()
-	f.cluster.SetConfigProblem("kubeconfigFile /k: not a valid kubeconfig: line 8")
+	f.cluster.SetConfigProblem(reasoncode.InvalidConfiguration, "kubeconfigFile /k: not a valid kubeconfig: line 8")
 	f.eventually("the problem is reported", func() bool {
 		return strings.Contains(f.reportedProblem(), "the account keeps its previous settings because the new configuration cannot be used: kubeconfigFile /k")
 	})
 	if s := f.cluster.Status(); s.Problem != "" {
 		t.Errorf("Status().Problem = %q, want no problem", s.Problem)
 	}
-	f.cluster.SetConfigProblem("")
+	f.cluster.SetConfigProblem("", "")
 	f.eventually("the problem is cleared", func() bool { return f.reportedProblem() == "" })
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
@@ -82,16 +83,40 @@ func (a *ClusterAccess) ExpiryProblem(now time.Time) string {
 	if expiry := jwtExpiry(token); !expiry.IsZero() && expiry.Before(now) {
 		return "the token expired at " + expiry.UTC().Format(time.RFC3339)
 	}
-	certificate, err := readDataOrFile("client-certificate", a.RESTConfig.CertData, a.RESTConfig.CertFile)
-	if err != nil {
-		return ""
-	}
-	if block, _ := pem.Decode(certificate); block != nil {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil && c.NotAfter.Before(now) {
-			return "the client certificate expired at " + c.NotAfter.UTC().Format(time.RFC3339)
-		}
+	if expiry := clientCertificateValidity(a.RESTConfig).NotAfter; !expiry.IsZero() && expiry.Before(now) {
+		return "the client certificate expired at " + expiry.UTC().Format(time.RFC3339)
 	}
 	return ""
+}
+
+// expiryWarningPeriod is how long before its expiry a long-lived certificate is reported.
+const expiryWarningPeriod = 14 * 24 * time.Hour
+
+// Validity is the validity period of a certificate.
+type Validity struct{ NotBefore, NotAfter time.Time }
+
+// CheckExpiry returns an error with a reason code if the certificate has expired or expires soon. Issuers usually renew
+// when a third of the lifetime is left, so a short-lived certificate is reported only in its last quarter.
+func (v Validity) CheckExpiry(now time.Time) error {
+	if v.NotAfter.IsZero() || v.NotAfter.Sub(now) > min(expiryWarningPeriod, v.NotAfter.Sub(v.NotBefore)/4) {
+		return nil
+	}
+	code, verb := reasoncode.Expiring, "expires"
+	if now.After(v.NotAfter) {
+		code, verb = reasoncode.Expired, "expired"
+	}
+	return code.Wrap(fmt.Errorf("the client certificate %s at %s", verb, v.NotAfter.UTC().Format(time.RFC3339)))
+}
+
+// clientCertificateValidity returns the zero value if c has no readable client certificate.
+func clientCertificateValidity(c *rest.Config) Validity {
+	content, _ := readDataOrFile("client-certificate", c.CertData, c.CertFile)
+	for block, remaining := pem.Decode(content); block != nil; block, remaining = pem.Decode(remaining) {
+		if leaf, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return Validity{NotBefore: leaf.NotBefore, NotAfter: leaf.NotAfter}
+		}
+	}
+	return Validity{}
 }
 
 // jwtExpiry returns the expiry of a JSON Web Token, or the zero time if the token has none.

@@ -36,6 +36,8 @@ type ClusterAccess struct {
 	RejectionHint string
 	// Warnings describe the parts of the kubeconfig that the agent ignores.
 	Warnings []string
+	// CertificateValidity is the validity period of the client certificate, or zero if there is none.
+	CertificateValidity Validity
 }
 
 // Policy controls which exec plugins a kubeconfig may run, and provides the built-in replacements for cloud plugins.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/secrets"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
@@ -60,6 +61,8 @@ type Refresher struct {
 	mu        sync.Mutex
 	current   *ClusterAccess
 	lastError string
+	// lastCode is the reason code of lastError, if it has one.
+	lastCode reasoncode.Code
 }
 
 // ErrNotLoaded indicates that the credentials have not been read yet.
@@ -140,7 +143,7 @@ func (r *Refresher) recordResult(access *ClusterAccess, err error) bool {
 		if r.lastError != err.Error() {
 			r.log.Error("cannot load credentials", "error", err.Error(), "last_good", r.current != nil)
 		}
-		r.lastError = err.Error()
+		r.lastError, r.lastCode = err.Error(), reasoncode.FromError(err)
 		return false
 	}
 	if access == nil {
@@ -149,7 +152,7 @@ func (r *Refresher) recordResult(access *ClusterAccess, err error) bool {
 	if r.lastError != "" && r.current != nil {
 		r.log.Info("credentials loaded after an earlier failure")
 	}
-	r.lastError = ""
+	r.lastError, r.lastCode = "", ""
 	if r.current != nil && r.current.Digest == access.Digest {
 		return false
 	}
@@ -190,6 +193,13 @@ func (r *Refresher) Current() (*ClusterAccess, string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.current, r.lastError
+}
+
+// ProblemCode returns the reason code of the error message from Current, or "" if it has none.
+func (r *Refresher) ProblemCode() reasoncode.Code {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.lastCode
 }
 
 // Load reads the credentials once.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/secrets"
 	kubeconfigs "github.com/fairlead/fairlead/internal/kubeconfig"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // Location specifies where an account's credentials come from. Exactly one of InCluster, KubeconfigFile,
@@ -110,9 +111,13 @@ func (s *sourceReader) read(ctx context.Context) (*ClusterAccess, error) {
 		fingerprint = "inline"
 	}
 	s.watchedFiles, s.lastFingerprint = files, fingerprint
+	if s.location.KubeconfigSecret != nil && reasoncode.FromError(err) != "" {
+		return nil, fmt.Errorf("kubeconfig from %w", err) // The secret reader's errors start with the reference.
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.location, err)
 	}
+	access.CertificateValidity = clientCertificateValidity(access.RESTConfig)
 	access.RejectionHint = s.location.rejectionHint()
 	return access, nil
 }

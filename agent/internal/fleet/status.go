@@ -62,7 +62,7 @@ func (f *Fleet) describeProblems(m *managedAccount) string {
 func (f *Fleet) publishProblems(m *managedAccount) {
 	// Skip ErrNotLoaded, which only means that the credentials are about to be read.
 	if _, p := m.credentialRefresher.Current(); m.cluster != nil && p != credentials.ErrNotLoaded.Error() {
-		m.cluster.SetConfigProblem(f.describeProblems(m))
+		m.cluster.SetConfigProblem(f.problemCode(m), f.describeProblems(m))
 	}
 }
 

@@ -28,6 +28,7 @@ type Credential struct {
 	mu        sync.Mutex
 	key       crypto.Signer
 	certChain [][]byte
+	issuedAt  time.Time
 	renewAt   time.Time
 	expiresAt time.Time
 	loaded    bool
@@ -78,6 +79,13 @@ func (c *Credential) RenewAt() time.Time {
 		return time.Time{}
 	}
 	return c.renewAt
+}
+
+// Validity returns when the last certificate was issued and when it expires, or zero times if there was none.
+func (c *Credential) Validity() (issuedAt, expiresAt time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.issuedAt, c.expiresAt
 }
 
 // CreateCSR returns a certificate signing request and the previous certificate, which may be expired or nil. If the
@@ -135,6 +143,7 @@ func (c *Credential) loadOrCreateKey(ctx context.Context) error {
 	if stored, err := certfile.Parse(pemData, pemData, nil); err == nil {
 		// The validity period comes from the bridge's clock but is compared with the local clock. A wrong local clock
 		// only causes an early renewal.
+		c.issuedAt = stored.Leaf.NotBefore
 		lifetime := stored.Leaf.NotAfter.Sub(stored.Leaf.NotBefore)
 		c.certChain, c.expiresAt, c.renewAt = stored.Certificate, stored.Leaf.NotAfter,
 			stored.Leaf.NotAfter.Add(-lifetime/3)
@@ -197,21 +206,33 @@ func (c *Credential) SetCertificate(ctx context.Context, now time.Time, token st
 	if !comparable || !public.Equal(leaf.PublicKey) {
 		return errors.New("the certificate that the bridge issued does not match the agent's private key")
 	}
+	c.issuedAt = now
 	c.certChain, c.expiresAt, c.renewAt, c.tokenHash = chain, now.Add(lifetime), now.Add(min(renewAfter, lifetime)),
 		hashToken(token)
 	if c.store == nil {
 		return nil
 	}
-	pemData, err := encodeKey(c.key)
+	pemData, err := c.encode()
 	if err != nil {
 		return err
 	}
-	for _, der := range chain {
-		pemData = append(pemData, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
-	}
-	pemData = append(pemData, pem.EncodeToMemory(&pem.Block{Type: tokenHashPEMType, Bytes: c.tokenHash})...)
 	if err := c.store.Save(ctx, pemData); err != nil {
 		return fmt.Errorf("%s: %w", c.store, err)
 	}
 	return nil
+}
+
+// encode returns the credential in its stored form. The caller must hold c.mu.
+func (c *Credential) encode() ([]byte, error) {
+	pemData, err := encodeKey(c.key)
+	if err != nil {
+		return nil, err
+	}
+	for _, der := range c.certChain {
+		pemData = append(pemData, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	if c.tokenHash != nil {
+		pemData = append(pemData, pem.EncodeToMemory(&pem.Block{Type: tokenHashPEMType, Bytes: c.tokenHash})...)
+	}
+	return pemData, nil
 }

@@ -16,6 +16,7 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 
 	"github.com/fairlead/fairlead/agent/internal/identity"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -102,10 +103,31 @@ func TestSecretStore_WorksWithDocumentedRBAC(t *testing.T) {
 	if cert, due := next.Certificate(time.Now()); cert == nil || due {
 		t.Error("the next process finds nothing")
 	}
+	checkRepair(t, c, store)
+	check(kube.CoreV1().Secrets(namespace).Delete(ctx, "certificate", metav1.DeleteOptions{}))
+	if _, err := c.RepairStore(ctx); reasoncode.FromError(err) != reasoncode.Missing {
+		t.Errorf("deleted Secret: got %v", err)
+	}
 	if err := identity.NewCredential(storeFor("stranger"), "agent").Load(ctx); err == nil ||
 		!strings.Contains(err.Error(),
 			"needs a Role with permission to create Secrets and to get and update this Secret") ||
 		!strings.Contains(err.Error(), "clouddriver.auth.certificateSecret keeps/certificate") {
 		t.Errorf("without permissions: %v", err)
+	}
+}
+
+// checkRepair checks that c restores an emptied store once, and does not overwrite another key.
+func checkRepair(t *testing.T, c *identity.Credential, store identity.Store) {
+	t.Helper()
+	must.NoError(t, store.Save(t.Context(), nil))
+	for _, want := range []bool{true, false} {
+		if repaired, err := c.RepairStore(t.Context()); repaired != want || err != nil {
+			t.Errorf("got %t and %v, want %t", repaired, err, want)
+		}
+	}
+	must.NoError(t, store.Save(t.Context(), nil))
+	must.NoError(t, identity.NewCredential(store, "other").Load(t.Context()))
+	if _, err := c.RepairStore(t.Context()); reasoncode.FromError(err) != reasoncode.Mismatch {
+		t.Errorf("another key: got %v", err)
 	}
 }

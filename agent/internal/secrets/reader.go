@@ -1,11 +1,13 @@
 package secrets
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/cloud"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // requestTimeout limits one read from a secret engine.
@@ -65,18 +68,26 @@ func (r *Reader) Run(ctx context.Context) {
 	}
 }
 
-// Read returns the current value of a secret. Errors include the reference.
+// Read returns the current value of a secret. Errors include the reference and have a reason code.
 func (r *Reader) Read(ctx context.Context, ref Reference) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	content, err := r.read(ctx, ref)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("secret %s: %w", ref, err)
+		return nil, classifyError(err, reasoncode.SecretUnreadable).Wrap(fmt.Errorf("secret %s: %w", ref, err))
 	case len(content) == 0:
-		return nil, fmt.Errorf("secret %s is empty", ref)
+		return nil, reasoncode.SecretUnreadable.Wrap(fmt.Errorf("secret %s is empty", ref))
 	}
 	return content, nil
+}
+
+// classifyError returns the reason code of a failed request, or fallback if the store itself is working.
+func classifyError(err error, fallback reasoncode.Code) reasoncode.Code {
+	if _, isTransport := errors.AsType[*url.Error](err); isTransport || errors.Is(err, context.DeadlineExceeded) {
+		fallback = reasoncode.SecretStoreUnavailable
+	}
+	return cmp.Or(reasoncode.FromError(err), fallback)
 }
 
 func (r *Reader) read(ctx context.Context, ref Reference) ([]byte, error) {

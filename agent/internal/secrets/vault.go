@@ -21,6 +21,7 @@ import (
 
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/netproxy"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
@@ -325,7 +326,8 @@ func (c *vaultClient) fetchToken(ctx context.Context) (vaultToken, error) {
 	requestedAt := time.Now()
 	secret, err := c.login.authenticate(ctx, client)
 	if err != nil {
-		return vaultToken{}, fmt.Errorf("cannot log in to Vault (%s): %w", c.login.Method, simplifyError(err))
+		err = fmt.Errorf("cannot log in to Vault (%s): %w", c.login.Method, simplifyError(err))
+		return vaultToken{}, classifyError(err, reasoncode.VaultLoginFailed).Wrap(err)
 	}
 	return c.storeToken(requestedAt, vaultToken{
 		value:     secret.ClientToken,
@@ -418,14 +420,21 @@ func isForbidden(err error) bool {
 	return errors.As(err, &response) && response.StatusCode == http.StatusForbidden
 }
 
-// simplifyError formats a Vault error response as a single line.
+// simplifyError formats a Vault error response as a single line. It adds a reason code if Vault is unavailable.
 func simplifyError(err error) error {
 	var response *api.ResponseError
 	if !errors.As(err, &response) {
 		return err
 	}
 	text := cmp.Or(strings.Join(response.Errors, "; "), http.StatusText(response.StatusCode))
-	return fmt.Errorf("vault returned HTTP %d: %s", response.StatusCode, strings.ReplaceAll(strings.TrimSpace(text), "\n", " "))
+	err = fmt.Errorf("vault returned HTTP %d: %s", response.StatusCode, strings.Join(strings.Fields(text), " "))
+	switch {
+	case strings.Contains(text, "Vault is sealed"): // Vault has no error codes, and uses 503 for other states too.
+		return reasoncode.VaultSealed.Wrap(err)
+	case response.StatusCode >= http.StatusInternalServerError, response.StatusCode == http.StatusTooManyRequests:
+		return reasoncode.SecretStoreUnavailable.Wrap(err)
+	}
+	return err
 }
 
 // parseTokenLookup parses the response to a token lookup.

@@ -32,6 +32,8 @@ type connection struct {
 	sessionSecrets chan string
 	// metricsFrames holds a metrics frame that is waiting to be sent.
 	metricsFrames chan *linkv1.SessionUp
+	// reportFrames passes problem reports to the writer of the session stream.
+	reportFrames chan *linkv1.SessionUp
 
 	mu               sync.Mutex
 	closeReason      string
@@ -77,6 +79,7 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 		client:         agentv1.NewAgentServiceClient(conn),
 		startedAt:      time.Now(),
 		sessionSecrets: make(chan string, 1),
+		reportFrames:   make(chan *linkv1.SessionUp),
 		metricsFrames:  make(chan *linkv1.SessionUp, 1),
 	}
 	c.ctx, c.cancel = context.WithCancel(serveCtx)
@@ -106,6 +109,7 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 	c.wg.Go(func() { c.writeSession(stream, activity) })
 	if creds.certificate != nil && s.cfg.ClientCert == nil {
 		c.wg.Go(func() { c.runRenewLoop(address) })
+		c.wg.Go(func() { s.runStoredIdentityChecks(c.ctx) })
 	}
 	for c.ctx.Err() == nil {
 		select {

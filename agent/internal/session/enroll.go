@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/fairlead/fairlead/internal/wake"
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/proof"
@@ -140,6 +141,27 @@ func (s *Session) hasTokenChanged() bool {
 	return err == nil && token != "" && !s.cfg.Credential.MatchesToken(token)
 }
 
+// currentToken returns the enrollment token, or "" if there is no readable token.
+func (s *Session) currentToken() string {
+	if s.cfg.EnrollmentToken == nil {
+		return ""
+	}
+	token, _ := s.cfg.EnrollmentToken()
+	return token
+}
+
+// waitToReconnect waits for delay, which can be minutes after a rejection. It returns earlier if ctx is canceled, or if
+// the enrollment token differs from that of the last attempt.
+func (s *Session) waitToReconnect(ctx context.Context, delay time.Duration, lastToken string) {
+	ctx, cancel := context.WithTimeout(ctx, delay)
+	defer cancel()
+	for range wake.Every(ctx, tokenPollInterval) {
+		if s.currentToken() != lastToken {
+			return
+		}
+	}
+}
+
 // enroll requests a new certificate from the bridge.
 func (s *Session) enroll(ctx context.Context, address string) error {
 	request, previous, err := s.cfg.Credential.CreateCSR(ctx)
@@ -182,6 +204,7 @@ func (s *Session) enroll(ctx context.Context, address string) error {
 		renewAfter); err != nil {
 		return err
 	}
+	s.identityMonitor.renewalError.Store(nil)
 	s.cfg.Log.Info("enrolled", "lifetime", lifetime.String(), "kept", s.cfg.Credential.IsPersistent())
 	return nil
 }
@@ -269,6 +292,7 @@ func (c *connection) runRenewLoop(address string) {
 			nextAttemptAt = now.Add(renewRetryDelay)
 			if err := s.enroll(c.ctx, address); err != nil && c.ctx.Err() == nil {
 				s.cfg.Log.Warn("cannot renew the agent certificate; retrying", "reason", explainError(err))
+				s.identityMonitor.renewalError.Store(new(explainError(err)))
 			}
 			if tokenChanged && !s.hasTokenChanged() {
 				switchedAt = now

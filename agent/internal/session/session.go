@@ -79,6 +79,9 @@ type Config struct {
 	// GatherMetrics returns the agent's metrics in text format, for bridges that request them. It may be nil.
 	GatherMetrics func() ([]byte, error)
 	AgentInfo     *linkv1.Agent
+	// ListProblems returns new messages for the problems of the configuration and the accounts. If it is nil, the agent
+	// sends no problem reports.
+	ListProblems func() []*linkv1.Problem
 	// AssignmentHandler handles the dynamic accounts that bridges assign. If it is nil, assignments are ignored.
 	AssignmentHandler AssignmentHandler
 	Log               *slog.Logger
@@ -106,7 +109,9 @@ type Session struct {
 	// before Run.
 	onAccountRemoved func(*linkv1.AccountVerdict)
 
-	metrics metrics
+	metrics         metrics
+	startupGate     startupGate
+	identityMonitor identityMonitor
 
 	wakeSessionWriter, wakeInventoryWriter, wakeOperationWriter, wakeActionLoop chan struct{}
 	// watchWG tracks the goroutines that watch clusters, one for each account.
@@ -312,6 +317,7 @@ func (s *Session) runConnectLoop(ctx, serveCtx context.Context) {
 		if len(addresses) > 0 {
 			address, addresses = addresses[0], addresses[1:]
 		}
+		token := s.currentToken()
 		result := s.runConnection(ctx, serveCtx, address)
 		if ctx.Err() != nil {
 			return
@@ -322,10 +328,7 @@ func (s *Session) runConnectLoop(ctx, serveCtx context.Context) {
 		var delay time.Duration
 		delay, failures = s.cfg.Backoff.nextDelay(failures, result)
 		s.recordDisconnect(address, result, delay)
-		select {
-		case <-ctx.Done():
-		case <-time.After(delay):
-		}
+		s.waitToReconnect(ctx, delay, token)
 	}
 }
 

@@ -5,13 +5,18 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// ReadinessChecks returns the checks of the readiness probe. The agent is ready when it has a session; an unhealthy
-// account does not make it unready.
+// ReadinessChecks returns the checks of the readiness probe. The agent is ready when it has a session and has
+// passed its startupGate. After that, an unhealthy account does not make it unready.
 func (s *Session) ReadinessChecks() []server.HealthCheck {
 	state := s.State()
 	checks := []server.HealthCheck{{Name: "session", Problem: state.Problem}}
 	if !state.Connected && state.Problem == "" {
 		checks[0].Problem = "not connected to a bridge"
+	}
+	if state.Connected && s.cfg.ListProblems != nil {
+		if reason := s.checkStartupGate(s.listProblems()); reason != "" {
+			checks = append(checks, server.HealthCheck{Name: "accounts", Problem: reason})
+		}
 	}
 	return checks
 }

@@ -28,15 +28,22 @@ func (c *connection) readSession(stream agentv1.AgentService_SessionClient, acti
 		if w := frame.GetWelcome(); w != nil && c.isAccepted() {
 			c.handleWelcome(w)
 		}
+		if served := frame.GetServedElsewhere(); served != nil {
+			c.session.startupGate.setServedElsewhere(served.GetAccounts())
+		}
 		if v := frame.GetVerdict(); v.GetRemoved() && c.session.onAccountRemoved != nil {
 			c.session.onAccountRemoved(v)
 		}
 	}
 }
 
-// handleWelcome marks the session as connected and starts sending metrics.
+// handleWelcome marks the session as connected and starts sending metrics and problem reports.
 func (c *connection) handleWelcome(w *linkv1.Welcome) {
 	s := c.session
+	s.startupGate.reset(w.GetAcceptsProblemReports())
+	if w.GetAcceptsProblemReports() && s.cfg.ListProblems != nil {
+		c.wg.Go(c.sendProblemReports)
+	}
 	s.mu.Lock()
 	s.state.Connected, s.state.Problem = true, ""
 	s.mu.Unlock()
@@ -65,6 +72,7 @@ func (c *connection) writeSession(stream agentv1.AgentService_SessionClient, act
 			case <-s.wakeSessionWriter:
 				continue
 			case frame = <-c.metricsFrames:
+			case frame = <-c.reportFrames:
 			case <-c.ctx.Done():
 				return
 			}

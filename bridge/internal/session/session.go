@@ -99,6 +99,10 @@ type session struct {
 	// markReceived is set once the agent's database mark was read. sentMark is the last mark that the agent was sent.
 	markReceived bool
 	sentMark     []byte
+	// problems holds the agent's last report, without the accounts that are not loaded. pendingReportResponse is the
+	// response to that report until it is sent.
+	problems              []*linkv1.Problem
+	pendingReportResponse *linkv1.SessionDown
 }
 
 func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identity.Identity) (*session, error) {

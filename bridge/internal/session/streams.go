@@ -25,6 +25,9 @@ func (sess *session) readLoop() {
 			sess.service.metrics.loopBusyTime.reader.Since(start)
 			continue
 		}
+		if report := frame.GetProblemReport(); report != nil && sess.agentInfo() != nil {
+			sess.receiveProblemReport(report)
+		}
 		if heartbeat := frame.GetHeartbeat(); heartbeat.GetAgent() != nil {
 			sess.service.cfg.Directory.SetTrustedPins(sess.id, heartbeat.GetAgent().GetTrustedPins())
 			heartbeat.Agent = nil // The reply does not repeat the pins.
@@ -104,7 +107,14 @@ func (sess *session) flush(send func(*linkv1.SessionDown) error) error {
 func (sess *session) nextSessionFrame() *linkv1.SessionDown {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	return sess.stateMachine.NextSession()
+	frame := sess.stateMachine.NextSession()
+	if welcome := frame.GetWelcome(); welcome != nil {
+		welcome.AcceptsProblemReports = true
+	}
+	if frame == nil && sess.hangup == nil {
+		frame, sess.pendingReportResponse = sess.pendingReportResponse, nil
+	}
+	return frame
 }
 
 // serveInventory moves frames between the inventory stream and the state machine.

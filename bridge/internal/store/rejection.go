@@ -2,15 +2,20 @@ package store
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// Rejection is a row of fairlead_refused: an account that an agent declared and a bridge rejected.
+// Rejection is a row of fairlead_refused: an account that a bridge rejected or an agent cannot load.
 type Rejection struct {
 	Bridge, Identity, Account string
 	Agent, Reason             string
+	// LoadFailure is the code of Reason if the agent cannot load the account, and empty if the bridge rejected it.
+	LoadFailure reasoncode.Code
 	// RejectedAt is when the bridge rejected the account, in Unix milliseconds.
 	RejectedAt int64
 	// BridgeDead is true if the rejecting bridge no longer sends heartbeats.
@@ -19,12 +24,23 @@ type Rejection struct {
 
 // Rejections lists the account declarations that bridges have rejected.
 func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
-	list, err := queryList(ctx, s, `SELECT r.bridge, r.identity, r.account, r.agent, r.reason, r.since, COALESCE(NOT (`+bridgeAliveCondition+`), TRUE)
- FROM fairlead_refused r LEFT JOIN fairlead_bridge b ON b.name = r.bridge`, []any{heartbeatTimeoutMillis()}, func(r *Rejection) []any {
-		return []any{&r.Bridge, &r.Identity, &r.Account, &r.Agent, &r.Reason, &r.RejectedAt, &r.BridgeDead}
+	type row struct {
+		Rejection
+
+		code sql.NullString
+	}
+	rows, err := queryList(ctx, s, `SELECT r.bridge, r.identity, r.account, r.agent, r.reason, r.since, r.load_failure,
+ COALESCE(NOT (`+bridgeAliveCondition+`), TRUE)
+ FROM fairlead_refused r LEFT JOIN fairlead_bridge b ON b.name = r.bridge`, []any{heartbeatTimeoutMillis()}, func(r *row) []any {
+		return []any{&r.Bridge, &r.Identity, &r.Account, &r.Agent, &r.Reason, &r.RejectedAt, &r.code, &r.BridgeDead}
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list rejected accounts: %w", err)
+	}
+	list := make([]Rejection, 0, len(rows))
+	for _, r := range rows {
+		r.LoadFailure = decodeReasonCode(r.code, r.Reason)
+		list = append(list, r.Rejection)
 	}
 	return list, nil
 }
@@ -33,15 +49,17 @@ func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
 func (s *Store) PutRejections(ctx context.Context, list []Rejection) error {
 	list = upsertable(s, list, func(r Rejection) []string { return []string{r.Bridge, r.Identity, r.Account} })
 	for part := range slices.Chunk(list, maxStatementRows) {
-		args := make([]any, 0, 6*len(part))
+		args := make([]any, 0, 7*len(part))
 		for _, r := range part {
-			args = append(args, r.Bridge, r.Identity, r.Account, r.Agent, r.Reason, r.RejectedAt)
+			args = append(args, r.Bridge, r.Identity, r.Account, r.Agent, r.Reason, r.RejectedAt,
+				encodeReasonCode(r.LoadFailure, r.Reason))
 		}
 		if _, err := s.db.ExecContext(ctx,
-			s.pick("REPLACE", "INSERT")+` INTO fairlead_refused (bridge, identity, account, agent, reason, since) VALUES `+
-				strings.Repeat(`, (?, ?, ?, ?, ?, ?)`, len(part))[2:]+
+			s.pick("REPLACE", "INSERT")+` INTO fairlead_refused
+ (bridge, identity, account, agent, reason, since, load_failure) VALUES `+
+				strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?)`, len(part))[2:]+
 				s.pick("", ` ON CONFLICT (bridge, identity, account) DO UPDATE SET agent = excluded.agent,
- reason = excluded.reason, since = excluded.since`), args...); err != nil {
+ reason = excluded.reason, since = excluded.since, load_failure = excluded.load_failure`), args...); err != nil {
 			return fmt.Errorf("cannot store rejected accounts: %w", err)
 		}
 	}

@@ -81,8 +81,19 @@ func ForAccount(a *adminv1.Account) Health {
 	return Disconnected
 }
 
+// IsNotLoaded reports whether no agent serves the account because a connected agent cannot load it. Such an account
+// lists that agent's bridge.
+func IsNotLoaded(a *adminv1.Account) bool {
+	code := reasoncode.Code(a.GetProblemCode())
+	return (a.GetState() == "refused" || a.GetState() == "stale") && len(a.GetBridges()) > 0 &&
+		code != "" && code != reasoncode.DeclarationRejected
+}
+
 // ConnectionStatus returns the display text for an account's connection state, such as "Connected" or "Not assigned".
 func ConnectionStatus(a *adminv1.Account) string {
+	if IsNotLoaded(a) {
+		return "Not loaded"
+	}
 	switch a.GetState() {
 	case "connected", "paused":
 		return "Connected"

@@ -246,6 +246,9 @@ func (x *Index) copyClaims() map[store.ClaimKey]string {
 	return maps.Clone(x.claims)
 }
 
+// IsReported reports whether a Clouddriver has reported a built-in account whose name conflicts with name.
+func (x *Index) IsReported(name string) bool { return len(x.findReported(name)) > 0 }
+
 func (x *Index) findReported(name string) []Account {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -1,4 +1,4 @@
-// Package rejected tracks the accounts that agents declared and a bridge rejected. These accounts are not in the
+// Package rejected tracks the accounts that a bridge rejected or an agent cannot load. These accounts may not be in the
 // registry, so they would otherwise be invisible.
 //
 // Each bridge stores the rejections of its own sessions, and reads the rejections of all bridges. The start time of a
@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/internal/wake"
 )
@@ -33,15 +34,20 @@ const (
 	maxNameLength, maxReasonLength = 190, 1000
 )
 
-// Account is an account that an agent declared and a bridge rejected.
+// Account is an account that a bridge rejected or an agent cannot load.
 type Account struct {
 	Name, Agent, Bridge, Reason string
 	// Identity is the subject of the agent's identity.
 	Identity string
 	Since    time.Time
+	// LoadFailure is the code of Reason if the agent cannot load the account, and empty if the bridge rejected it.
+	LoadFailure reasoncode.Code
 }
 
 func (a Account) String() string {
+	if a.LoadFailure != "" {
+		return fmt.Sprintf("agent %s cannot load the account: %s", a.Agent, a.Reason)
+	}
 	return fmt.Sprintf("declared by agent %s but rejected: %s", a.Agent, a.Reason)
 }
 
@@ -90,25 +96,38 @@ func New(s Store, bridge string, log *slog.Logger) *Tracker {
 
 // SetRejections replaces the rejections of a session. reasons maps each rejected account to the reason.
 func (a *Tracker) SetRejections(session, identity, agent string, reasons map[string]string) {
+	names := slices.Sorted(maps.Keys(reasons))
+	var list []store.Rejection
+	for _, name := range names[:min(len(names), maxAccountsPerSession)] {
+		list = append(list, store.Rejection{Account: name, Reason: reasons[name]})
+	}
+	a.replace(session, identity, agent, list, false)
+}
+
+// SetLoadFailures replaces the accounts that the agent of a session cannot load. Each entry needs an Account, a Reason
+// and a LoadFailure. The caller limits their number.
+func (a *Tracker) SetLoadFailures(session, identity, agent string, failures []store.Rejection) {
+	a.replace(session, identity, agent, failures, true)
+}
+
+// replace replaces either the load failures or the other rejections of a session.
+func (a *Tracker) replace(session, identity, agent string, entries []store.Rejection, areLoadFailures bool) {
 	now := time.Now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var list []store.Rejection
-	for _, name := range slices.Sorted(maps.Keys(reasons)) {
-		if len(list) < maxAccountsPerSession {
-			r := store.Rejection{
-				Bridge:   a.bridgeName,
-				Identity: truncate.Text(identity, maxNameLength),
-				Account:  truncate.Text(name, maxNameLength),
-				Agent:    truncate.Text(agent, maxNameLength),
-				Reason:   truncate.Text(reasons[name], maxReasonLength),
-			}
-			r.RejectedAt = a.recordStartTime(r, now.UnixMilli(), now)
-			list = append(list, r)
-		}
+	current := map[string]bool{}
+	for _, r := range entries {
+		r.Bridge, r.Identity = a.bridgeName, truncate.Text(identity, maxNameLength)
+		r.Account, r.Agent = truncate.Text(r.Account, maxNameLength), truncate.Text(agent, maxNameLength)
+		r.Reason = truncate.Text(r.Reason, maxReasonLength)
+		r.RejectedAt = a.recordStartTime(r, now.UnixMilli(), now)
+		list, current[r.Account] = append(list, r), true
 	}
 	for _, previous := range a.rejectionsBySession[session] {
-		if !slices.ContainsFunc(list, func(r store.Rejection) bool { return r.Account == previous.Account }) {
+		if (previous.LoadFailure != "") != areLoadFailures {
+			list = append(list, previous)
+		} else if !current[previous.Account] {
 			delete(a.history, rejectionKey{previous.Identity, previous.Account})
 		}
 	}
@@ -220,7 +239,7 @@ func (a *Tracker) IsRejected(identity, account string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	matches := func(r store.Rejection) bool {
-		return r.Identity == truncate.Text(identity, maxNameLength) &&
+		return r.LoadFailure == "" && r.Identity == truncate.Text(identity, maxNameLength) &&
 			r.Account == truncate.Text(account, maxNameLength)
 	}
 	for _, rejections := range a.rejectionsBySession {
@@ -238,12 +257,13 @@ func (a *Tracker) List() []Account {
 	list := make([]Account, 0, len(a.allRejections))
 	for _, r := range a.allRejections {
 		list = append(list, Account{
-			Name:     r.Account,
-			Agent:    r.Agent,
-			Bridge:   r.Bridge,
-			Reason:   r.Reason,
-			Identity: r.Identity,
-			Since:    time.UnixMilli(r.RejectedAt),
+			Name:        r.Account,
+			Agent:       r.Agent,
+			Bridge:      r.Bridge,
+			Reason:      r.Reason,
+			Identity:    r.Identity,
+			LoadFailure: r.LoadFailure,
+			Since:       time.UnixMilli(r.RejectedAt),
 		})
 	}
 	slices.SortStableFunc(list, func(a, b Account) int {

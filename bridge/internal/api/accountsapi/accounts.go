@@ -58,10 +58,14 @@ type AccountsHandler struct {
 	AgentsAddress   string
 	Registry        Registry
 	DynamicAccounts DynamicAccounts
-	// Rejections returns the accounts that agents declared and a bridge rejected.
+	// Rejections returns the accounts that a bridge rejected or an agent cannot load.
 	Rejections func() []rejected.Account
 	// TeamTokenPatterns returns the account patterns of an identity's token if a team issued that token, or nil.
 	TeamTokenPatterns func(subject string) []string
+	// ExplainDisconnect returns an error if the token of a disconnected account was revoked or has expired. IsBuiltIn
+	// reports whether Clouddriver has a built-in account with the name. Both may be nil.
+	ExplainDisconnect func(account string, lastSeen time.Time) error
+	IsBuiltIn         func(account string) bool
 	// KindSyncStatus returns the kinds of an account that are synced with the cluster, and the kinds that are still
 	// pending. It covers only accounts that this bridge caches.
 	KindSyncStatus func(account string) (live, pending []string)
@@ -197,10 +201,18 @@ func (l *AccountsHandler) withRejectedAccounts(ctx context.Context, list []*admi
 		if a == nil {
 			a = &adminv1.Account{Name: r.Name, State: "refused", Agent: r.Agent, Bridges: []string{r.Bridge}}
 			list = append(list, a)
+			if l.IsBuiltIn != nil && l.IsBuiltIn(r.Name) {
+				a.Health = string(accounthealth.Degraded)
+				r.Reason += ". The built-in account is not affected"
+			}
+		}
+		if r.LoadFailure != "" && a.GetState() == "stale" {
+			// The load failure replaces whatever the previous agent reported last.
+			a.Agent, a.Bridges, a.Problem = r.Agent, []string{r.Bridge}, ""
 		}
 		if a.GetProblem() == "" {
 			a.Problem, a.Since = r.String(), timestamppb.New(r.Since)
-			a.ProblemCode = string(reasoncode.DeclarationRejected)
+			a.ProblemCode = string(cmp.Or(r.LoadFailure, reasoncode.DeclarationRejected))
 		}
 	}
 	return list
@@ -246,6 +258,7 @@ func (l *AccountsHandler) toProto(a accounts.Account) *adminv1.Account {
 	switch {
 	case m.State == "stale":
 		m.Since = m.LastSeen
+		l.markLockedOut(m, a.LastSeen)
 	case !a.ProblemSince.IsZero():
 		m.Since = timestamppb.New(a.ProblemSince)
 	}
@@ -255,6 +268,16 @@ func (l *AccountsHandler) toProto(a accounts.Account) *adminv1.Account {
 	}
 	m.KindsLive, m.KindsPending = l.KindSyncStatus(m.Name)
 	return m
+}
+
+// markLockedOut sets the problem of a disconnected account whose token was revoked or has expired.
+func (l *AccountsHandler) markLockedOut(a *adminv1.Account, lastSeen time.Time) {
+	if l.ExplainDisconnect == nil {
+		return
+	}
+	if err := l.ExplainDisconnect(a.GetName(), lastSeen); err != nil {
+		a.Problem, a.ProblemCode = err.Error(), string(reasoncode.FromError(err))
+	}
 }
 
 // RemoveAccount removes an account and its cached rows. It rejects dynamic accounts.

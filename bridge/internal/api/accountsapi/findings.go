@@ -99,6 +99,10 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 			ReasonCode: string(code)})
 	}
 	name, code := a.GetName(), reasoncode.Code(a.GetProblemCode())
+	if accounthealth.IsNotLoaded(a) {
+		add(code, "not-loaded", "fault", a.GetProblem(), suggestLoadFix(code))
+		return list
+	}
 	switch a.GetState() {
 	case "paused":
 		if code == reasoncode.ServedByArmory {
@@ -117,6 +121,12 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 			fmt.Sprintf("run \"fairlead account resume %s\" to serve the account through its agent again", shell.Quote(name)))
 		return list
 	case "stale":
+		if code == reasoncode.Revoked || code == reasoncode.Expired {
+			add(code, "agent-away", "fault", a.GetProblem()+". Deployments fail",
+				fmt.Sprintf(`give the agent a new token with "fairlead agent join" or "fairlead token create". `+
+					`If the cluster is retired, run "fairlead account remove %s --yes"`, shell.Quote(name)))
+			return list
+		}
 		cause, target := "no agent has connected for this account", "the bridges"
 		if a.GetAgent() != "" {
 			cause = "agent " + a.GetAgent() + " is not connected to any bridge, or no longer declares the account"
@@ -176,6 +186,26 @@ func suggestFix(code reasoncode.Code) string {
 		return "check that certificate-authority-data and the server name in the account's kubeconfig match the API server's certificate"
 	case reasoncode.Unreachable:
 		return "check that the API server is running, and that no network policy, firewall or proxy blocks the agent from reaching it"
+	}
+	return suggestLoadFix(code)
+}
+
+// suggestLoadFix returns the fix for an account whose settings or credentials an agent cannot load.
+func suggestLoadFix(code reasoncode.Code) string {
+	const retry = ". The agent retries automatically"
+	switch code {
+	case reasoncode.InvalidConfiguration:
+		return "fix the error in the agent configuration or the kubeconfig" + retry
+	case reasoncode.VaultSealed:
+		return `unseal Vault with "vault operator unseal"` + retry
+	case reasoncode.VaultLoginFailed:
+		return "check the auth method, role and credentials in the agent's secrets.vault, and the role in Vault" + retry
+	case reasoncode.SecretStoreUnavailable:
+		return "check that the secret store is running and that the agent can reach it. " +
+			"For Vault, check secrets.vault.url and secrets.vault.tls.cacertFile" + retry
+	case reasoncode.SecretUnreadable:
+		return "check that the secret and the key in the reference exist, and that the agent may read them. " +
+			"For Vault, check the mount and the policy" + retry
 	}
 	return "search the agent's log for the account name, and check the agent's /accounts endpoint"
 }

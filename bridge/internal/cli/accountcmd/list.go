@@ -142,7 +142,9 @@ func unhealthyReason(a *adminv1.Account) string {
 	switch state := a.GetState(); state {
 	case "connected":
 	case "stale":
-		reasons = append(reasons, "the agent is not connected")
+		if !accounthealth.IsNotLoaded(a) {
+			reasons = append(reasons, "the agent is not connected")
+		}
 	case "paused":
 		reasons = append(reasons, "cache updates are paused")
 	case "released":

@@ -63,7 +63,7 @@ var cellColors = map[string]string{
 	"canceled": yellow, "disconnected": yellow,
 
 	"Healthy": green, "Connected": green, "in sync": green, "Degraded": yellow, "Paused": yellow, "Frozen": yellow,
-	"Disconnected": red, "Rejected": red, "rejected": red, "error": red,
+	"Disconnected": red, "Not loaded": red, "Rejected": red, "rejected": red, "error": red,
 
 	"healthy": green, "complete": green, "stopped": red, "interrupted": red, "partial": yellow, "progressing": yellow,
 	"degraded": red, "stale": yellow,
