@@ -10,6 +10,7 @@ import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -26,6 +27,8 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
   // Also the longest time that an external change to the repository goes undetected.
   private static final Duration RETRY_INTERVAL = Duration.ofSeconds(30);
 
+  final UnloadedAccounts unloaded;
+  private final Function<CredentialsDefinition, String> rejectionReason;
   private final AccountWatcher accounts;
   private final AccountSource source;
   private final Supplier<AbstractCredentialsLoader<Credentials>> loaderSupplier;
@@ -39,6 +42,7 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
   // these fields.
   private final Map<String, CredentialsDefinition> synced = new HashMap<>();
   private final Set<String> rejected = new HashSet<>();
+  private final Map<String, String> saveErrors = new HashMap<>();
   /** The instance of each agent account whose namespaces were loaded. */
   private final Map<String, Credentials> namespacesLoaded = new HashMap<>();
 
@@ -47,7 +51,10 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
       Supplier<AbstractCredentialsLoader<Credentials>> loaderSupplier,
       Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parserSupplier,
       Consumer<Credentials> namespaceLoader,
-      Consumer<CredentialsParser<CredentialsDefinition, Credentials>> startupCheck) {
+      Consumer<CredentialsParser<CredentialsDefinition, Credentials>> startupCheck,
+      Function<CredentialsDefinition, String> rejectionReason) {
+    this.unloaded = new UnloadedAccounts(accounts);
+    this.rejectionReason = rejectionReason;
     this.startupCheck = startupCheck;
     this.namespaceLoader = namespaceLoader;
     this.accounts = accounts;
@@ -65,12 +72,23 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
 
   @Override
   public void run() {
+    try {
+      watchAccounts();
+    } catch (RuntimeException | LinkageError e) {
+      unloaded.listError = "the plugin cannot use Clouddriver's account loader (" + e.getClass().getName() + ")";
+      log.error("Fairlead: {}", unloaded.listError, e);
+    }
+  }
+
+  private void watchAccounts() {
     AbstractCredentialsLoader<Credentials> loader = loaderSupplier.get();
     CredentialsParser<CredentialsDefinition, Credentials> parser = parserSupplier.get();
     if (loader == null || parser == null) {
       log.error("Fairlead: agent accounts cannot be used because Clouddriver's Kubernetes provider is disabled (kubernetes.enabled)");
+      unloaded.listError = "its Kubernetes provider is disabled; set kubernetes.enabled: true";
       return;
     }
+    unloaded.isLoaded = loader.getCredentialsRepository()::has;
     startupCheck.accept(parser);
     long seenVersion = -1;
     while (!stopped) {
@@ -84,10 +102,13 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
         synchronized (loader) { // The same lock as in SerialLoader.load.
           reload(loader, parser, changed);
         }
+        unloaded.listError = "";
         loadNamespaces(loader);
       } catch (InterruptedException e) {
         return;
       } catch (Throwable e) { // Also catch errors: no other thread reloads accounts.
+        // The message could quote the credentials of a built-in account.
+        unloaded.listError = "the last reload failed with " + e.getClass().getName();
         log.error("Fairlead: failed to reload accounts; retrying in {}s", RETRY_INTERVAL.toSeconds(), e);
       }
     }
@@ -117,12 +138,23 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
       // the old credentials.
       boolean stale = !unchanged && before.get(name) != null
           && before.get(name) == loader.getCredentialsRepository().getOne(name);
-      if (unchanged || (loaded && present && !stale) || save(loader, parser, account)) {
+      if (!unchanged && loaded && present && !stale) {
+        rejected.remove(name);
+        unchanged = true;
+      }
+      if (unchanged || save(loader, parser, account)) {
         synced.put(name, account);
+        if (!rejected.contains(name)) {
+          saveErrors.remove(name);
+        }
       }
     }
     synced.keySet().retainAll(names);
     rejected.retainAll(names);
+    saveErrors.keySet().retainAll(names);
+    Map<String, String> causes = source.errors();
+    causes.putAll(saveErrors);
+    unloaded.causes = causes;
   }
 
   /**
@@ -155,6 +187,7 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
       Credentials credentials = parser.parse(account);
       if (credentials == null) {
         rejected.add(name);
+        recordSaveError(name, () -> rejectionReason.apply(account));
         log.error("Fairlead: Clouddriver rejected the definition of account \"{}\"; see the preceding log lines for the reason", name);
         return true;
       }
@@ -165,7 +198,15 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
     } catch (Throwable e) {
       log.error("Fairlead: failed to add account \"{}\" to Clouddriver; retrying in {}s: {}", name,
           RETRY_INTERVAL.toSeconds(), e.toString());
+      recordSaveError(name, e::toString);
       return false;
+    }
+  }
+
+  /** Ignores built-in accounts, whose errors can quote credentials. */
+  private void recordSaveError(String name, Supplier<String> cause) {
+    if (accounts.contains(name)) {
+      saveErrors.put(name, cause.get());
     }
   }
 

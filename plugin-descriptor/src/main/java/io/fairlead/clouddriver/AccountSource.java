@@ -32,6 +32,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
   private static final class CachedDefinition {
     JsonNode source;
     CredentialsDefinition account; // Null if Clouddriver cannot parse the definition.
+    String error; // Null if the account is that of the current source.
   }
 
   private final AccountWatcher accounts;
@@ -40,6 +41,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
   // The fields below are guarded by this.
   private final Map<String, CachedDefinition> cache = new HashMap<>();
   private final Set<String> loggedWarnings = new HashSet<>();
+  private final Map<String, String> errors = new HashMap<>();
   private boolean withheld;
 
   AccountSource(AccountWatcher accounts, Class<?> managedAccount, Supplier<List<?>> configuredSource) {
@@ -61,6 +63,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
 
     List<CredentialsDefinition> all = new ArrayList<>();
     Set<String> names = new HashSet<>();
+    errors.clear();
     for (JsonNode agentAccount : agentAccounts) {
       String name = agentAccount.path("name").asText();
       if (accounts.builtIn.blocks(agentAccount)) {
@@ -72,6 +75,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
       if (conflictingName != null && !conflictingName.equals(name)) {
         warnOnce("Fairlead: rejected agent account \"{}\" because its cache rows would collide "
             + "with account \"{}\" in Clouddriver's configuration; rename one of them", name, conflictingName);
+        errors.put(name, "its name differs only in case or accents from the built-in account " + conflictingName);
         continue;
       }
       CredentialsDefinition account = toDefinition(name, agentAccount.path("definition"));
@@ -99,6 +103,11 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
     withheld = true;
   }
 
+  /** Returns why the last list lacked the current definitions of agent accounts, by name. */
+  synchronized Map<String, String> errors() {
+    return new HashMap<>(errors);
+  }
+
   /** Converts a definition to Clouddriver's account type. */
   CredentialsDefinition parse(Object definition) {
     return (CredentialsDefinition) LENIENT_MAPPER.convertValue(definition, managedAccount);
@@ -111,10 +120,15 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
       cached.source = definition;
       try {
         cached.account = parse(definition);
+        cached.error = null;
       } catch (IllegalArgumentException e) {
+        cached.error = "its definition is invalid: " + String.valueOf(e.getMessage()).replaceAll("\\s+", " ");
         log.error("Fairlead: Clouddriver cannot read the definition of account \"{}\" ({}): {}", name,
             cached.account == null ? "skipping the account" : "keeping the last valid definition", e.getMessage());
       }
+    }
+    if (cached.error != null) {
+      errors.put(name, cached.error);
     }
     return cached.account;
   }

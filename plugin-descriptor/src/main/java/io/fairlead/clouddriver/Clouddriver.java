@@ -14,6 +14,7 @@ import java.lang.reflect.Constructor;
 import java.lang.reflect.Field;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
@@ -30,6 +31,7 @@ import org.jooq.DSLContext;
 import org.jooq.SQLDialect;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.core.ResolvableType;
+import org.springframework.core.env.Environment;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
@@ -42,10 +44,11 @@ import org.springframework.util.ReflectionUtils;
  * by type  kork         PrivilegedSpringPlugin, CredentialsDefinitionSource, CredentialsDefinition, CredentialsParser,
  *                       AbstractCredentialsLoader, CredentialsRepository, Credentials
  *          clouddriver  JobExecutor, JobRequest, JobResult, JobExecutionException, ReaderConsumer, AtomicOperation,
- *                       OperationEvent, Task, Status, TaskRepository, JobProvider, JobStatus, JobState
+ *                       OperationEvent, Task, Status, TaskRepository, JobProvider, JobStatus, JobState, DefaultTask
  *          cats         Provider, ProviderRegistry, ProviderCache, Agent, CachingAgent, AgentDataType, AgentExecution,
  *                       CacheResult, CacheData, Cache
- *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment, ProxyFactory
+ *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment, ProxyFactory,
+ *                       RequestContextHolder, RequestAttributes
  *          others       Jackson's ObjectMapper, slf4j with its MDC, jOOQ's DSLContext and execute listeners, OkHttp,
  *                       Caffeine
  * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its
@@ -73,16 +76,18 @@ import org.springframework.util.ReflectionUtils;
  *                       (setApp), Manifest.Status (unavailable), SearchController (its field searchProviders),
  *                       SearchProvider (search), SearchResultSet (its accessors), KubernetesCacheUtils (its field
  *                       cache), the Kubernetes view providers (the methods that FastReads lists) and their models
- *                       (getAccount), ModelObjectViewModelPostProcessor
+ *                       (getAccount), ModelObjectViewModelPostProcessor, Task (updateOwnerId), ClouddriverHostname (ID)
  *          cats         SqlProviderCache (its field backingStore), SqlCache (its fields jooq and sqlNames), SqlNames
  *                       (resourceTableName, relTableName)
- *          Fiat         FiatStatus (isEnabled), FiatPermissionEvaluator (getPermission, hasPermission, getUsername, its
+ *          Fiat         FiatStatus (isEnabled, isLegacyFallbackEnabled),
+ *                       FiatPermissionEvaluator (getPermission, hasPermission, getUsername, its
  *                       fields permissionsCache and authorizationFailure), UserPermission.View (isAdmin,
  *                       isLegacyFallback, getRoles, getAccounts), Role.View (getName), Account.View (getName,
  *                       getAuthorizations)
  *          Kubernetes   V1Job (getStatus, setStatus), V1JobStatus (setSucceeded, addConditionsItem), V1JobCondition
  *                       (setType, setStatus)
- *          kork         ConfigFileService (getLocalPath), OkHttpClientProvider (getClient), DefaultServiceEndpoint
+ *          kork         ConfigFileService (getLocalPath), OkHttpClientProvider (getClient), DefaultServiceEndpoint,
+ *                       OkHttpClientConfigurationProperties (getReadTimeoutMs)
  *          Spring       WebServerInitializedEvent, and through it the header limit of Tomcat's connector;
  *                       HealthIndicator and Health
  * </pre>
@@ -103,6 +108,10 @@ final class Clouddriver {
   private static final String CONFIG_FILE_SERVICE = "com.netflix.spinnaker.kork.configserver.ConfigFileService";
   private static final String HTTP_CLIENT_PROVIDER = "com.netflix.spinnaker.config.okhttp3.OkHttpClientProvider";
   private static final String SERVICE_ENDPOINT = "com.netflix.spinnaker.config.DefaultServiceEndpoint";
+  private static final String HTTP_SETTINGS = "com.netflix.spinnaker.okhttp.OkHttpClientConfigurationProperties";
+  private static final String HOSTNAME = "com.netflix.spinnaker.clouddriver.core.ClouddriverHostname";
+  /** The prefix of the routes with which Orca forces the retry of a task. */
+  static final String TASK_RETRY_ROUTES = "/{cloudProvider}/task/{id}";
   static final String UNKNOWN_AGENT_CLEANUP = "com.netflix.spinnaker.cats.sql.cache.SqlUnknownAgentCleanupAgent";
   static final String CACHING_AGENT_DISPATCHER = KUBERNETES + "caching.agent.KubernetesCachingAgentDispatcher";
   static final String BUILD_CACHING_AGENTS = "buildAllCachingAgents";
@@ -313,6 +322,31 @@ final class Clouddriver {
     }
   }
 
+  /**
+   * Returns the shortest read timeout that Orca is likely to have. Orca shares the release's default, which is 20
+   * seconds up to Spinnaker 1.28, and may or may not share Clouddriver's setting.
+   */
+  static Duration orcaReadTimeout(Environment env) {
+    try {
+      long defaultMs = (Long) call(Class.forName(HTTP_SETTINGS).getConstructor().newInstance(), "getReadTimeoutMs");
+      long configuredMs = env.getProperty("ok-http-client.read-timeout-ms", Long.class, 0L);
+      return Duration.ofMillis(configuredMs > 0 ? Math.min(configuredMs, defaultMs) : defaultMs);
+    } catch (ReflectiveOperationException | RuntimeException | LinkageError e) {
+      return Duration.ofSeconds(20);
+    }
+  }
+
+  /** Makes this process the owner of a task. It does nothing in releases whose Orca never checks the owner. */
+  static void takeOwnership(Task task, String phase) {
+    Method update = ClassUtils.getMethodIfAvailable(Task.class, "updateOwnerId", String.class, String.class);
+    ClassLoader loader = Task.class.getClassLoader();
+    Field id = ClassUtils.isPresent(HOSTNAME, loader)
+        ? ReflectionUtils.findField(ClassUtils.resolveClassName(HOSTNAME, loader), "ID") : null;
+    if (update != null && id != null) {
+      ReflectionUtils.invokeMethod(update, task, ReflectionUtils.getField(id, null), phase);
+    }
+  }
+
   /** Returns the names of the accounts of all providers, as /credentials lists them. */
   Collection<String> accountNames() {
     return allAccounts(beans).map(Credentials::getName).collect(Collectors.toSet());
@@ -441,9 +475,20 @@ final class Clouddriver {
   CredentialsParser<CredentialsDefinition, Credentials> parser() {
     CredentialsParser<CredentialsDefinition, Credentials> parserBean =
         findBean(ResolvableType.forClassWithGenerics(CredentialsParser.class, managedAccount, credentials));
-    if (parserBean != null) {
-      return parserBean;
+    return parserBean != null ? parserBean : createParser();
+  }
+
+  /** Returns why Clouddriver's parser has rejected an account. That parser only logs the reason. */
+  String explainRejection(CredentialsDefinition account) {
+    try {
+      createParser().parse(account);
+      return "its definition was rejected";
+    } catch (RuntimeException e) {
+      return Objects.toString(e.getMessage(), e.toString());
     }
+  }
+
+  private CredentialsParser<CredentialsDefinition, Credentials> createParser() {
     Constructor<?> constructor = Arrays.stream(credentials.getConstructors())
         .filter(c -> c.getParameterCount() == 2 && c.getParameterTypes()[0] == managedAccount).findFirst()
         .orElseThrow(() -> new IllegalStateException("Fairlead: this Clouddriver has no supported constructor for "

@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import com.netflix.spinnaker.clouddriver.data.task.DefaultTask;
 import com.netflix.spinnaker.clouddriver.data.task.Task;
 import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
@@ -80,15 +81,28 @@ final class GroupOperation implements AtomicOperation<Object> {
         .anyMatch(status -> PHASE.equals(status.getPhase()) || START_PHASE.equals(status.getPhase()));
   }
 
-  /** Fails a task whose Clouddriver stopped while it waited for the bridge. No other process can claim that task. */
-  static void failIfNeverStarted(Task task) {
+  /**
+   * Fails a task whose Clouddriver stopped while it waited for the bridge. No other process can claim that task.
+   * Returns the task, or a failed copy if this Clouddriver cannot write to it, as with a read replica.
+   */
+  static Task failIfNeverStarted(Task task) {
     if (System.currentTimeMillis() - task.getStartTimeMs() < START_TIMEOUT.plusSeconds(30).toMillis()
         || task.getStatus().isCompleted() || !START_PHASE.equals(task.getStatus().getPhase())) {
-      return;
+      return task;
     }
+    try {
+      return fail(task, "nothing was changed; run the stage again");
+    } catch (RuntimeException e) {
+      return fail(new DefaultTask(task.getId(), START_PHASE, task.getStatus().getStatus()),
+          "nothing was changed, unless Clouddriver's read replica is minutes behind; run the stage again");
+    }
+  }
+
+  private static Task fail(Task task, String outcome) {
     task.addResultObjects(List.of(Map.of("type", "EXCEPTION", "message",
-        "Clouddriver stopped before it could reach the bridge; nothing was changed; run the stage again")));
+        "Clouddriver stopped before it could reach the bridge; " + outcome)));
     task.fail(false);
+    return task;
   }
 
   @Override

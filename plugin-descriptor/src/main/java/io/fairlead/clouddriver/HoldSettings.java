@@ -1,22 +1,19 @@
 package io.fairlead.clouddriver;
 
 import java.time.Duration;
+import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 import org.springframework.core.env.Environment;
 
-/** The plugin's settings under {@code holds}. An invalid value is logged and replaced with its default. */
+/** The plugin's settings under {@code holds}. An invalid value is reported and replaced with its default. */
 final class HoldSettings {
   private static final String PREFIX = Settings.PREFIX + "holds.";
   private static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(5);
-  /** The upper limit is well below Orca's read timeout of two minutes. */
   private static final Duration MIN_TIMEOUT = Duration.ofMillis(100), MAX_TIMEOUT = Duration.ofSeconds(30);
   /** Each hold occupies one of Orca's 20 workers and one of Clouddriver's 200 request threads. */
   private static final int DEFAULT_CONCURRENT = 4, MAX_CONCURRENT = 100;
   private static final Pattern DURATION = Pattern.compile("([0-9]{1,9})(ms|s)");
-  private static final Logger log = LoggerFactory.getLogger(HoldSettings.class);
 
   final boolean enabled;
   /** How long one poll of one stage may be held, in total over all of its reads. */
@@ -32,14 +29,19 @@ final class HoldSettings {
     this.maxConcurrent = maxConcurrent;
   }
 
-  static HoldSettings read(Environment env) {
-    Duration timeout = readTimeout(env);
-    return new HoldSettings(Settings.readBoolean(env, PREFIX + "enabled"), timeout,
-        env.containsProperty(PREFIX + "timeout") ? timeout : MAX_TIMEOUT,
-        (int) Settings.readPositiveLong(env, PREFIX + "max-concurrent", DEFAULT_CONCURRENT, MAX_CONCURRENT));
+  /** No hold takes more than three quarters of {@code orcaReadTimeout}, after which Orca would repeat its request. */
+  static HoldSettings read(Environment env, Duration orcaReadTimeout, Consumer<String> onError) {
+    Duration limit = orcaReadTimeout.dividedBy(4).multipliedBy(3), timeout = min(readTimeout(env, onError), limit);
+    return new HoldSettings(Settings.readBoolean(env, PREFIX + "enabled", onError), timeout,
+        env.containsProperty(PREFIX + "timeout") ? timeout : min(MAX_TIMEOUT, limit),
+        (int) Settings.readPositiveLong(env, PREFIX + "max-concurrent", DEFAULT_CONCURRENT, MAX_CONCURRENT, onError));
   }
 
-  private static Duration readTimeout(Environment env) {
+  private static Duration min(Duration a, Duration b) {
+    return a.compareTo(b) < 0 ? a : b;
+  }
+
+  private static Duration readTimeout(Environment env, Consumer<String> onError) {
     String value = env.getProperty(PREFIX + "timeout");
     if (value == null) {
       return DEFAULT_TIMEOUT;
@@ -52,8 +54,8 @@ final class HoldSettings {
         return timeout;
       }
     }
-    log.error("Fairlead: {}timeout is \"{}\" but must be a duration from {}ms to {}s, with the unit ms or s; using {}s",
-        PREFIX, value, MIN_TIMEOUT.toMillis(), MAX_TIMEOUT.toSeconds(), DEFAULT_TIMEOUT.toSeconds());
+    onError.accept(PREFIX + "timeout is \"" + value + "\" but must be a duration from " + MIN_TIMEOUT.toMillis()
+        + "ms to " + MAX_TIMEOUT.toSeconds() + "s, with the unit ms or s; using " + DEFAULT_TIMEOUT.toSeconds() + "s");
     return DEFAULT_TIMEOUT;
   }
 }

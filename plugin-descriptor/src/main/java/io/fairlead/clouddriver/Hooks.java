@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
@@ -50,15 +51,18 @@ final class Hooks implements BeanPostProcessor {
     this.beans = beans;
     this.clouddriver = clouddriver;
     Environment environment = beans.getBean(Environment.class);
-    this.settings = Settings.read(environment);
+    this.settings = Settings.read(environment, selfCheck::addSettingError);
     this.selfCheck.setCache(Preconditions.findCache(environment));
-    this.usesFastReads = Settings.readBoolean(environment, Settings.PREFIX + "fastReads") && selfCheck.usesSqlCache();
+    this.usesFastReads = Settings.readBoolean(environment, Settings.PREFIX + "fastReads", selfCheck::addSettingError)
+        && selfCheck.usesSqlCache();
     this.bridge = new BridgeClient(settings);
     this.kinds = createAccountKinds();
-    this.leases = new TaskLeases(bridge);
+    this.leases = new TaskLeases(bridge, SplitService.runsOperations(environment));
     this.stages =
         new StageReporter(bridge, this::createOrcaClient, selfCheck::setOrcaError, StageReporter.LIST_INTERVAL);
-    this.limiter = new HoldLimiter(HoldSettings.read(environment), System::nanoTime);
+    this.limiter = new HoldLimiter(
+        HoldSettings.read(environment, Clouddriver.orcaReadTimeout(environment), selfCheck::addSettingError),
+        System::nanoTime);
   }
 
   void install(String version) {
@@ -79,6 +83,7 @@ final class Hooks implements BeanPostProcessor {
             new CredentialResolver(clouddriver::localPath, SERVICE_ACCOUNT_DIR, System::getenv)));
     registerBean("fairleadAnchors", CleanupGuard.class, () -> new CleanupGuard(bridge));
     registerBean("fairleadStageReporter", StageReporter.class, () -> stages);
+    registerBean("fairleadFiatMonitor", FiatMonitor.class, this::createFiatMonitor);
     HealthIndicators.register(beans, () -> HealthReport.of(accounts(), selfCheck));
 
     missingControllers.addAll(
@@ -120,15 +125,27 @@ final class Hooks implements BeanPostProcessor {
         address -> clouddriver.httpClient("orca", address));
   }
 
+  private FiatMonitor createFiatMonitor() {
+    Environment environment = beans.getBean(Environment.class);
+    FiatMonitor monitor = new FiatMonitor(bridge, userAccess::isFiatEnabled,
+        () -> new FiatClient(environment.getProperty("services.fiat.base-url", ""),
+            address -> clouddriver.httpClient("fiat", address)), FiatMonitor.INTERVAL);
+    selfCheck.addSection(monitor::toMessage);
+    selfCheck.addSection(() -> Map.of("fiatFallback", userAccess.isFallbackEnabled()));
+    return monitor;
+  }
+
   private AccountReloader createReloader() {
     AccountSource source = (AccountSource) beans.getBean("fairleadAccountSource");
-    return new AccountReloader(accounts(), source, clouddriver::loader, clouddriver::parser,
+    AccountReloader reloader = new AccountReloader(accounts(), source, clouddriver::loader, clouddriver::parser,
         Clouddriver::loadNamespaces, parser -> {
           if (!selfCheck.checkCommands(() -> parser.parse(source.parse(SelfCheck.ACCOUNT_DEFINITION)),
               Clouddriver::loadNamespaces)) {
             source.withholdAgentAccounts();
           }
-        });
+        }, clouddriver::explainRejection);
+    selfCheck.addSection(() -> selfCheck.error() == null ? reloader.unloaded.toMessage(System.nanoTime()) : Map.of());
+    return reloader;
   }
 
   @Override
@@ -229,6 +246,10 @@ final class Hooks implements BeanPostProcessor {
   private void reportMissingHooks() {
     missingControllers.forEach(controller -> selfCheck.addWarning("this Clouddriver has no " + controller
         + ", so the holds, health results and validation of its endpoints are disabled"));
+    if (!userAccess.hasFiatClient()) {
+      selfCheck.addWarning("this Clouddriver has no Fiat client, so the plugin cannot look up roles, and all users "
+          + "are denied access to groups with restricted members");
+    }
     if (!protectsPolls && !selfCheck.usesSqlCache()) {
       selfCheck.addWarning("the plugin cannot extend " + Clouddriver.CACHING_AGENT_DISPATCHER
           + ", so a disconnected agent can empty the views of its accounts");

@@ -83,7 +83,7 @@ final class OperationInterceptor {
     ReflectionUtils.setField(tasks, controller, Proxies.wrap(TaskRepository.class, (method, arguments) ->
         method.getName().equals("get") ? poll(originalTasks, (String) arguments[0])
             // The controller lists its own tasks only at shutdown, to wait for them.
-            : method.getName().equals("listByThisInstance") ? leases.handOver(originalTasks.listByThisInstance())
+            : method.getName().equals("listByThisInstance") ? leases.handOver(originalTasks)
             : method.invoke(originalTasks, arguments)));
   }
 
@@ -151,7 +151,24 @@ final class OperationInterceptor {
   }
 
   private Task poll(TaskRepository tasks, String id) {
+    if (RequestContext.route().startsWith(Clouddriver.TASK_RETRY_ROUTES)) {
+      return rejectForcedRetry(tasks.get(id));
+    }
     return holds.read(recordPoll(tasks.get(id)), () -> tasks.get(id));
+  }
+
+  /**
+   * Keeps a rollout's task from being marked as retryable, which Orca attempts if the owner's pod is gone. The retry
+   * would start a second rollout next to the resumed one. After the rejection, Orca continues to poll the task.
+   */
+  private static Task rejectForcedRetry(Task task) {
+    return task == null || !GroupOperation.isRollout(task) ? task : Proxies.wrap(Task.class, (method, arguments) -> {
+      if (method.getName().equals("fail") && arguments != null && Boolean.TRUE.equals(arguments[0])) {
+        throw new IllegalArgumentException(
+            "task " + task.getId() + " cannot be retried, because it is a rollout that Fairlead resumes automatically");
+      }
+      return method.invoke(task, arguments);
+    });
   }
 
   /**
@@ -160,9 +177,9 @@ final class OperationInterceptor {
    */
   private Task recordPoll(Task task) {
     if (task != null && RequestContext.executionId() != null && GroupOperation.isRollout(task)) {
-      GroupOperation.failIfNeverStarted(task);
       polled.add(task.getId());
       reporter.execute(this::reportPolls);
+      return GroupOperation.failIfNeverStarted(task);
     }
     return task;
   }

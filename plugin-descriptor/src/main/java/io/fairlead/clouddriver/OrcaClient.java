@@ -1,10 +1,9 @@
 package io.fairlead.clouddriver;
 
+import static io.fairlead.clouddriver.ServiceClient.truncate;
+
 import com.fasterxml.jackson.annotation.JsonProperty;
-import com.fasterxml.jackson.core.JsonProcessingException;
-import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.node.MissingNode;
 import java.io.IOException;
 import java.time.Duration;
@@ -13,10 +12,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
-import okhttp3.HttpUrl;
-import okhttp3.OkHttpClient;
-import okhttp3.Request;
-import okhttp3.Response;
 
 /**
  * Reads the status of stages from Orca. Executions are large and can contain Secrets, so the client skips all other
@@ -29,33 +24,20 @@ final class OrcaClient {
   private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(1);
   /** Orca's timeout for a Clouddriver task, and the time before a timeout that covers one hold and one sleep. */
   private static final Duration TASK_TIMEOUT = Duration.ofHours(1), TIMEOUT_MARGIN = Duration.ofSeconds(10);
-  private static final int MAX_TEXT_LENGTH = 255;
-  private static final ObjectMapper JSON =
-      new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
+  /** Evaluates to a text such as "RUNNING false [id RUNNING],[id NOT_STARTED]". */
+  private static final String STATUS_EXPRESSION =
+      "${execution.status} ${execution.canceled} ${execution.stages.!['[' + id + ' ' + status + ']']}";
 
-  private final HttpUrl address;
-  private final OkHttpClient http, statusHttp;
+  private final ServiceClient orca;
 
-  /** {@code clients} returns the OkHttpClient that has Clouddriver's TLS settings for an address. */
   OrcaClient(String setting, Function<String, Object> clients) throws IOException {
-    HttpUrl parsed = HttpUrl.parse(setting);
-    if (parsed == null) {
-      throw new IOException(ADDRESS_SETTING + " is " + (setting.isBlank() ? "not set" : "not an HTTP or HTTPS URL")
-          + " in Clouddriver's configuration; use a URL such as http://spin-orca:8083");
-    }
-    address = parsed.newBuilder().username("").password("").build();
-    OkHttpClient.Builder builder = ((OkHttpClient) clients.apply(address.toString())).newBuilder();
-    // Clouddriver's interceptors can log response bodies, and add their own user header.
-    builder.interceptors().clear();
-    builder.networkInterceptors().clear();
-    http = builder.followRedirects(false).callTimeout(CALL_TIMEOUT).build();
-    statusHttp = builder.callTimeout(STATUS_TIMEOUT).build();
+    orca = new ServiceClient("Orca", 8083, setting, clients);
   }
 
   /** Checks that Orca responds. Without a filter, Orca lists no pipelines and reads nothing from its database. */
   void probe() throws IOException {
-    if (get(http, Execution[].class, "", "pipelines") == null) {
-      throw failure("HTTP 404");
+    if (orca.get(orca.url("pipelines"), "", CALL_TIMEOUT, Execution[].class) == null) {
+      throw orca.failure("HTTP 404");
     }
   }
 
@@ -65,7 +47,7 @@ final class OrcaClient {
     if (ids.length != 3) {
       return Stages.Status.UNKNOWN;
     }
-    Execution execution = readExecution(statusHttp, ids[0], user);
+    Execution execution = readExecution(STATUS_TIMEOUT, ids[0], user);
     if (execution.canceled || !"RUNNING".equals(execution.status)) {
       return Stages.Status.STOPPED;
     }
@@ -74,19 +56,30 @@ final class OrcaClient {
         ? Stages.Status.WAITING : Stages.Status.UNKNOWN;
   }
 
-  /** Reports whether the timeout of a stage or of one of its parents is near. Pauses count, which errs on that side. */
+  /**
+   * Reports whether the timeout of a stage, of its running task or of one of its parents is near. As in Orca, the wait
+   * for the stage's execution window does not count. Pauses do count, which errs on the side of a timeout.
+   */
   private static boolean mayTimeOut(Execution execution, Stage stage) {
-    long elapsed = System.currentTimeMillis() + TIMEOUT_MARGIN.toMillis() - stage.startTime;
-    return "RUNNING".equals(stage.status)
-        && elapsed > Math.min(stage.context.stageTimeoutMs.asLong(Long.MAX_VALUE), TASK_TIMEOUT.toMillis())
+    long soon = System.currentTimeMillis() + TIMEOUT_MARGIN.toMillis();
+    long windowMs = execution.stages.stream()
+        .filter(child -> "restrictExecutionDuringTimeWindow".equals(child.type) && stage.id.equals(child.parentStageId))
+        .mapToLong(window -> window.startTime > 0 ? Math.max(0, window.endTime - window.startTime) : 0).sum();
+    return mayStageTimeOut(execution, stage, soon - windowMs) || stage.tasks.stream()
+        .anyMatch(task -> "RUNNING".equals(task.status) && soon - task.startTime > TASK_TIMEOUT.toMillis());
+  }
+
+  private static boolean mayStageTimeOut(Execution execution, Stage stage, long at) {
+    return "RUNNING".equals(stage.status) && at - stage.startTime > stage.context.stageTimeoutMs.asLong(Long.MAX_VALUE)
         || stage.parentStageId != null && execution.stages.stream()
-            .anyMatch(parent -> stage.parentStageId.equals(parent.id) && mayTimeOut(execution, parent));
+            .anyMatch(parent -> stage.parentStageId.equals(parent.id) && mayStageTimeOut(execution, parent, at));
   }
 
   /** Returns the protocol's {@code ReportStageRequest} for a stage of a {@code ListOverdueStagesResponse}. */
   Map<String, Object> readStage(JsonNode query) throws IOException {
     long start = System.nanoTime();
-    Execution execution = readExecution(http, query.path("executionId").asText(), query.path("user").asText());
+    String user = query.path("user").asText();
+    Execution execution = readExecution(CALL_TIMEOUT, query.path("executionId").asText(), user);
     Map<String, Object> report = new HashMap<>(Map.of("rolloutId", query.path("rolloutId").asText(),
         "executionStatus", truncate(execution.status), "canceled", execution.canceled,
         "canceledBy", truncate(execution.canceledBy)));
@@ -95,8 +88,10 @@ final class OrcaClient {
         report.put("stageStatus", truncate(stage.status));
         report.put("timedOut", "TimeoutException".equals(stage.context.exception.path("exceptionType").asText()));
         report.put("clouddriverTask", truncate(stage.context.lastTask.path("id").asText("")));
+        boolean isOutdated = "PIPELINE".equals(execution.type) && "RUNNING".equals(execution.status)
+            && !execution.canceled && "RUNNING".equals(stage.status) && !isRunningOnPrimary(execution, stage, user);
         // Orca checks a timeout only before a poll. Without this status, the report does not count as a poll.
-        stage.tasks.stream()
+        stage.tasks.stream().filter(task -> !isOutdated)
             .filter(task -> query.path("submitTaskId").asText().equals(task.id) && !mayTimeOut(execution, stage))
             .forEach(task -> report.put("submitTaskStatus", truncate(task.status)));
       }
@@ -105,50 +100,30 @@ final class OrcaClient {
     return report;
   }
 
-  private Execution readExecution(OkHttpClient client, String id, String user) throws IOException {
-    Execution execution = get(client, Execution.class, user, "pipelines", id);
+  private Execution readExecution(Duration timeout, String id, String user) throws IOException {
+    Execution execution = orca.get(orca.url("pipelines", id), user, timeout, Execution.class);
     if (execution == null) {
-      AdHocTask task = get(client, AdHocTask.class, user, "tasks", id);
+      AdHocTask task = orca.get(orca.url("tasks", id), user, timeout, AdHocTask.class);
       if (task == null) {
-        throw failure("the execution does not exist (HTTP 404)");
+        throw orca.failure("the execution does not exist (HTTP 404)");
       }
       execution = task.execution;
     }
     if (execution == null || !id.equals(execution.id) || execution.status == null || execution.stages == null) {
-      throw failure("the response is not the requested execution");
+      throw orca.failure("the response is not the requested execution");
     }
     return execution;
   }
 
-  /** Returns null if Orca responds with 404. */
-  private <T> T get(OkHttpClient client, Class<T> type, String user, String... path) throws IOException {
-    HttpUrl.Builder url = address.newBuilder();
-    List.of(path).forEach(url::addPathSegment);
-    Request request = new Request.Builder().url(url.build()).header("Accept", "application/json")
-        .header(RequestContext.USER, user.isEmpty() ? "anonymous" : user).build();
-    String problem;
-    try (Response response = client.newCall(request).execute()) {
-      if (response.code() == 404) {
-        return null;
-      }
-      if (response.code() == 200) {
-        return JSON.readValue(response.body().byteStream(), type);
-      }
-      problem = "HTTP " + response.code();
-    } catch (JsonProcessingException e) { // The message quotes the response.
-      problem = "the response is incomplete or not from Orca";
-    } catch (IOException e) {
-      problem = truncate(e.toString());
-    }
-    throw failure(problem);
-  }
-
-  private IOException failure(String problem) {
-    return new IOException(address + ": " + problem);
-  }
-
-  private static String truncate(String text) {
-    return text == null ? "" : text.substring(0, Math.min(text.length(), MAX_TEXT_LENGTH));
+  /**
+   * Reports whether Orca's primary database confirms that a stage is running. Orca can read a pipeline from a replica,
+   * which may lack a cancellation, but it evaluates expressions and reads ad hoc tasks on the primary.
+   */
+  private boolean isRunningOnPrimary(Execution execution, Stage stage, String user) throws IOException {
+    JsonNode response = orca.get(orca.url("pipelines", execution.id, "evaluateExpression")
+        .addQueryParameter("expression", STATUS_EXPRESSION), user, CALL_TIMEOUT, JsonNode.class);
+    String result = response == null ? "" : response.path("result").asText();
+    return result.startsWith("RUNNING false ") && result.contains("[" + stage.id + " RUNNING]");
   }
 
   static final class AdHocTask {
@@ -156,20 +131,21 @@ final class OrcaClient {
   }
 
   static final class Execution {
-    public String id, status, canceledBy;
+    public String id, type, status, canceledBy;
     public boolean canceled;
     public List<Stage> stages;
   }
 
   static final class Stage {
-    public String id, status, parentStageId;
-    public long startTime;
+    public String id, type, status, parentStageId;
+    public long startTime, endTime;
     public List<StageTask> tasks = List.of();
     public StageContext context = new StageContext();
   }
 
   static final class StageTask {
     public String id, status;
+    public long startTime;
   }
 
   /** A pipeline can put any value into the context of a stage, so these fields accept any JSON. */

@@ -2,9 +2,12 @@ package io.fairlead.clouddriver;
 
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.stream.Stream;
 import org.slf4j.MDC;
+import org.springframework.web.context.request.RequestAttributes;
+import org.springframework.web.context.request.RequestContextHolder;
 
 /** Reads the Spinnaker headers of the current request, which Clouddriver keeps in the thread's logging context. */
 final class RequestContext {
@@ -38,6 +41,17 @@ final class RequestContext {
   static String executionId() {
     String id = MDC.get(EXECUTION);
     return id == null || id.isEmpty() ? null : id;
+  }
+
+  /** Returns the path pattern of the current request, such as "/task/{id}", or an empty string if it is unknown. */
+  static String route() {
+    try {
+      RequestAttributes request = RequestContextHolder.getRequestAttributes();
+      return request == null ? "" : Objects.toString(request.getAttribute(
+          "org.springframework.web.servlet.HandlerMapping.bestMatchingPattern", RequestAttributes.SCOPE_REQUEST), "");
+    } catch (LinkageError e) {
+      return "";
+    }
   }
 
   /** Reports whether Gate has marked the request as Deck's. Scripts and webhook stages have the origin "api". */

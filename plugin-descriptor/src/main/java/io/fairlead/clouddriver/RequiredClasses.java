@@ -26,6 +26,7 @@ final class RequiredClasses {
       "com.netflix.spinnaker.cats.provider.Provider",
       "com.netflix.spinnaker.cats.provider.ProviderCache",
       "com.netflix.spinnaker.cats.provider.ProviderRegistry",
+      "com.netflix.spinnaker.clouddriver.data.task.DefaultTask",
       "com.netflix.spinnaker.clouddriver.data.task.Status",
       "com.netflix.spinnaker.clouddriver.data.task.Task",
       "com.netflix.spinnaker.clouddriver.data.task.TaskRepository",

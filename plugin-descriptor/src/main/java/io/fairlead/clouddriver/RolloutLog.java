@@ -15,7 +15,7 @@ final class RolloutLog {
   /** The limit for the progress entries, and separately for the warnings, in characters. */
   static final int MAX_LENGTH = 16_000;
   private static final int MAX_ENTRY_LENGTH = 2000, MAX_HEARTBEAT_LENGTH = 100;
-  /** A full log still gets a short entry at this interval, because Orca can restart a task after five idle minutes. */
+  /** A full log still gets a short entry at this interval, to show that the rollout is still running. */
   private static final Duration HEARTBEAT_INTERVAL = Duration.ofMinutes(3);
   private static final Logger log = LoggerFactory.getLogger(RolloutLog.class);
 

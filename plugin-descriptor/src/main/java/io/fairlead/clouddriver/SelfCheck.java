@@ -5,6 +5,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
@@ -34,6 +35,9 @@ final class SelfCheck {
   private static final AtomicLong INTERCEPTED = new AtomicLong();
 
   private final List<String> warnings = new CopyOnWriteArrayList<>();
+  private final List<String> settingErrors = new CopyOnWriteArrayList<>();
+  private final List<Supplier<Map<String, ?>>> sections = new CopyOnWriteArrayList<>();
+  private final String process = UUID.randomUUID().toString();
   private volatile String error;
   private volatile boolean commandsVerified;
   private volatile String cache = "";
@@ -90,6 +94,17 @@ final class SelfCheck {
     warnings.add(warning);
   }
 
+  /** Records that the plugin ignores an invalid or unknown setting. */
+  void addSettingError(String text) {
+    log.error("Fairlead: {}", text);
+    settingErrors.add(text);
+  }
+
+  /** Adds a source of further fields of the protocol's {@code SelfCheck}. The source must not block. */
+  void addSection(Supplier<Map<String, ?>> section) {
+    sections.add(section);
+  }
+
   /** Records where Clouddriver keeps its cache. */
   void setCache(String cache) {
     this.cache = cache;
@@ -127,7 +142,8 @@ final class SelfCheck {
   Map<String, ?> toMessage(boolean fiatEnabled) {
     Map<String, Object> result = new HashMap<>(
         Map.of("commandsVerified", commandsVerified, "error", Objects.toString(error, ""), "warnings", warnings(),
-            "cache", cache, "fiatEnabled", fiatEnabled));
+            "cache", cache, "fiatEnabled", fiatEnabled, "process", process, "settingErrors", settingErrors));
+    sections.forEach(section -> result.putAll(section.get()));
     result.putAll(readPath);
     if (mysqlOnlySyntax != null) {
       result.put("mysqlOnlySyntax", mysqlOnlySyntax);

@@ -8,8 +8,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeSet;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import java.util.function.Consumer;
 import org.springframework.core.env.ConfigurableEnvironment;
 import org.springframework.core.env.EnumerablePropertySource;
 import org.springframework.core.env.Environment;
@@ -21,7 +20,6 @@ final class Settings {
   private static final List<String> KEYS = List.of("bridge", "secretFile", "certificateFile", "keyFile", "caFile",
       "stateDir", "startTimeoutSeconds", "fastReads", "holds.enabled", "holds.timeout", "holds.max-concurrent");
   private static final String DEFAULT_BRIDGE = "http://127.0.0.1:9092";
-  private static final Logger log = LoggerFactory.getLogger(Settings.class);
 
   /** Base URL of the bridge's plugin endpoint. */
   final String bridge;
@@ -47,8 +45,9 @@ final class Settings {
     this.commandTimeout = commandTimeout;
   }
 
-  static Settings read(Environment env) {
-    warnAboutUnknownKeys(env);
+  /** {@code onError} receives a sentence for each setting that is ignored. */
+  static Settings read(Environment env, Consumer<String> onError) {
+    reportUnknownKeys(env, onError);
     Path secretFile = Path.of(env.getProperty(PREFIX + "secretFile", "/var/run/fairlead/secret").trim());
     String stateDir = env.getProperty(PREFIX + "stateDir");
     return new Settings(
@@ -56,8 +55,8 @@ final class Settings {
         secretFile,
         new Path[] {optionalPath(env, "certificateFile"), optionalPath(env, "keyFile"), optionalPath(env, "caFile")},
         stateDir != null ? Path.of(stateDir.trim()) : secretFile.toAbsolutePath().getParent(),
-        Duration.ofSeconds(readPositiveLong(env, PREFIX + "startTimeoutSeconds", 60, 1_000_000_000)),
-        Duration.ofMinutes(readPositiveLong(env, "jobs.local.timeout-minutes", 10, 10_000_000)));
+        Duration.ofSeconds(readPositiveLong(env, PREFIX + "startTimeoutSeconds", 60, 1_000_000_000, onError)),
+        Duration.ofMinutes(readPositiveLong(env, "jobs.local.timeout-minutes", 10, 10_000_000, onError)));
   }
 
   private static Path optionalPath(Environment env, String name) {
@@ -108,33 +107,33 @@ final class Settings {
   }
 
   /** Reads a boolean whose default is true. */
-  static boolean readBoolean(Environment env, String key) {
+  static boolean readBoolean(Environment env, String key, Consumer<String> onError) {
     String value = env.getProperty(key, "true").trim();
     if (value.equalsIgnoreCase("false")) {
       return false;
     }
     if (!value.equalsIgnoreCase("true")) {
-      log.error("Fairlead: {} is \"{}\" but must be true or false; using true", key, value);
+      onError.accept(key + " is \"" + value + "\" but must be true or false; using true");
     }
     return true;
   }
 
   /** Reads a positive integer. {@code max} keeps durations in nanoseconds from overflowing a long. */
-  static long readPositiveLong(Environment env, String key, long defaultValue, long max) {
+  static long readPositiveLong(Environment env, String key, long defaultValue, long max, Consumer<String> onError) {
     String value = env.getProperty(key);
     try {
       long number = value == null ? defaultValue : Long.parseLong(value.trim());
       if (number > 0 && number <= max) {
         return number;
       }
-    } catch (NumberFormatException e) { // Logged below.
+    } catch (NumberFormatException e) { // Reported below.
     }
-    log.error("Fairlead: {} is \"{}\" but must be an integer from 1 to {}; using {}", key, value, max, defaultValue);
+    onError.accept(key + " is \"" + value + "\" but must be an integer from 1 to " + max + "; using " + defaultValue);
     return defaultValue;
   }
 
-  /** Warns about unknown settings, so that a typo does not silently select a default. */
-  private static void warnAboutUnknownKeys(Environment env) {
+  /** Reports unknown settings, so that a typo does not silently select a default. */
+  private static void reportUnknownKeys(Environment env, Consumer<String> onError) {
     if (!(env instanceof ConfigurableEnvironment)) {
       return;
     }
@@ -148,6 +147,6 @@ final class Settings {
         }
       }
     }
-    unknown.forEach(name -> log.warn("Fairlead: ignoring unknown setting {}; valid settings are {}", name, KEYS));
+    unknown.forEach(name -> onError.accept("ignoring unknown setting " + name + "; valid settings are " + KEYS));
   }
 }

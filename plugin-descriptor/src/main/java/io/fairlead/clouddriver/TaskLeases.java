@@ -31,10 +31,12 @@ final class TaskLeases implements SmartInitializingSingleton {
   private final Map<String, TaskLease> leases = new ConcurrentHashMap<>();
   private final ThreadLocal<TaskLease> starting = new ThreadLocal<>();
   private volatile BiConsumer<TaskLease, JsonNode> resumer;
-  private volatile boolean isStopping;
+  private volatile boolean isStopping, runsOperations;
   private long nextClaimAt = System.nanoTime();
 
-  TaskLeases(BridgeClient bridge) {
+  /** Unless {@code runsOperations} is true, the process claims no task until it has received a rollout itself. */
+  TaskLeases(BridgeClient bridge, boolean runsOperations) {
+    this.runsOperations = runsOperations;
     this.bridge = bridge;
   }
 
@@ -68,6 +70,7 @@ final class TaskLeases implements SmartInitializingSingleton {
 
   /** Starts a task under a lease. If the lease already has a task, the processor continues that task. */
   Object start(TaskLease lease, TaskHolds.TaskStarter starter) throws ReflectiveOperationException {
+    runsOperations = true;
     starting.set(lease);
     try {
       return starter.start();
@@ -111,7 +114,7 @@ final class TaskLeases implements SmartInitializingSingleton {
     try {
       response = bridge.call("SyncTasks", Map.of("holder", holder, "running", select(states, State.HELD),
           "released", select(states, State.RELEASED), "finished", select(states, State.FINISHED),
-          "claim", !isStopping && sentAt - nextClaimAt >= 0), SYNC_TIMEOUT);
+          "claim", runsOperations && !isStopping && sentAt - nextClaimAt >= 0), SYNC_TIMEOUT);
     } catch (IOException | RuntimeException e) {
       log.debug("Fairlead: failed to renew the leases of rollout tasks: {}", e.getClass().getName());
       return false;
@@ -134,9 +137,10 @@ final class TaskLeases implements SmartInitializingSingleton {
 
   /**
    * Releases the resumable tasks at shutdown. Returns those of the tasks that this process created for which it must
-   * still wait.
+   * still wait. It lists them last, because that fails with SQL up to Spinnaker 1.28,
+   * and with an expired task in Redis.
    */
-  synchronized List<Task> handOver(List<Task> ownTasks) {
+  synchronized List<Task> handOver(TaskRepository repository) {
     isStopping = true;
     leases.forEach((task, lease) -> {
       if (lease.isResumable && lease.state == State.HELD) {
@@ -147,7 +151,7 @@ final class TaskLeases implements SmartInitializingSingleton {
     if (!leases.isEmpty()) {
       sync();
     }
-    return ownTasks.stream()
+    return repository.listByThisInstance().stream()
         .filter(task -> resumer == null || leases.containsKey(task.getId()) || !GroupOperation.isRollout(task))
         .collect(Collectors.toList());
   }

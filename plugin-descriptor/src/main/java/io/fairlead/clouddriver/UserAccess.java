@@ -46,8 +46,22 @@ final class UserAccess {
 
   /** Reports whether Clouddriver is known to use Fiat. */
   boolean isFiatEnabled() {
+    return readStatus("isEnabled");
+  }
+
+  /** Reports whether Clouddriver is known to authorize users without Fiat while Fiat fails. */
+  boolean isFallbackEnabled() {
+    return readStatus("isLegacyFallbackEnabled");
+  }
+
+  /** Reports whether Clouddriver has the beans that a lookup needs. It has them even if Fiat is disabled. */
+  boolean hasFiatClient() {
+    return fiatStatus != null && fiatEvaluator != null;
+  }
+
+  private boolean readStatus(String getter) {
     try {
-      return fiatStatus != null && (Boolean) Clouddriver.call(fiatStatus, "isEnabled");
+      return fiatStatus != null && (Boolean) Clouddriver.call(fiatStatus, getter);
     } catch (ReflectiveOperationException e) {
       return false;
     }

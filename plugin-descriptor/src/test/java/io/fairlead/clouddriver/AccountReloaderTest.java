@@ -2,7 +2,9 @@ package io.fairlead.clouddriver;
 
 import static io.fairlead.clouddriver.AccountSourceTest.eventually;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertLinesMatch;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.netflix.spinnaker.credentials.Credentials;
 import com.netflix.spinnaker.credentials.CredentialsLifecycleHandler;
 import com.netflix.spinnaker.credentials.CredentialsRepository;
@@ -85,7 +87,8 @@ class AccountReloaderTest {
     parser = d -> rejected.contains(d.getName()) ? null : credentials(d.getName());
     BasicCredentialsLoader<CredentialsDefinition, Credentials> loader =
         new BasicCredentialsLoader<>(source, parser, repository);
-    reloader = new AccountReloader(accounts, source, () -> loader, () -> parser, this::loadNamespaces, p -> {});
+    reloader = new AccountReloader(accounts, source, () -> loader, () -> parser, this::loadNamespaces, p -> {},
+        account -> "bad kind");
   }
 
   @AfterEach
@@ -108,7 +111,8 @@ class AccountReloaderTest {
         () -> List.of(new AccountSourceTest.FakeAccount("built-in", "kubectl")));
     BasicCredentialsLoader<CredentialsDefinition, Credentials> loader =
         new BasicCredentialsLoader<>(mixed, parser, repository);
-    reloader = new AccountReloader(accounts, mixed, () -> loader, () -> parser, this::loadNamespaces, p -> {});
+    reloader = new AccountReloader(accounts, mixed, () -> loader, () -> parser, this::loadNamespaces, p -> {},
+        account -> "bad kind");
     bridge.accountLists.add(FakeBridge.list(true, "a", "broken"));
     reloader.afterSingletonsInstantiated();
     eventually(() -> namespaceLoads.size() == 2);
@@ -144,7 +148,8 @@ class AccountReloaderTest {
         }
       }
     };
-    reloader = new AccountReloader(accounts, source, () -> quiet, () -> parser, this::loadNamespaces, p -> {});
+    reloader = new AccountReloader(accounts, source, () -> quiet, () -> parser, this::loadNamespaces, p -> {},
+        account -> "bad kind");
     bridge.accountLists.add(FakeBridge.list(true, "a"));
     reloader.afterSingletonsInstantiated();
     eventually(() -> loadedNames().equals("a"));
@@ -202,5 +207,44 @@ class AccountReloaderTest {
     bridge.accountLists.add(FakeBridge.list(true, "a", "b", "c", "d", "e"));
     eventually(() -> loadedNames().equals("a c d e"));
     assertEquals("a c d e", loadedNames());
+  }
+
+  JsonNode report(long now) {
+    return BridgeClient.JSON.valueToTree(reloader.unloaded.toMessage(now));
+  }
+
+  @Test
+  void reportsUnloadedAccountsUntilTheyAreFixed() throws InterruptedException {
+    failing.add("aa");
+    rejected.add("b");
+    bridge.accountLists.add(FakeBridge.list(true, "aa", "b", "c", "d").replace("\"agent://c\"", "{}"));
+    reloader.afterSingletonsInstantiated();
+    eventually(() -> report(0).findValuesAsText("name").equals(List.of("aa", "b", "c")));
+    assertLinesMatch(List.of(".*no aa", "bad kind", "its definition is invalid.*kubectlExecutable.*"),
+        report(0).findValuesAsText("cause"));
+    failing.clear();
+    rejected.clear();
+    bridge.accountLists.add(FakeBridge.list(true, "aa", "b", "c", "d").replace("agent://b", "agent://fixed"));
+    eventually(() -> loadedNames().equals("aa b c d") && report(0).path("unloadedAccountCount").asInt() == 0);
+  }
+
+  @Test
+  void reportsAccountsThatWaitForABlockedLoader() throws InterruptedException {
+    bridge.accountLists.add(FakeBridge.list(true, "a"));
+    reloader.afterSingletonsInstantiated();
+    eventually(() -> loadedNames().equals("a"));
+    synchronized (source) {
+      bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
+      eventually(() -> accounts.contains("b"));
+      assertEquals(List.of(), report(0).findValuesAsText("name"));
+      assertEquals(List.of("b"), report(UnloadedAccounts.LOAD_TIMEOUT.toNanos()).findValuesAsText("name"));
+    }
+  }
+
+  @Test
+  void reportsDisabledProvider() throws InterruptedException {
+    reloader = new AccountReloader(accounts, source, () -> null, () -> null, this::loadNamespaces, p -> {}, a -> "");
+    reloader.afterSingletonsInstantiated();
+    eventually(() -> report(0).path("accountListError").asText().contains("kubernetes.enabled"));
   }
 }

@@ -18,9 +18,11 @@ import java.util.regex.Pattern;
 import java.util.spi.ToolProvider;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.pf4j.DefaultPluginDescriptor;
 import org.pf4j.DefaultPluginManager;
 import org.pf4j.PluginWrapper;
+import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 import org.springframework.boot.actuate.health.HealthIndicator;
 import org.springframework.core.env.MapPropertySource;
@@ -33,10 +35,11 @@ class FairleadPluginTest {
   /** Matches the classes without which no plugin can be loaded. */
   static final Pattern FRAMEWORK = Pattern.compile(
       "org\\.(pf4j|slf4j)\\..*|.*\\.PrivilegedSpringPlugin|org\\.springframework\\.beans\\.factory\\..*");
-  /** Matches the classes that only the hooks for Jobs, polls and the order of tasks, and the Orca client use. */
+  /** Matches the classes that only the hooks for Jobs, polls and tasks, and the clients of Orca and Fiat use. */
   static final Pattern OPTIONAL = Pattern.compile(
       "com\\.netflix\\.spinnaker\\.clouddriver\\.model\\.Job.*|org\\.(aopalliance|jooq|springframework\\.aop)\\..*"
           + "|com\\.github\\.benmanes\\.caffeine\\..*|com\\.netflix\\.spinnaker\\.cats\\.cache\\.Cache"
+          + "|org\\.springframework\\.web\\.context\\.request\\..*"
           + "|okhttp3\\..*|com\\.fasterxml\\.jackson\\..*\\.(JsonProperty|JsonProcessingException)");
 
   /** Starts the plugin in a Clouddriver that lacks the hidden classes, and returns Clouddriver's beans. */
@@ -114,5 +117,17 @@ class FairleadPluginTest {
         .map(match -> match.group(1)).filter(FRAMEWORK.asMatchPredicate().or(OPTIONAL.asMatchPredicate()).negate())
         .collect(Collectors.toCollection(TreeSet::new));
     assertEquals(used, new TreeSet<>(RequiredClasses.NAMES));
+  }
+
+  @Test
+  void warnsIfClouddriverHasNoFiatClient(@TempDir Path dir) throws Exception {
+    try (FakeBridge bridge = new FakeBridge(dir)) {
+      DefaultListableBeanFactory beans = start(name -> false, Map.of("sql.enabled", "true", "sql.cache.enabled", "true",
+          Settings.PREFIX + "bridge", bridge.settings().bridge, Settings.PREFIX + "secretFile", dir + "/secret"));
+      beans.getBean("fairleadControllerCheck", SmartInitializingSingleton.class).afterSingletonsInstantiated();
+      String warnings = beans.getBean(HealthIndicator.class).health().getDetails().get("warnings").toString();
+      beans.destroySingletons();
+      assertTrue(warnings.contains("has no Fiat client"), warnings);
+    }
   }
 }

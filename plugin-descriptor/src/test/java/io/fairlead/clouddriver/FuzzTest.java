@@ -248,9 +248,9 @@ class FuzzTest {
       env.getPropertySources().addFirst(new MapPropertySource("fuzz", values));
       List<String> problems = Settings.findProblems(env);
       if (problems.isEmpty()) {
-        Settings settings = Settings.read(env);
+        Settings settings = Settings.read(env, error -> {});
         new BridgeClient(settings);
-        HoldSettings holds = HoldSettings.read(env);
+        HoldSettings holds = HoldSettings.read(env, Clouddriver.orcaReadTimeout(env), error -> {});
         assertTrue(holds.timeout.toNanos() > 0 && holds.maxConcurrent > 0);
         assertTrue(settings.startTimeout.toNanos() > 0 && settings.commandTimeout.plusMinutes(1).toNanos() > 0);
       }

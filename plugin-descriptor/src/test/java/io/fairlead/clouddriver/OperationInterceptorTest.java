@@ -73,8 +73,8 @@ class OperationInterceptorTest {
         new HoldLimiter(new HoldSettings(false, Duration.ofSeconds(5), Duration.ofSeconds(30), 4), System::nanoTime);
     rollouts = new OperationInterceptor(new BridgeClient(bridge.settings()), isAgentAccount, "fleet"::equals,
         () -> new AgentJobExecutor(null, null, Duration.ZERO, Duration.ZERO),
-        new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL, new FakeStages()), new TaskLeases(null),
-        new OperationInputs("fleet"::equals));
+        new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL, new FakeStages()),
+        new TaskLeases(null, true), new OperationInputs("fleet"::equals));
     rollouts.install(controller);
   }
 

@@ -164,4 +164,34 @@ class StageReporterTest {
       assertEquals(expired.equals("other"), orca.readStage(query).containsKey("submitTaskStatus"));
     }
   }
+
+  private boolean isConfirmed() throws IOException {
+    return new OrcaClient(address, url -> new OkHttpClient()).readStage(BridgeClient.JSON.readTree(
+        json("{'executionId':'e','user':'ada','stageId':'s','submitTaskId':'2'}"))).containsKey("submitTaskStatus");
+  }
+
+  @Test
+  void doesNotConfirmAStageThatRunsOnlyInAReplica() throws Exception {
+    responses.put("/pipelines/e", "{'id':'e','type':'PIPELINE','status':'RUNNING','stages':["
+        + "{'id':'s','status':'RUNNING','tasks':[{'id':'2','status':'SUCCEEDED'}]}]}");
+    assertFalse(isConfirmed());
+    String running = "RUNNING false [s RUNNING]";
+    for (String primary : new String[] {running, "RUNNING true [s RUNNING]", "PAUSED false [s RUNNING]",
+        "RUNNING false [s TERMINAL],[other RUNNING]"}) {
+      responses.put("/pipelines/e/evaluateExpression", "{'result':'" + primary + "'}");
+      assertEquals(primary.equals(running), isConfirmed(), primary);
+    }
+  }
+
+  @Test
+  void doesNotCountAnExecutionWindowTowardTimeouts() throws Exception {
+    for (int minutes : new int[] {1, 60}) {
+      long openedAt = System.currentTimeMillis() - Duration.ofMinutes(minutes).toMillis();
+      responses.put("/pipelines/e", "{'id':'e','status':'RUNNING','stages':["
+          + "{'parentStageId':'s','type':'restrictExecutionDuringTimeWindow','startTime':1,'endTime':" + openedAt + "},"
+          + "{'id':'s','status':'RUNNING','startTime':1,'context':{'stageTimeoutMs':7200000},"
+          + "'tasks':[{'id':'2','status':'SUCCEEDED'},{'status':'RUNNING','startTime':" + openedAt + "}]}]}");
+      assertEquals(minutes == 1, isConfirmed());
+    }
+  }
 }

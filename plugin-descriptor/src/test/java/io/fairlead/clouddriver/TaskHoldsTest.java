@@ -93,8 +93,8 @@ class TaskHoldsTest {
     HoldLimiter limiter =
         new HoldLimiter(new HoldSettings(enabled, Duration.ofHours(1), Duration.ofSeconds(30), 4), now::get);
     new OperationInterceptor(new BridgeClient(bridge.settings()), isAgentAccount, account -> false, () -> null,
-        new TaskHolds(limiter, isAgentAccount, Duration.ofHours(1), stages), new TaskLeases(null),
-        new OperationInputs(account -> false)).install(replica);
+        new TaskHolds(limiter, isAgentAccount, Duration.ofHours(1), stages),
+        new TaskLeases(null, true), new OperationInputs(account -> false)).install(replica);
     return replica;
   }
 

@@ -96,4 +96,28 @@ class TaskLeaseTest {
     assertEquals(1, stored.size());
     assertEquals("{\"items\":[" + version + "]}", stored.get(0).output);
   }
+
+  @Test
+  void explainsATaskThatNeverStartedOnAReadReplica() {
+    task.updateStatus(GroupOperation.START_PHASE, "waiting");
+    Task copy = GroupOperation.failIfNeverStarted(Proxies.wrap(Task.class, (method, arguments) -> {
+      if (method.getReturnType() == void.class) {
+        throw new IllegalStateException("the database is read-only");
+      }
+      return method.getName().equals("getStartTimeMs") ? (Object) 0L : method.invoke(task, arguments);
+    }));
+    assertEquals(task.getId(), copy.getId());
+    assertTrue(copy.getStatus().isFailed() && !copy.isRetryable());
+    assertTrue(copy.getResultObjects().toString().contains("before it could reach the bridge"));
+  }
+
+  @Test
+  void becomesTheOwnerOfAResumedTask() {
+    String self = task.getOwnerId();
+    task.updateOwnerId("id@deleted-pod", "ORCHESTRATION");
+    lease.takeOver(task);
+    lease.attach(task, tasks);
+    assertEquals(self, task.getOwnerId());
+    assertFalse(lease.isLost());
+  }
 }
