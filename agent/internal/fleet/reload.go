@@ -22,8 +22,8 @@ const (
 	// configPollInterval is how often the configuration files are read. A change is applied only after two consecutive
 	// polls see the same contents, so a partially written file is ignored.
 	configPollInterval = 500 * time.Millisecond
-	// rejectedRetryInterval is how often a configuration with rejected accounts is reloaded, because a missing file may
-	// have been mounted in the meantime.
+	// rejectedRetryInterval is how often a fully or partly rejected configuration is reloaded, because a missing file
+	// may have been mounted in the meantime.
 	rejectedRetryInterval = 10 * time.Second
 	// bridgeSwitchDelay is how long the agent must be disconnected before it restarts with new connection settings.
 	// Reconnects are routine, and a restart relists all resources.
@@ -95,7 +95,7 @@ func (r *Reloader) Run(ctx context.Context) error {
 		current := r.fingerprint()
 		stable := current == lastSeen
 		lastSeen = current
-		shouldRetry := time.Now().After(retryAt) && r.fleet.hasRejectedAccounts()
+		shouldRetry := time.Now().After(retryAt) && (r.fleet.hasRejectedAccounts() || r.Status().Problem != "")
 		if !stable || current == applied && !shouldRetry {
 			continue
 		}

@@ -62,6 +62,7 @@ func (s *Session) enrollmentToken() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("enrollment token: %w", err)
 	}
+	s.lastToken.Store(&token)
 	return token, nil
 }
 
@@ -141,22 +142,26 @@ func (s *Session) hasTokenChanged() bool {
 	return err == nil && token != "" && !s.cfg.Credential.MatchesToken(token)
 }
 
-// currentToken returns the enrollment token, or "" if there is no readable token.
-func (s *Session) currentToken() string {
+// hasUntriedToken reports whether the enrollment token differs from the one that the agent used last.
+func (s *Session) hasUntriedToken() bool {
 	if s.cfg.EnrollmentToken == nil {
-		return ""
+		return false
 	}
-	token, _ := s.cfg.EnrollmentToken()
-	return token
+	last := s.lastToken.Load()
+	if last == nil {
+		return s.hasTokenChanged() // The agent has used only a stored certificate.
+	}
+	token, err := s.cfg.EnrollmentToken()
+	return err == nil && token != *last
 }
 
 // waitToReconnect waits for delay, which can be minutes after a rejection. It returns earlier if ctx is canceled, or if
 // the enrollment token differs from that of the last attempt.
-func (s *Session) waitToReconnect(ctx context.Context, delay time.Duration, lastToken string) {
+func (s *Session) waitToReconnect(ctx context.Context, delay time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, delay)
 	defer cancel()
 	for range wake.Every(ctx, tokenPollInterval) {
-		if s.currentToken() != lastToken {
+		if s.hasUntriedToken() {
 			return
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	mathrand "math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
@@ -112,6 +113,8 @@ type Session struct {
 	metrics         metrics
 	startupGate     startupGate
 	identityMonitor identityMonitor
+	// lastToken is the last result of enrollmentToken.
+	lastToken atomic.Pointer[string]
 
 	wakeSessionWriter, wakeInventoryWriter, wakeOperationWriter, wakeActionLoop chan struct{}
 	// watchWG tracks the goroutines that watch clusters, one for each account.
@@ -317,7 +320,6 @@ func (s *Session) runConnectLoop(ctx, serveCtx context.Context) {
 		if len(addresses) > 0 {
 			address, addresses = addresses[0], addresses[1:]
 		}
-		token := s.currentToken()
 		result := s.runConnection(ctx, serveCtx, address)
 		if ctx.Err() != nil {
 			return
@@ -328,7 +330,7 @@ func (s *Session) runConnectLoop(ctx, serveCtx context.Context) {
 		var delay time.Duration
 		delay, failures = s.cfg.Backoff.nextDelay(failures, result)
 		s.recordDisconnect(address, result, delay)
-		s.waitToReconnect(ctx, delay, token)
+		s.waitToReconnect(ctx, delay)
 	}
 }
 
