@@ -80,6 +80,11 @@ func (b *builder) buildMigrationChanges(d *configDocument) {
 	if c.Logging.File.Path != "" && d.Logging.MultiWrite == nil {
 		add("logging.file", "logged only to the file", "logs to the file and to standard error; set logging.multiWrite: false to log only to the file")
 	}
+	if apply := c.Kubernetes.ServerSideApply; len(apply.conflictingKinds()) > 0 {
+		add("kubernetes.serverSideApply.kinds", "no effect, because enabled is "+apply.Enabled,
+			"overrides enabled for "+strings.Join(apply.conflictingKinds(), ", ")+
+				"; remove these kinds to keep their apply mode")
+	}
 	anyAccount := func(match func(a Account) bool) bool { return slices.ContainsFunc(c.Accounts, match) }
 	if anyAccount(func(a Account) bool { return len(a.OmitNamespaces) > 0 }) {
 		add(accountsPath+"[].omitNamespaces", "no effect", "excludes these namespaces")

@@ -3,6 +3,8 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -36,6 +38,16 @@ func (s ServerSideApply) Applies(kind, group, annotation string) bool {
 	default:
 		return strings.EqualFold(annotation, "enabled") || strings.EqualFold(annotation, "true")
 	}
+}
+
+// conflictingKinds returns the sorted kinds that override a global "always" or "never". The Armory Scale Agent ignores
+// such kinds.
+func (s ServerSideApply) conflictingKinds() []string {
+	if s.Enabled != serverSideApplyAlways && s.Enabled != serverSideApplyNever {
+		return nil
+	}
+	kinds := slices.Sorted(maps.Keys(s.Kinds))
+	return slices.DeleteFunc(kinds, func(kind string) bool { return s.Kinds[kind] == s.Enabled })
 }
 
 // serverSideApplyDocument is the YAML form of kubernetes.serverSideApply.

@@ -1,6 +1,10 @@
 package config
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
 
 func TestServerSideApply_Precedence(t *testing.T) {
 	policy := ServerSideApply{Enabled: "never", Kinds: map[string]string{"configmap": "always",
@@ -25,6 +29,16 @@ func TestServerSideApply_Precedence(t *testing.T) {
 	} {
 		if got := c.policy.Applies(c.kind, c.group, c.annotation); got != c.want {
 			t.Errorf("%v %s.%s %q: %v", c.policy, c.kind, c.group, c.annotation, got)
+		}
+	}
+}
+
+func TestLoad_ReportsKindsThatArmoryIgnores(t *testing.T) {
+	for mode, want := range map[string]bool{"never": true, "always": false, "allowed": false} {
+		c := newFixture(t).mustLoad(
+			"kubernetes: {serverSideApply: {enabled: " + mode + ", kinds: [{kind: Job, enabled: always}]}}")
+		if strings.Contains(fmt.Sprint(c.Changes), "overrides enabled for job") != want {
+			t.Errorf("%s: got %v", mode, c.Changes)
 		}
 	}
 }
