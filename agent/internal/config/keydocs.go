@@ -94,8 +94,8 @@ func secretKeyDocs() map[string]keyDoc {
 	return map[string]keyDoc{
 		"refreshSeconds":                {"`30`", "Interval at which secrets are reloaded, in seconds."},
 		"vault.enabled":                 {"true if `url` is set", "Read secrets from Vault."},
-		"vault.url":                     {"", "Vault address, such as `https://HOST:8200`."},
-		"vault.namespace":               {"", "Vault Enterprise namespace."},
+		"vault.url":                     {"`VAULT_ADDR`", "Vault address, such as `https://HOST:8200`."},
+		"vault.namespace":               {"`VAULT_NAMESPACE`", "Vault Enterprise namespace."},
 		"vault.noProxy":                 {"`false`", "Ignore proxy environment variables for Vault."},
 		"vault.authMethod":              {"", "Vault auth method: `KUBERNETES`, `TOKEN`, `USERPASS` or `APPROLE`."},
 		"vault.path":                    {"the method's default path", "Mount path of the auth method."},
@@ -110,10 +110,10 @@ func secretKeyDocs() map[string]keyDoc {
 		"vault.roleId":                  {"", "Role ID for the `APPROLE` method."},
 		"vault.secretId":                {"", "Secret ID for the `APPROLE` method. Prefer `secretIdFile`."},
 		"vault.secretIdFile":            {"", "Secret ID file for the `APPROLE` method."},
-		"vault.tls.cacertFile":          {"public CAs", "PEM file with the CAs that issue the Vault certificate."},
-		"vault.tls.serverName":          {"the host of `url`", "Server name to verify in the Vault certificate."},
-		"vault.tls.clientCertFile":      {"", "PEM file with a client certificate for Vault."},
-		"vault.tls.clientKeyFile":       {"", "PEM file with the private key of the client certificate."},
+		"vault.tls.cacertFile":          {"`VAULT_CACERT`, `VAULT_CACERT_BYTES`, `VAULT_CAPATH` or public CAs", "PEM file with the CAs that issue the Vault certificate."},
+		"vault.tls.serverName":          {"`VAULT_TLS_SERVER_NAME` or the host of `url`", "Server name to verify in the Vault certificate."},
+		"vault.tls.clientCertFile":      {"`VAULT_CLIENT_CERT`", "PEM file with a client certificate for Vault."},
+		"vault.tls.clientKeyFile":       {"`VAULT_CLIENT_KEY`", "PEM file with the private key of the client certificate."},
 		"vault.tls.insecureSkipVerify":  {"`false`", "Skip verification of the Vault certificate. A server that impersonates Vault could then supply any kubeconfig."},
 	}
 }

@@ -1,9 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -65,6 +67,7 @@ func (b *builder) buildSecrets(d *secretsDocument) {
 	if v.Enabled != nil && !*v.Enabled || v.Enabled == nil && v.URL == "" {
 		return
 	}
+	v.URL = cmp.Or(strings.TrimSpace(v.URL), b.getenv("VAULT_ADDR"))
 	method := secrets.AuthMethod(strings.ToUpper(strings.TrimSpace(v.AuthMethod)))
 	if strings.TrimSpace(v.URL) == "" && slices.Contains(secrets.AuthMethods(), method) {
 		b.addWarning("secrets.vault.url", "not set, so secrets cannot be read from Vault; set it to https://HOST:PORT")
@@ -83,6 +86,7 @@ func (b *builder) buildSecrets(d *secretsDocument) {
 		},
 		Login: secrets.LoginConfig{Method: method, Mount: strings.Trim(v.Path, "/"), Role: v.Role},
 	}
+	b.applyVaultEnvironment(&vault)
 	login := &vault.Login
 	switch method {
 	case secrets.MethodKubernetes:
@@ -116,6 +120,25 @@ func (b *builder) buildSecrets(d *secretsDocument) {
 		b.addWarning("secrets.vault.url", "the URL uses HTTP, so secrets are sent in plaintext")
 	}
 	out.Vault = &vault
+}
+
+// applyVaultEnvironment fills the settings that the files omit from the variables of the Vault CLI.
+func (b *builder) applyVaultEnvironment(vault *secrets.VaultConfig) {
+	get := func(name string) string { return strings.TrimSpace(b.getenv(name)) }
+	tls := &vault.TLS
+	vault.Namespace = cmp.Or(vault.Namespace, get("VAULT_NAMESPACE"))
+	tls.ServerName = cmp.Or(tls.ServerName, get("VAULT_TLS_SERVER_NAME"))
+	if tls.CertFile == "" && tls.KeyFile == "" {
+		tls.CertFile, tls.KeyFile = get("VAULT_CLIENT_CERT"), get("VAULT_CLIENT_KEY")
+	}
+	if tls.CAFile == "" {
+		tls.CAFile, tls.CAPEM, tls.CADir = get("VAULT_CACERT"), get("VAULT_CACERT_BYTES"), get("VAULT_CAPATH")
+	}
+	// A variable that was meant for another tool must not turn off the verification in an existing installation.
+	if skip, _ := strconv.ParseBool(get("VAULT_SKIP_VERIFY")); skip && !tls.InsecureSkipVerify {
+		b.addWarning("secrets.vault.tls.insecureSkipVerify",
+			"VAULT_SKIP_VERIFY is ignored; set VAULT_CACERT to Vault's CA, or set this key to skip verification")
+	}
 }
 
 // setKubeconfigSource sets the account's kubeconfig to either a file or a secret reference.

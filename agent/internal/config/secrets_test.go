@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -144,5 +145,31 @@ func TestLoad_AcceptsRelativePath(t *testing.T) {
 	c, err := newFixture(t).load("kubernetes: {accounts: [{name: a, kubeconfigFile: prod.yml}]}")
 	if err != nil || len(c.Refused) > 0 || len(c.Accounts) != 1 {
 		t.Errorf("%+v, %v", c, err)
+	}
+}
+
+func TestLoad_ReadsVaultEnvironment(t *testing.T) {
+	e := newFixture(t)
+	maps.Copy(e.variables, map[string]string{"VAULT_ADDR": "https://env:8200", "VAULT_NAMESPACE": "env",
+		"VAULT_TLS_SERVER_NAME": "env", "VAULT_TOKEN": "t", "VAULT_SKIP_VERIFY": "true"})
+	const minimal = "secrets: {vault: {enabled: true, authMethod: TOKEN}}"
+	for want, text := range map[string]string{"env": minimal,
+		"file": "secrets: {vault: {authMethod: TOKEN, url: 'https://file:8200', namespace: file, tls: {serverName: file}}}",
+	} {
+		c := e.mustLoad(text)
+		if v := c.Secrets.Vault; v == nil || v.URL != "https://"+want+":8200" || v.Namespace != want ||
+			v.TLS != (secrets.VaultTLS{ServerName: want}) || !strings.Contains(fmt.Sprint(c.Notes), "SKIP_VERIFY") {
+			t.Errorf("%s: got %+v with notes %v", text, v, c.Notes)
+		}
+	}
+	if e.mustLoad("secrets: {refreshSeconds: 7}").Secrets.Vault != nil {
+		t.Error("the variables enabled Vault")
+	}
+	for _, name := range []string{"CACERT", "CACERT_BYTES", "CAPATH", "CLIENT_CERT", "CLIENT_KEY"} {
+		e.variables["VAULT_"+name] = "/nonexistent"
+		if _, err := e.load(minimal); err == nil || !strings.Contains(err.Error(), "secrets.vault: TLS") {
+			t.Errorf("invalid VAULT_%s: got %v", name, err)
+		}
+		delete(e.variables, "VAULT_"+name)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/hashicorp/vault/api"
+
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // AuthMethod is a Vault auth method.
@@ -68,6 +70,10 @@ func (l LoginConfig) authenticate(ctx context.Context, client *api.Client) (*api
 	switch l.Method {
 	case MethodKubernetes:
 		jwt, err := readSecretFile(cmp.Or(l.TokenFile, serviceAccountTokenFile))
+		if l.TokenFile == "" && errors.Is(err, os.ErrNotExist) {
+			return nil, errors.New("the pod has no service account token; " +
+				"add components/vault to the agent's kustomization, or set automountServiceAccountToken: true")
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -96,20 +102,37 @@ func (l LoginConfig) authenticate(ctx context.Context, client *api.Client) (*api
 
 // lookUpToken looks up the TTL of the configured token.
 func (l LoginConfig) lookUpToken(ctx context.Context, client *api.Client) (*api.SecretAuth, error) {
-	value := l.Secret
-	if l.TokenFile != "" {
-		var err error
-		if value, err = readSecretFile(l.TokenFile); err != nil {
-			return nil, err
-		}
+	value, err := l.readToken()
+	if err != nil {
+		return nil, err
 	}
 	client.SetToken(value)
-	found, err := client.Auth().Token().LookupSelfWithContext(ctx)
+	found, err := lookUpSelf(ctx, client)
 	if err != nil {
 		return nil, err
 	}
 	ttl, renewable := parseTokenLookup(found.Data)
 	return &api.SecretAuth{ClientToken: value, LeaseDuration: ttl, Renewable: renewable}, nil
+}
+
+// mountsPath lists the mounts that a token can use. It requires no policy, but rejects an invalid token.
+const mountsPath = "sys/internal/ui/mounts"
+
+// lookUpSelf returns the properties of the client's token, or an error if the token is invalid. The result is empty for
+// a token that may not look itself up, because it lacks Vault's default policy.
+func lookUpSelf(ctx context.Context, client *api.Client) (*api.Secret, error) {
+	found, err := client.Auth().Token().LookupSelfWithContext(ctx)
+	if isForbidden(err) {
+		_, err = client.Logical().ReadWithContext(ctx, mountsPath)
+	}
+	return cmp.Or(found, &api.Secret{}), err
+}
+
+func (l LoginConfig) readToken() (string, error) {
+	if l.TokenFile != "" {
+		return readSecretFile(l.TokenFile)
+	}
+	return l.Secret, nil
 }
 
 func (l LoginConfig) readSecret() (string, error) {
@@ -132,11 +155,11 @@ func postLogin(ctx context.Context, client *api.Client, path string, body map[st
 
 // readSecretFile reads a file that contains a single secret, and trims surrounding whitespace.
 func readSecretFile(file string) (string, error) {
-	content, err := os.ReadFile(file)
+	content, err := textfile.ReadSecret(file)
 	if err != nil {
 		return "", err
 	}
-	value := strings.TrimSpace(string(content))
+	value := strings.TrimSpace(content)
 	if value == "" {
 		return "", fmt.Errorf("%s is empty", file)
 	}

@@ -76,6 +76,9 @@ func Parse(value string) (Reference, error) {
 			strings.Join(slices.Sorted(maps.Keys(engineParameters)), ", "))
 	}
 	for _, part := range parts[1:] {
+		if strings.TrimSpace(part) == "" {
+			continue // Armory accepts a trailing or repeated separator.
+		}
 		name, content, ok := strings.Cut(part, ":")
 		if !ok {
 			return Reference{}, fmt.Errorf("secret reference to %s: invalid parameter %q: must have the form NAME:VALUE", r.Engine, part)

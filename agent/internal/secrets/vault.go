@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"path"
 	"strings"
 	"sync"
 	"time"
@@ -40,6 +39,8 @@ type VaultConfig struct {
 // VaultTLS configures TLS for connections to Vault.
 type VaultTLS struct {
 	CAFile, ServerName string
+	// CAPEM holds CA certificates, and CADir is a directory of them. The order of precedence is CAFile, CAPEM, CADir.
+	CAPEM, CADir       string
 	CertFile, KeyFile  string
 	InsecureSkipVerify bool
 }
@@ -138,6 +139,8 @@ func (v VaultConfig) newAPIClient() (*api.Client, error) {
 		Timeout: requestTimeout, MaxRetries: 1, Backoff: api.DefaultConfig().Backoff}
 	if err := config.ConfigureTLS(&api.TLSConfig{
 		CACert:        v.TLS.CAFile,
+		CACertBytes:   []byte(v.TLS.CAPEM),
+		CAPath:        v.TLS.CADir,
 		TLSServerName: v.TLS.ServerName,
 		ClientCert:    v.TLS.CertFile,
 		ClientKey:     v.TLS.KeyFile,
@@ -185,13 +188,12 @@ func (c *vaultClient) read(ctx context.Context, mount, secret, key string) (stri
 		data, err = c.readKV(ctx, current, mount, secret)
 	}
 	if err != nil {
-		c.mu.Lock()
-		// Forget the cached KV version, because the engine may have been remounted with a different version.
-		delete(c.kvVersions, mount)
-		c.mu.Unlock()
 		return "", simplifyError(err)
 	}
 	value, ok := data[key]
+	if nested, isMap := data["data"].(map[string]any); !ok && isMap {
+		value, ok = nested[key] // Armory also accepts the layout of KV version 2 in a version 1 engine.
+	}
 	if !ok {
 		return "", fmt.Errorf("key %s: %w", key, ErrNotFound)
 	}
@@ -207,7 +209,12 @@ func (c *vaultClient) shouldReplaceToken(ctx context.Context, t vaultToken) bool
 	if err != nil {
 		return false
 	}
-	if _, err := client.Auth().Token().LookupSelfWithContext(ctx); err != nil {
+	if c.login.Method == MethodToken {
+		if current, err := c.login.readToken(); err == nil && current != t.value {
+			return true
+		}
+	}
+	if _, err := lookUpSelf(ctx, client); err != nil {
 		return isForbidden(err)
 	}
 	if time.Since(t.issuedAt) < minTokenAgeForReplacement {
@@ -218,62 +225,6 @@ func (c *vaultClient) shouldReplaceToken(ctx context.Context, t vaultToken) bool
 		_ = client.Auth().Token().RevokeSelfWithContext(ctx, "")
 	}
 	return true
-}
-
-// readKV reads a secret from a KV engine of version 1 or 2.
-func (c *vaultClient) readKV(ctx context.Context, t vaultToken, mount, secret string) (map[string]any, error) {
-	client, err := c.clientWithToken(t)
-	if err != nil {
-		return nil, err
-	}
-	version, err := c.kvVersion(ctx, client, mount)
-	if err != nil {
-		return nil, err
-	}
-	if version == 2 {
-		// Also accept paths that start with data/, as they do in Vault's HTTP API.
-		read, err := client.KVv2(mount).Get(ctx, strings.TrimPrefix(secret, "data/"))
-		if errors.Is(err, api.ErrSecretNotFound) || err == nil && read.Data == nil {
-			return nil, ErrNotFound // Vault returns a response without data if the secret's latest version was deleted.
-		}
-		if err != nil {
-			return nil, err
-		}
-		return read.Data, nil
-	}
-	read, err := client.KVv1(mount).Get(ctx, secret)
-	if errors.Is(err, api.ErrSecretNotFound) {
-		return nil, ErrNotFound
-	}
-	if err != nil {
-		return nil, err
-	}
-	return read.Data, nil
-}
-
-// kvVersion returns the version of a KV engine. It uses the same endpoint as the Vault CLI. Any token with read access
-// to a path under the mount can call that endpoint.
-func (c *vaultClient) kvVersion(ctx context.Context, client *api.Client, mount string) (int, error) {
-	c.mu.Lock()
-	cached := c.kvVersions[mount]
-	c.mu.Unlock()
-	if cached != 0 {
-		return cached, nil
-	}
-	response, err := client.Logical().ReadWithContext(ctx, path.Join("sys/internal/ui/mounts", mount))
-	if err != nil {
-		return 0, err
-	}
-	version := 1
-	if response != nil {
-		if options, ok := response.Data["options"].(map[string]any); ok && options["version"] == "2" {
-			version = 2
-		}
-	}
-	c.mu.Lock()
-	c.kvVersions[mount] = version
-	c.mu.Unlock()
-	return version, nil
 }
 
 // clientWithToken returns a client that uses t.

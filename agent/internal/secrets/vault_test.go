@@ -166,7 +166,7 @@ func TestVault_ReadsBothKVVersions(t *testing.T) {
 		s.assertRead(r, "encryptedFile:vault!e:secret!p:data/a/b!k:config", "of two")
 		s.assertRead(r, "encryptedFile:vault!e:secret!p:coded!k:config!b:true", "of two")
 	}
-	if n := s.requestCount("sys/internal/ui/mounts/secret"); n != 1 {
+	if n := s.requestCount(mountsPath+"/secret/a/b") + s.requestCount(mountsPath+"/secret/coded"); n != 1 {
 		t.Errorf("the engine's version was asked for %d times", n)
 	}
 	s.call("DELETE", "secret/data/a/b", nil)

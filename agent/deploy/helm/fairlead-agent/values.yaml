@@ -48,6 +48,8 @@ kubeconfigs: {}
 # kubernetes.cacheFields is reduced after `helm install`, and keeps its value in `helm upgrade`. With `helm template`
 # or Argo CD, set it here; otherwise, the agent caches whole manifests.
 config: {}
+#  secrets:
+#    vault: {url: "https://vault.example.com:8200", authMethod: KUBERNETES, role: fairlead}
 
 replicas: 1
 
@@ -88,6 +90,11 @@ image:
 # Outbound proxy. exclude sets NO_PROXY, which always includes the API server of the agent's own cluster.
 proxy: {http: "", https: "", exclude: ""}
 extraEnv: []
+# Additional volumes and mounts, for example for the files in config.secrets.vault.
+extraVolumes: []
+# - {name: vault, secret: {secretName: fairlead-agent-vault, defaultMode: 0440}}
+extraVolumeMounts: []
+# - {name: vault, mountPath: /etc/fairlead/vault, readOnly: true}
 
 # The agent needs about 40 MiB of memory, plus 300 bytes for each watched resource.
 resources:

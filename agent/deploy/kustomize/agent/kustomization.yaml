@@ -9,6 +9,7 @@ resources:
 components:
   - ../components/rbac-deploy   # or rbac-view, rbac-admin
   # On OpenShift, add ../components/openshift.
+  # For kubeconfigs in Vault, add ../components/vault; see docs/administer/credentials.md.
 configMapGenerator:
   # The name has no hash suffix, so the running agent reloads account changes. A few settings require
   # `kubectl rollout restart`; see docs/administer/accounts.md.

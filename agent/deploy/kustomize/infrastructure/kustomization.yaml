@@ -8,6 +8,7 @@ resources:
   - ../base
 components:
   - ../components/kubeconfigs
+  # For kubeconfigs in Vault, add ../components/vault; see docs/administer/credentials.md.
 configMapGenerator:
   # The name has no hash suffix, so the running agent reloads account changes. A few settings require
   # `kubectl rollout restart`; see docs/administer/accounts.md.

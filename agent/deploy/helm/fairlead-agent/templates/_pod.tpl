@@ -65,6 +65,9 @@ true
 {{- if or .Values.kubeconfigSecret .Values.kubeconfigs }}
 - {name: kubeconfigs, mountPath: /kubeconfigfiles, readOnly: true}
 {{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
 {{- end }}
 
 {{- define "fairlead-agent.volumes" -}}
@@ -109,5 +112,8 @@ true
           optional: true
           items: [{key: {{ default "kubeconfig" $at.key | quote }}, path: {{ $account | quote }}}]
       {{- end }}
+{{- end }}
+{{- with .Values.extraVolumes }}
+{{ toYaml . }}
 {{- end }}
 {{- end }}
