@@ -106,6 +106,7 @@ linters:
             - github.com/fairlead/fairlead/bridge/internal/accounts$
             - github.com/fairlead/fairlead/bridge/internal/group/plan$ # decodes manifests, without I/O
             - github.com/fairlead/fairlead/bridge/internal/operations
+            - github.com/fairlead/fairlead/bridge/internal/problem$
             - github.com/fairlead/fairlead/bridge/internal/readiness$
             - github.com/fairlead/fairlead/bridge/internal/store$
           deny:

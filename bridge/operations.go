@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
 )
@@ -24,10 +25,12 @@ func (b *Bridge) buildOperations() error {
 	}
 	b.countingRunner = &operations.CountingRunner{Router: router}
 	b.peerClient = peer.NewClient(peer.Options{
-		Router:    router,
-		Directory: b.directory,
-		TLSConfig: b.trustManager.PeerClientTLS,
-		Log:       b.log,
+		Router:     router,
+		Directory:  b.directory,
+		TLSConfig:  b.trustManager.PeerClientTLS,
+		PeerName:   identity.PeerName,
+		BridgeName: b.cfg.Name,
+		Log:        b.log,
 	})
 	return nil
 }

@@ -28,30 +28,14 @@ func (b *Bridge) listenPeers(ctx context.Context) (net.Listener, error) {
 	}
 	address := b.cfg.Peers.Advertise
 	if address == "" {
-		address = b.advertiseAddress(ctx, listener.Addr().String())
+		if address, err = peer.AdvertiseAddress(ctx, listener.Addr().String(), b.store.Host()); err != nil {
+			b.log.Warn("cannot determine this bridge's peer address, so other bridges cannot reach its agents; set peers.advertise",
+				"error", err)
+		}
 	}
 	b.log.Info("listening for other bridges", "address", listener.Addr().String(), "advertised", address)
 	b.directory.SetPeerAddress(address)
 	return listener, nil
-}
-
-// advertiseAddress returns the address at which other bridges can reach a listener. For a wildcard address, it uses the
-// interface that routes to the database.
-func (b *Bridge) advertiseAddress(ctx context.Context, listenAddress string) string {
-	host, port, err := net.SplitHostPort(listenAddress)
-	if err != nil || !net.ParseIP(host).IsUnspecified() {
-		return listenAddress
-	}
-	// Dialing UDP sends no packet. It only looks up the route.
-	route, err := (&net.Dialer{}).DialContext(ctx, "udp", b.store.Host())
-	if err != nil {
-		b.log.Warn("cannot determine this bridge's peer address, so other bridges cannot reach its agents; set peers.advertise",
-			"error", err)
-		return ""
-	}
-	defer func() { _ = route.Close() }()
-	host, _, _ = net.SplitHostPort(route.LocalAddr().String())
-	return net.JoinHostPort(host, port)
 }
 
 // servePeers serves other bridges until ctx ends.
@@ -66,7 +50,7 @@ func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
 			PermitWithoutStream: true}),
 	)
 	relays := peer.NewServer(b.countingRunner.Router, b.directory, b.sessionService.KindStatus,
-		b.sessionService.ResyncIfAttached, b.pollTracker.Report)
+		b.sessionService.ResyncIfAttached, b.pollTracker.Report, b.statusMonitor.BridgeProblems)
 	peerv1.RegisterPeerServiceServer(server, relays)
 	b.sessionService.RegisterPeer(server)
 	serveErr := make(chan error, 1)

@@ -94,6 +94,7 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	})
 	group.Go(func() error { return b.countingRunner.Router.RunTimers(componentCtx) })
 	group.Go(func() error { return b.peerClient.Run(componentCtx) })
+	group.Go(func() error { return b.peerClient.RunProbes(componentCtx) })
 	if b.cfg.Cache.IsPolling() {
 		group.Go(func() error { return b.pollTracker.Run(componentCtx) })
 	} else {

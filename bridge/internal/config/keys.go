@@ -137,7 +137,7 @@ var keys = []Key{
 		"Listen address for other bridges, which relay operations to agents connected to this bridge. An empty value disables the listener.",
 		func(c *Config) any { return &c.Peers.Address }},
 	{"peers.advertise", "",
-		"Address advertised to other bridges. Defaults to the IP address used to reach the database, with the port of `peers.address`.",
+		"Address advertised to other bridges. Defaults to the IP address used to reach the database, or the pod's address behind a local database proxy, with the port of `peers.address`.",
 		func(c *Config) any { return &c.Peers.Advertise }},
 	{"plugin.address", "127.0.0.1:9092",
 		"Listen address for the plugin. Must be a loopback address unless `plugin.mutualTLS` is set.",

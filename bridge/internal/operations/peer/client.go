@@ -45,15 +45,22 @@ type Directory interface {
 	// sessions on other bridges that last served an account.
 	OtherBridges() []store.Bridge
 	RemoteSessions(account string) []*store.Agent
+	// Agents returns the cached sessions of all bridges. RefreshedAt returns when the cached data was read.
+	Agents() []store.Agent
+	RefreshedAt() time.Time
 }
 
 // Options configures a Client.
 type Options struct {
 	Router    *operations.Router
 	Directory Directory
-	// TLSConfig returns the TLS configuration for connecting to the named bridge.
+	// TLSConfig returns the TLS configuration for connecting to the named bridge. It must set VerifyConnection.
 	TLSConfig func(bridge string) *tls.Config
-	Log       *slog.Logger
+	// PeerName returns the name of the bridge that presented a connection's certificate.
+	PeerName func(tls.ConnectionState) (string, error)
+	// BridgeName is the name of this bridge.
+	BridgeName string
+	Log        *slog.Logger
 }
 
 // Client opens relays to other bridges for operations that are waiting for a session.
@@ -63,6 +70,7 @@ type Client struct {
 	mu     sync.Mutex
 	relays map[string]*relay // opening and open relays, by session
 	conns  map[endpoint]*sharedConn
+	peers  map[string]peerState // the latest probes, by bridge name
 }
 
 // NewClient returns a Client. It opens no relays until Run is called.
@@ -346,20 +354,25 @@ func routeOption(address string) (grpc.DialOption, error) {
 	return grpc.WithContextDialer(proxy.Dial), nil
 }
 
+// dial returns a new connection, which is opened by its first call.
+func dial(address string, config *tls.Config) (*grpc.ClientConn, error) {
+	route, err := routeOption(address)
+	if err != nil {
+		return nil, err
+	}
+	return grpc.NewClient("passthrough:///"+address, route,
+		grpc.WithTransportCredentials(credentials.NewTLS(config)),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(link.MaxFrameBytes)),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 10 * time.Second}))
+}
+
 // connect returns the shared connection to a bridge. The caller must call release once.
 func (c *Client) connect(p endpoint) (connection *grpc.ClientConn, release func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	shared := c.conns[p]
 	if shared == nil {
-		route, err := routeOption(p.address)
-		if err != nil {
-			return nil, nil, err
-		}
-		conn, err := grpc.NewClient("passthrough:///"+p.address, route,
-			grpc.WithTransportCredentials(credentials.NewTLS(c.opts.TLSConfig(p.bridgeName))),
-			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(link.MaxFrameBytes)),
-			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 10 * time.Second}))
+		conn, err := dial(p.address, c.opts.TLSConfig(p.bridgeName))
 		if err != nil {
 			return nil, nil, err
 		}

@@ -10,4 +10,7 @@
 // status of its accounts, which is not stored in the database, and resyncs them for other bridges.
 //
 // When a session ends, its bridge returns the operations that were still in transit, so that their outcome is known.
+//
+// An advertised address is only inferred, so Client also probes every live bridge. The response has that bridge's own
+// problems, which therefore reach the other bridges even while the database is unavailable.
 package peer

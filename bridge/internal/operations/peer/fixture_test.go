@@ -134,7 +134,7 @@ func (n *testBridge) listen(address string) {
 				return handle(service, observedStream{stream, n})
 			}))
 	relays := peer.NewServer(n.router, n.directory, func(string) (live, pending []string) { return nil, nil },
-		nil, nil)
+		nil, nil, nil)
 	peerv1.RegisterPeerServiceServer(server, relays)
 	resultCh := make(chan error, 1)
 	go func() { resultCh <- server.Serve(listener) }()

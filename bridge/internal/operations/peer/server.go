@@ -24,6 +24,7 @@ type Server struct {
 	kindStatus KindStatusFunc
 	resync     ResyncFunc
 	pollReport PollReportFunc
+	problems   ProblemsFunc
 	readerWG   sync.WaitGroup
 }
 
@@ -35,8 +36,9 @@ type LocalSessions interface {
 // NewServer returns a Server. The Server does not authenticate callers, so the listener's TLS configuration must do
 // that.
 func NewServer(router *operations.Router, sessions LocalSessions, kinds KindStatusFunc, resync ResyncFunc,
-	polls PollReportFunc) *Server {
-	return &Server{router: router, sessions: sessions, kindStatus: kinds, resync: resync, pollReport: polls}
+	polls PollReportFunc, problems ProblemsFunc) *Server {
+	return &Server{router: router, sessions: sessions, kindStatus: kinds, resync: resync, pollReport: polls,
+		problems: problems}
 }
 
 // Close waits for the goroutines that Relay has started. The gRPC server must be stopped first.

@@ -249,6 +249,13 @@ func (d *Directory) OtherBridges() []store.Bridge {
 	return slices.Clone(d.otherBridges)
 }
 
+// RefreshedAt returns when the last successful refresh started. Heartbeat ages are relative to that refresh.
+func (d *Directory) RefreshedAt() time.Time {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.refreshedAt
+}
+
 // Agents returns the connected agents of all bridges with their accounts, sorted by session ID.
 func (d *Directory) Agents() []store.Agent {
 	d.mu.Lock()

@@ -1,0 +1,132 @@
+package peer
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/fairlead/fairlead/bridge/internal/problem"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/truncate"
+	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
+)
+
+const (
+	probeInterval = 5 * time.Second
+	probeTimeout  = 4 * time.Second
+	maxCauseBytes = 300
+)
+
+// ProblemsFunc returns the problems of this bridge. It must not include the result of Client.RemoteProblems.
+type ProblemsFunc func() []problem.Finding
+
+// Probe implements peerv1.PeerServiceServer.
+func (s *Server) Probe(context.Context, *peerv1.ProbeRequest) (*peerv1.ProbeResponse, error) {
+	response := &peerv1.ProbeResponse{}
+	for _, finding := range s.problems() {
+		response.Problems = append(response.Problems, finding.ToProto())
+	}
+	return response, nil
+}
+
+// probeResult is the result of one probe.
+type probeResult struct {
+	// code and cause are empty unless the probe failed.
+	code  reasoncode.Code
+	cause string
+	// response is nil if the bridge did not report its problems.
+	response *peerv1.ProbeResponse
+}
+
+// RunProbes probes the other live bridges until ctx is done.
+func (c *Client) RunProbes(ctx context.Context) error {
+	ticker := time.NewTicker(probeInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+			c.probeAll(ctx, time.Now())
+		}
+	}
+}
+
+// probeAll probes each live bridge once, and replaces c.peers.
+func (c *Client) probeAll(ctx context.Context, now time.Time) {
+	// Read the time first, so that a concurrent refresh can only make a heartbeat appear older.
+	refreshedAt := c.opts.Directory.RefreshedAt()
+	bridges, hasAgents := c.opts.Directory.OtherBridges(), map[string]bool{}
+	for _, agent := range c.opts.Directory.Agents() {
+		hasAgents[agent.BridgeName] = true
+	}
+	results := make([]probeResult, len(bridges))
+	var wg sync.WaitGroup
+	for i, b := range bridges {
+		if b.Address != "" {
+			wg.Go(func() { results[i] = c.probe(ctx, b) })
+		} else if hasAgents[b.Name] {
+			results[i] = probeResult{code: reasoncode.Missing, cause: "it has agents, but no peer address"}
+		}
+	}
+	wg.Wait()
+	if ctx.Err() != nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	peers := make(map[string]peerState, len(bridges))
+	for i, b := range bridges {
+		state := peerState{probeResult: results[i], bridge: b, hasAgents: hasAgents[b.Name]}
+		state.trackFailure(c.peers[b.Name], now, refreshedAt)
+		peers[b.Name] = state
+	}
+	c.peers = peers
+}
+
+// probe calls a bridge on a new connection, because a NetworkPolicy can leave established connections open.
+func (c *Client) probe(ctx context.Context, b store.Bridge) probeResult {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	// gRPC reduces a handshake error to its text, so classify the error during the handshake.
+	var rejection atomic.Pointer[probeResult]
+	config := c.opts.TLSConfig(b.Name).Clone()
+	verify := config.VerifyConnection
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		err := verify(state)
+		if err != nil {
+			rejection.Store(c.explainRejection(b, state, err))
+		}
+		return err
+	}
+	connection, err := dial(b.Address, config)
+	if err != nil {
+		return probeResult{code: reasoncode.Unreachable, cause: err.Error()}
+	}
+	defer connection.Close()
+	response, err := peerv1.NewPeerServiceClient(connection).Probe(ctx, &peerv1.ProbeRequest{})
+	switch {
+	case err == nil, status.Code(err) == codes.Unimplemented: // An older bridge has also passed the handshake.
+		return probeResult{response: response}
+	case rejection.Load() != nil:
+		return *rejection.Load()
+	case status.Code(err) == codes.DeadlineExceeded:
+		return probeResult{code: reasoncode.Unreachable, cause: "no response within " + probeTimeout.String()}
+	}
+	return probeResult{code: reasoncode.Unreachable, cause: truncate.Text(status.Convert(err).Message(), maxCauseBytes)}
+}
+
+// explainRejection returns why the server at a bridge's address was not accepted as that bridge.
+func (c *Client) explainRejection(b store.Bridge, state tls.ConnectionState, cause error) *probeResult {
+	if name, err := c.opts.PeerName(state); err == nil && name != b.Name {
+		return &probeResult{code: reasoncode.Mismatch, cause: fmt.Sprintf("bridge %.253q responds there instead", name)}
+	}
+	return &probeResult{code: reasoncode.TLSFailed, cause: truncate.Text(cause.Error(), maxCauseBytes)}
+}

@@ -1,0 +1,145 @@
+package peer_test
+
+import (
+	"crypto/tls"
+	"net"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
+	"github.com/fairlead/fairlead/testenv/faultnet"
+)
+
+// fakeDirectory lists the bridge "there", with a clock that the test advances.
+type fakeDirectory struct {
+	peer.Directory
+
+	now     time.Time
+	bridges []store.Bridge
+	agents  []store.Agent
+}
+
+func (d *fakeDirectory) RefreshedAt() time.Time       { return d.now }
+func (d *fakeDirectory) OtherBridges() []store.Bridge { return d.bridges }
+func (d *fakeDirectory) Agents() []store.Agent        { return d.agents }
+
+// prober is the bridge "here".
+type prober struct {
+	*peer.Client
+	*fakeDirectory
+}
+
+func newProber(authority *identity.Authority, address string) prober {
+	d := &fakeDirectory{now: time.Now(), bridges: []store.Bridge{{Name: "there", Address: address}},
+		agents: []store.Agent{{BridgeName: "there"}}}
+	return prober{peer.NewClient(peer.Options{Directory: d, BridgeName: "here", PeerName: identity.PeerName,
+		TLSConfig: func(other string) *tls.Config { return authority.PeerClientConfig("here", other) }}), d}
+}
+
+// probe runs some rounds, five seconds apart, and returns the problems.
+func (p prober) probe(t *testing.T, rounds int) []problem.Finding {
+	for range rounds {
+		p.now = p.now.Add(5 * time.Second)
+		p.ProbeAll(t.Context(), p.now)
+	}
+	return p.Problems()
+}
+
+func servePeer(t *testing.T, config *tls.Config, service peerv1.PeerServiceServer) (address string) {
+	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	must.NoError(t, err)
+	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(config)))
+	peerv1.RegisterPeerServiceServer(server, service)
+	go func() { _ = server.Serve(listener) }()
+	t.Cleanup(server.Stop)
+	return listener.Addr().String()
+}
+
+func TestProbe_ReportsOnlyLastingFailuresOfLiveBridges(t *testing.T) {
+	database := storetest.Start(t)
+	newAuthority := func() *identity.Authority {
+		authority, err := identity.LoadOrCreateAuthority(t.Context(), database.NewDatabase(t).Open(t), newKey(t))
+		must.NoError(t, err)
+		return authority
+	}
+	ca := newAuthority()
+	serve := func(ca *identity.Authority, name string, problems ...problem.Finding) string {
+		return servePeer(t, ca.PeerServerConfig(name),
+			peer.NewServer(nil, nil, nil, nil, nil, func() []problem.Finding { return problems }))
+	}
+	blocked := faultnet.Start(t, serve(ca, "there"))
+	blocked.SetFaults(faultnet.Faults{Cut: true})
+
+	for name, test := range map[string]struct {
+		address   string
+		code      reasoncode.Code
+		text, fix string
+	}{
+		"blocked":        {blocked.Address(), reasoncode.Unreachable, blocked.Address(), "NetworkPolicy"},
+		"itself":         {serve(ca, "here"), reasoncode.Mismatch, `"here" responds`, "peers.advertise"},
+		"another bridge": {serve(ca, "beyond"), reasoncode.Mismatch, `"beyond" responds`, "peers.advertise"},
+		"another CA":     {serve(newAuthority(), "there"), reasoncode.TLSFailed, "unknown authority", "Istio"},
+		"no address":     {"", reasoncode.Missing, "no peer address", "peers.address"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newProber(ca, test.address)
+			if got := p.probe(t, 3); got != nil {
+				t.Errorf("during the grace period: %v", got)
+			}
+			if got := p.probe(t, 1); len(got) != 1 || got[0].Level != problem.Fault || got[0].Code != test.code ||
+				!strings.Contains(got[0].Text, test.text) || !strings.Contains(got[0].Fix, test.fix) {
+				t.Errorf("got %v, want %v", got, test)
+			}
+			if got := p.RemoteProblems(); len(got) > 0 {
+				t.Errorf("a bridge that did not respond has an entry: %v", got)
+			}
+			if p.bridges = nil; p.Problems() != nil {
+				t.Error("a bridge that has stopped is still reported")
+			}
+		})
+	}
+	for name, change := range map[string]func(p prober){
+		"killed":                   func(p prober) { p.bridges[0].HeartbeatAgeMillis += 5000 },
+		"restarting":               func(p prober) { p.bridges[0].StartedAt++ },
+		"no address and no agents": func(p prober) { p.bridges[0].Address, p.agents = "", nil },
+	} {
+		p := newProber(ca, blocked.Address())
+		for range 6 {
+			change(p)
+			if got := p.probe(t, 1); got != nil {
+				t.Errorf("%s: %v", name, got)
+			}
+		}
+	}
+	finding := problem.Finding{Check: "c", Level: problem.Warning, Code: reasoncode.Expiring, Text: "t", Fix: "f"}
+	older := servePeer(t, ca.PeerServerConfig("there"), peerv1.UnimplementedPeerServiceServer{})
+	for address, want := range map[string]map[string][]problem.Finding{
+		older: {}, serve(ca, "there"): {"there": {}}, serve(ca, "there", finding): {"there": {finding}},
+	} {
+		p := newProber(ca, address)
+		if got := p.probe(t, 6); got != nil || !reflect.DeepEqual(p.RemoteProblems(), want) {
+			t.Errorf("got %v and %v, want only %v", got, p.RemoteProblems(), want)
+		}
+	}
+	p := newProber(ca, blocked.Address())
+	p.agents = nil
+	if got := p.probe(t, 4); len(got) != 1 || got[0].Level != problem.Warning {
+		t.Errorf("without agents: %v", got)
+	}
+	blocked.SetFaults(faultnet.Faults{})
+	if got := p.probe(t, 1); got != nil {
+		t.Errorf("after the fix: %v", got)
+	}
+}
