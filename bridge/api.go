@@ -28,6 +28,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/support"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/namespaces"
+	"github.com/fairlead/fairlead/bridge/internal/status"
 	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -120,10 +121,11 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 	}
 	replacements := &accountsapi.ReplacementHandler{Registry: b.accountRegistry}
 	singleAccounts := namespaces.Guard{Next: b.countingRunner, Accounts: b.groups.Directory.Accounts}
+	b.statusAPI = b.newStatusAPI(accountsAPI)
 	handlers := adminHandlers{
 		ProblemsHandler: &groupapi.ProblemsHandler{Groups: b.groups, Breaker: b.circuitBreaker, History: b.store},
 		Auditor:         audit,
-		StatusHandler:   b.newStatusAPI(accountsAPI),
+		StatusHandler:   b.statusAPI,
 		ActivityHandler: &statusapi.ActivityHandler{OperationCounts: b.store.CountOperationsPerMinute,
 			CommitLatencies: b.agentMetrics.CommitLatencies},
 		ApplicationsHandler: b.newViewsAPI(),
@@ -229,7 +231,7 @@ func (b *Bridge) newStatusAPI(accountLister statusapi.AccountLister) *statusapi.
 		Release:   release.Current().Tag(),
 		StartedAt: b.startedAt,
 		Monitor:   b.statusMonitor,
-		Repairs:   b.restoreDetector.Repairs,
+		Manifests: &status.ManifestChecker{Store: b.store, Keyring: b.keyring},
 		SupportCollector: &support.Collector{
 			Config:    b.cfg,
 			Version:   b.version,
@@ -250,7 +252,6 @@ func (b *Bridge) newStatusAPI(accountLister statusapi.AccountLister) *statusapi.
 		GroupRegistry: b.groupRegistry,
 		Plugin:        b.pluginServer,
 		Polls:         b.pollTracker,
-		PluginCallers: b.pluginCallTracker,
 		AccountLister: accountLister,
 		Log:           b.log,
 	}

@@ -40,6 +40,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/statusapi"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/config"
@@ -108,6 +109,7 @@ type Bridge struct {
 	configWatcher *reload.Watcher
 
 	statusMonitor *status.Monitor
+	statusAPI     *statusapi.StatusHandler
 	metricsServer *metrics.Server
 }
 

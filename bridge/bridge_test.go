@@ -241,7 +241,7 @@ func testDatabaseOutage(t *testing.T, server *storetest.Server) {
 	resumed = false
 	b.WaitFor("the database outage is reported", func() bool {
 		_, body := b.Get("/healthz")
-		return strings.Contains(body, "has been unavailable for")
+		return strings.Contains(body, "is unreachable")
 	})
 	if code, _ := b.Get("/readyz"); code != http.StatusOK {
 		t.Errorf("readyz without a database, once started: %d", code)

@@ -83,6 +83,7 @@ var typicalValues = map[string]string{
 	"fairlead_bridge_polls_total":                                 "no increase of `failed`",
 	"fairlead_bridge_plugin_refused_total":                        "0",
 	"fairlead_bridge_plugin_certificate_expiry_timestamp_seconds": "up to a year ahead",
+	"fairlead_bridge_problems":                                    "none",
 	"fairlead_bridge_ready":                                       "1",
 	"fairlead_bridge_relayed_streams":                             "0; behind a layer 7 load balancer, up to 2 per agent",
 	"fairlead_bridge_session_age_seconds":                         "30 minutes",

@@ -5,6 +5,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/metrics"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/status"
 )
 
@@ -22,13 +23,12 @@ func (b *Bridge) buildMonitoring() {
 		Sessions:        b.sessionService,
 		Groups:          b.groups,
 		PluginCallers:   b.pluginCallTracker,
-		Polls:           b.pollTracker,
+		Peers:           b.peerClient,
 		CacheProber:     b.cacheProber,
 		IsConfigInvalid: b.configWatcher.IsInvalid,
 		MetricsErr:      b.metricsServer.ListenErr,
-		// The plugin server is created after the monitor.
-		ClouddriverCache: func() string { return b.pluginServer.SelfCheck().GetCache() },
-		Log:              b.log,
+		Plugin:          func() *plugin.Server { return b.pluginServer },
+		Log:             b.log,
 	})
 }
 
@@ -50,6 +50,7 @@ func (b *Bridge) registerMetrics() {
 		IsReady:          b.statusMonitor.IsReady,
 		IsDatabaseUp:     b.statusMonitor.IsDatabaseUp,
 		IsConfigInvalid:  b.configWatcher.IsInvalid,
+		Problems:         b.statusMonitor.RecentProblems,
 		RejectedAccounts: func() []rejected.Account { return rejected.FirstPerAccount(b.rejections()) },
 		Registry:         b.accountRegistry,
 		DynamicAccounts:  b.dynamicAccounts,

@@ -50,7 +50,7 @@ func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
 			PermitWithoutStream: true}),
 	)
 	relays := peer.NewServer(b.countingRunner.Router, b.directory, b.sessionService.KindStatus,
-		b.sessionService.ResyncIfAttached, b.pollTracker.Report, b.statusMonitor.BridgeProblems)
+		b.sessionService.ResyncIfAttached, b.pollTracker.Report, b.statusMonitor.PeerReport)
 	peerv1.RegisterPeerServiceServer(server, relays)
 	b.sessionService.RegisterPeer(server)
 	serveErr := make(chan error, 1)

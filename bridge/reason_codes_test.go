@@ -28,6 +28,7 @@ func TestAdminAPI_ProblemsHaveReasonCodes(t *testing.T) {
 			t.Errorf("%s: want %s in %s", procedure, want, body)
 		}
 	}
+	b.ConnectFakePlugin()
 	expect("GetStatus", "{}", `"problemCodes":["NoMembers"]`)
 	expect("Diagnose", "{}", `"reasonCode":"NoMembers"`)
 

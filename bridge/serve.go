@@ -107,6 +107,8 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	group.Go(func() error { return b.sessionService.Run(componentCtx) })
 	group.Go(func() error { return b.configWatcher.Run(componentCtx) })
 	group.Go(func() error { return b.statusMonitor.AwaitTemplateTables(componentCtx) })
+	group.Go(func() error { return b.statusAPI.Manifests.Run(componentCtx) })
+	group.Go(func() error { return b.statusAPI.Run(componentCtx) })
 	group.Go(func() error { return b.statusMonitor.AwaitReady(componentCtx) })
 	group.Go(func() error {
 		defer stop()

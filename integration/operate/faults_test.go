@@ -54,6 +54,11 @@ func (s *fixture) transientFaults() []fault {
 		{description: "the bridge's certificate expires in a day", alert: "FairleadCertificateExpires",
 			inject: func(context.Context) { s.issueCertificate(24 * time.Hour) },
 			repair: func(context.Context) { s.issueCertificate(90 * 24 * time.Hour) }},
+		{description: "the bridge's certificate file is damaged", alert: "FairleadProblem",
+			inject: func(context.Context) {
+				must.NoError(s.t, os.WriteFile(filepath.Join(s.tlsDir, "tls.crt"), []byte("damaged"), 0o600))
+			},
+			repair: func(context.Context) { s.issueCertificate(90 * 24 * time.Hour) }},
 		{description: "rows are stored other than they were written, by a trigger in the database",
 			alert: "FairleadCacheDiffers", inject: s.startCorruptingRows, repair: s.stopCorruptingRows},
 		{description: "an agent's file is changed and is not YAML", alert: "FairleadAgentConfigRefused",

@@ -35,6 +35,8 @@ func scenarios() map[string]ruleScenario {
 		"FairleadPluginNotCalling": {
 			"fairlead_bridge_plugin_calling{instance=\"b\",from=\"network\"} 1x30\nfairlead_bridge_plugin_calling{instance=\"c\",from=\"network\"} 0x30",
 			"fairlead_bridge_ready{instance=\"b\"} 1x30\nfairlead_bridge_plugin_calling{instance=\"b\",from=\"pod\"} 0x30"},
+		"FairleadProblem": {`fairlead_bridge_problems{instance="b",check="plugin-loaded",reason="Disconnected"} 1x30`,
+			`fairlead_bridge_problems{instance="b",check="plugin-loaded",reason="Unauthorized"} 1x30`},
 		"FairleadAccountsWithoutAgent": {`fairlead_bridge_accounts_unwell{instance="b",why="agent_away"} 0x30`,
 			`fairlead_bridge_accounts_unwell{instance="b",why="agent_away"} 2x30`},
 		"FairleadAccountsUnwell": {`fairlead_bridge_accounts_unwell{instance="b",why="problem"} 0x30`,

@@ -44,6 +44,19 @@ spec:
         summary: "No Clouddriver is connected to {{ with $labels.instance }}bridge {{ . }}{{ else }}any bridge{{ end }}."
         description: "Clouddriver is down, or the plugin is not loaded or cannot reach the bridge."
         runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/runbooks/FairleadPluginNotCalling.md
+    - alert: FairleadProblem
+      # The excluded problems have their own alerts. A stopped rollout fails its pipeline instead.
+      expr: >-
+        max by (check, level, reason) (
+        fairlead_bridge_problems{check!~"accounts-work|agents-current|bridge-started|database-keeps-up|database-reachable|groups-rollouts"}
+        unless fairlead_bridge_problems{check=~"plugin-loaded|certificate",reason=~"Disconnected|Expiring|NotReady"}
+        unless fairlead_bridge_problems{check="agents-work",reason="InvalidConfiguration"}) > 0
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "The check {{ $labels.check }} reports {{ $labels.reason }}."
+        description: "Run \"fairlead status\" for the cause and the fix."
+        runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/runbooks/FairleadProblem.md
     - alert: FairleadAccountsWithoutAgent
       # Every bridge reports all accounts, so use max instead of sum.
       expr: max(fairlead_bridge_accounts_unwell{why="agent_away"}) > 0

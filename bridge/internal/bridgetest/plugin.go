@@ -5,13 +5,33 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 )
+
+// ConnectFakePlugin makes the bridge see a connected plugin until the test ends. The plugin reports nothing.
+func (b *Bridge) ConnectFakePlugin() {
+	b.t.Helper()
+	stream, err := b.pluginClient().WatchAccounts(b.t.Context(), newPluginRequest(b, &clouddriverv1.WatchAccountsRequest{}))
+	must.NoError(b.t, err)
+	if !stream.Receive() {
+		b.t.Fatalf("no account list: %v", stream.Err())
+	}
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		defer stream.Close()
+		for stream.Receive() {
+			continue
+		}
+	})
+	b.t.Cleanup(reader.Wait)
+}
 
 // StartFakePlugin simulates the plugin in a Clouddriver whose configuration contains the given accounts. The fake
 // plugin sends the accounts whenever the bridge requests them, until the test ends.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -9,11 +10,13 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
+	"maps"
 	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -402,7 +405,7 @@ type fakeDiagnoseServer struct {
 	adminv1connect.UnimplementedAdminServiceHandler
 
 	plugin doctor.PluginStatus
-	// accounts is the value of doctor.Target.Accounts.
+	// accounts maps each connected account to its problem.
 	accounts map[string]string
 	// agentsAddress is the address that agents connect to.
 	agentsAddress string
@@ -411,7 +414,13 @@ type fakeDiagnoseServer struct {
 func (d *fakeDiagnoseServer) Diagnose(ctx context.Context,
 	_ *connect.Request[adminv1.DiagnoseRequest]) (*connect.Response[adminv1.DiagnoseResponse], error) {
 	response := &adminv1.DiagnoseResponse{Now: timestamppb.Now(), AgentsAddress: d.agentsAddress}
-	for _, f := range doctor.Run(ctx, &doctor.Target{Plugin: &d.plugin, AccountProblems: d.accounts, Now: time.Now()}) {
+	target := &doctor.Target{Plugin: &d.plugin, Now: time.Now()}
+	for _, name := range slices.Sorted(maps.Keys(d.accounts)) {
+		target.Accounts = cmp.Or(target.Accounts, &doctor.AccountsStatus{})
+		target.Accounts.List = append(target.Accounts.List,
+			&adminv1.Account{Name: name, State: "connected", Problem: d.accounts[name]})
+	}
+	for _, f := range doctor.Run(ctx, target) {
 		response.Findings = append(response.Findings, &adminv1.Finding{Check: f.Check, Level: string(f.Level),
 			Text: f.Text, Fix: f.Fix})
 	}

@@ -95,6 +95,7 @@ func TestCLI_ManagesRealBridge(t *testing.T) {
 		}
 	}
 
+	b.ConnectFakePlugin()
 	expectSuccess("status", "test-bridge", "sha256:", "CACHE MODE      sql", "PROBLEMS        none",
 		"No agent is connected to this bridge")
 	var status struct{ Bridge, CaPin string }

@@ -40,6 +40,7 @@ func TestPollingMode_ExplainsWhatItLacks(t *testing.T) {
 	go agent.HandleFrames(func(*linkv1.SessionDown) *linkv1.SessionUp { return nil })
 	f.waitForOutput("account list", "prod Healthy Connected")
 
+	f.ConnectFakePlugin()
 	if out := f.expectOutput(0, "status", "CACHE MODE polling", "no applications, search or resync",
 		"PROBLEMS none"); strings.Contains(out, "CACHE WRITES") {
 		t.Errorf("the status counts cache writes:\n%s", out)

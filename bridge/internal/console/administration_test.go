@@ -25,6 +25,7 @@ func TestAdministrationPages(t *testing.T) {
 	db := storetest.Start(t).NewDatabase(t)
 	f := &fixture{t: t, db: db, Bridge: bridgetest.RunVersion(t, bridgetest.NewConfig(t, db.DSN), "v1.2.0")}
 	f.WaitForReady()
+	f.ConnectFakePlugin()
 	f.connectAgent("agent-eu-1", "v1.2.0", nil, "prod-eu-1", "staging")
 	f.connectAgent("agent-eu-2", "v1.2.0", nil, "prod-eu-2")
 	f.connectAgent("agent-old", "v1.1.0", nil, "prod-us")

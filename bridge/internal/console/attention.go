@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -110,35 +112,49 @@ func newFinding(cssClass, text, fix string) []*adminv1.Finding {
 	return []*adminv1.Finding{finding}
 }
 
-func bridgeAttention(user identity.Identity, bridges []*adminv1.Bridge, loadError string) attentionSection {
-	s := attentionSection{ID: "unhealthy-bridges", Noun: "bridge", Warning: loadWarning("bridges", loadError)}
-	for _, b := range bridges {
-		item := attentionItem{Key: b.GetName(), Title: b.GetName(), URL: pagePath("doctor"), State: "Degraded",
-			CSSClass: "bad"}
-		if user.Role.IsLimited() {
-			item.URL = ""
+// problemAttention shows the list of "fairlead status", except for the entries that other sections show with links.
+func problemAttention(user identity.Identity, findings []*adminv1.Finding, loadError string) attentionSection {
+	s := attentionSection{ID: "problems", Noun: "problem", Warning: loadWarning("problems", loadError)}
+	for i, f := range findings {
+		if hasOwnSection(f) {
+			continue
 		}
-		for _, problem := range b.GetProblems() {
-			item.Findings = append(item.Findings, newFinding("bad", problem, "")...)
+		item := attentionItem{Key: fmt.Sprint(f.GetCheck(), i), Title: f.GetCheck(), State: "Warning", CSSClass: "fair",
+			Findings: []*adminv1.Finding{f}}
+		if f.GetLevel() == "fault" {
+			item.State, item.CSSClass = "Error", "bad"
 		}
-		if len(item.Findings) > 0 {
-			s.Items = append(s.Items, item)
+		if !user.Role.IsLimited() {
+			item.URL = pagePath("doctor")
 		}
+		s.Items = append(s.Items, item)
 	}
 	s.Count = len(s.Items)
 	return s
 }
 
-func groupAttention(problems *adminv1.ListGroupProblemsResponse) attentionSection {
+func hasOwnSection(f *adminv1.Finding) bool {
+	return f.GetCheck() == "groups-available" || f.GetCheck() == "groups-rollouts" ||
+		f.GetCheck() == "accounts-work" && !reasoncode.Code(f.GetReasonCode()).IsPollFailure()
+}
+
+func groupAttention(problems *adminv1.ListGroupProblemsResponse, findings []*adminv1.Finding) attentionSection {
+	fixes := map[string]string{}
+	for _, f := range findings {
+		if strings.HasPrefix(f.GetCheck(), "groups-") {
+			fixes[f.GetReasonCode()] = f.GetFix()
+		}
+	}
 	s := attentionSection{ID: "group-problems", Noun: "group problem"}
 	if reason := problems.GetCircuitBreaker(); reason != "" {
 		s.Items = append(s.Items, attentionItem{Key: "*", Title: "All groups", URL: pagePath("groups"),
-			State: "Blocked", CSSClass: "bad", Findings: newFinding("bad", reason, "")})
+			State: "Blocked", CSSClass: "bad",
+			Findings: newFinding("bad", reason, fixes[string(reasoncode.CircuitBreakerOpen)])})
 	}
 	for _, g := range problems.GetGroups() {
 		s.Items = append(s.Items, attentionItem{Key: g.GetGroup(), Title: g.GetGroup(),
 			URL: pagePath("groups", g.GetGroup()), State: "Rollouts fail", CSSClass: "bad",
-			Findings: newFinding("bad", g.GetReason(), "")})
+			Findings: newFinding("bad", g.GetReason(), fixes[g.GetReasonCode()])})
 	}
 	s.Count = len(s.Items)
 	return s

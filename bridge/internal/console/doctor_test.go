@@ -64,6 +64,7 @@ func failPoll(t *testing.T, failure *linkv1.Failure) *httpClient {
 	c.Cache.Mode = config.CacheModePolling
 	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}
 	f.WaitForReady()
+	f.ConnectFakePlugin()
 	agent := f.ConnectAgent(bridgetest.NewHello("agent", "prod"))
 	agent.HandleOperations(func(*linkv1.Start) (string, *linkv1.Failure) { return "", failure })
 	operator := f.logIn(f.adminToken())

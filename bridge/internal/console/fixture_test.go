@@ -48,6 +48,7 @@ func newFixture(t *testing.T) *fixture {
 	d := storetest.Start(t).NewDatabase(t)
 	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))}
 	f.WaitForReady()
+	f.ConnectFakePlugin()
 	return f
 }
 

@@ -170,14 +170,13 @@ func (c *Console) handleFleet(req *pageRequest) error {
 	unhealthyApplications := c.applicationSection(applications, "", failed["applications"])
 	f := fleetPage{
 		Attention: append(attention{
-			bridgeAttention(req.user, status.GetBridges(), failed["bridges"]),
+			problemAttention(req.user, status.GetFindings(), failed["bridges"]),
 			rolloutAttention(problems, failed["problems"]),
-			groupAttention(problems),
+			groupAttention(problems, status.GetFindings()),
 			behindAttention(problems),
 			frozenGroupAttention(frozenGroups, failed["freezes"]),
 			unhealthyApplications,
 			cacheLagAttention(activity.GetMinutes()),
-			pollAttention(status.GetPollProblems()),
 		}, accountAttention(accounts, failed["accounts"])...),
 		AccountCount: len(accounts), HealthCounts: countByHealth(accounts, unhealthyApplications.Warning == ""),
 		ApplicationPatterns: applications.GetStatus().GetAccountPatterns(),

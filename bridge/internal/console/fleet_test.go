@@ -135,7 +135,8 @@ func TestFleetPage_SurvivesBridgeRestart(t *testing.T) {
 	}
 	restarted := bridgetest.Run(t, f.Config)
 	restarted.WaitForReady()
-	b.waitFor(`document.getElementById("lost").hidden`)
+	restarted.ConnectFakePlugin()
+	b.waitFor(`document.getElementById("lost").hidden && document.getElementById("problems").hidden`)
 	f.addDisconnectedAccount("edge-pier", time.Minute)
 	b.do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, 300, 300))
 	b.waitFor(`document.getElementById("news").innerText.includes("new entr")`)
@@ -157,13 +158,14 @@ func TestFleetPage_NeverShowsUnknownAsHealthy(t *testing.T) {
 	c.Metrics.Address = occupied.Addr().String()
 	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}
 	f.WaitForReady()
+	f.ConnectFakePlugin()
 	f.connectAgent("agent", "v0.1.0", nil, "prod")
 	r := f.logIn(f.adminToken())
 	d.Exec(t, "RENAME TABLE fairlead_audit TO elsewhere")
 	f.WaitFor("the page reports the unhealthy bridge and the failed section", func() bool {
 		_, page := r.get("/console/")
-		return strings.Contains(page, ">1 bridge</a>") && strings.Contains(page, "Failed to load") &&
-			strings.Contains(page, `class="overview bad"`) && !strings.Contains(page, "No recent changes")
+		return strings.Contains(page, ">1 problem</a>") && strings.Contains(page, "Failed to load") &&
+			strings.Contains(page, `class="overview fair"`) && !strings.Contains(page, "No recent changes")
 	})
 }
 

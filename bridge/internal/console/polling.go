@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"fmt"
 	"html/template"
 	"net/http"
 	"slices"
@@ -85,13 +84,4 @@ func accountActionsForMode(isPolling bool) []accountAction {
 		}
 	}
 	return list
-}
-
-func pollAttention(problems []string) attentionSection {
-	s := attentionSection{ID: "poll-problems", Noun: "polling problem", Count: len(problems)}
-	for i, problem := range problems {
-		s.Items = append(s.Items, attentionItem{Key: fmt.Sprint("polls-", i), Title: "Clouddriver's polls",
-			URL: pagePath("doctor"), State: "Degraded", CSSClass: "bad", Findings: newFinding("bad", problem, "")})
-	}
-	return s
 }

@@ -18,6 +18,7 @@ func TestPollingMode_PagesSayWhatTheyLack(t *testing.T) {
 	c.Cache.Mode, c.Deck.URL = config.CacheModePolling, "https://deck.example.com"
 	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}
 	f.WaitForReady()
+	f.ConnectFakePlugin()
 	f.connectAgent("agent-1", "v1.0.0", nil, "prod-eu", "prod-us", "staging", "edge-1", "edge-2")
 
 	for role, accounts := range map[string]string{"viewer": "", "account-manager": "edge-*", "operator": ""} {
@@ -63,6 +64,7 @@ func TestPollingMode_FleetShowsFailedPolls(t *testing.T) {
 	c.Cache.Mode = config.CacheModePolling
 	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}
 	f.WaitForReady()
+	f.ConnectFakePlugin()
 	agent := f.ConnectAgent(bridgetest.NewHello("agent-1", "prod-eu"))
 	agent.HandleOperations(func(*linkv1.Start) (string, *linkv1.Failure) {
 		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: "etcd <b>timed</b> out"}
@@ -71,12 +73,12 @@ func TestPollingMode_FleetShowsFailedPolls(t *testing.T) {
 	f.PollAsFakePlugin("prod-eu", "pod")
 
 	b := f.startBrowser(f.adminToken())
-	b.expectVisible("#poll-problems", "polls fail for account prod-eu", "etcd <b>timed</b> out")
+	b.expectVisible("#problems", "polls fail for account prod-eu", "etcd <b>timed</b> out")
 	b.expectVisible("#headline", "Needs attention")
 	b.inspect("polling-failed")
 	f.logIn(f.adminToken()).expectGet("/console/accounts/prod-eu", http.StatusOK, "Degraded", "polls fail",
 		"check the API server")
-	if problems := fmt.Sprint(f.PluginProblems()); !strings.Contains(problems, "polls fail for 1 account;") ||
+	if problems := fmt.Sprint(f.PluginProblems()); !strings.Contains(problems, "reports PollsFailed;") ||
 		strings.Contains(problems, "prod-eu") {
 		t.Errorf("Clouddriver's /health would show %s", problems)
 	}

@@ -45,6 +45,7 @@ func newFakeFleet(t *testing.T, settings string, accounts ...string) *fakeFleet 
 	c.Deck.URL = "https://spinnaker.example.com/"
 	f := &fakeFleet{fixture: &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}, deployments: map[string][]byte{}}
 	f.WaitForReady()
+	f.ConnectFakePlugin()
 	f.ConnectAgent(bridgetest.NewHello("agent", accounts...)).HandleOperations(f.handle)
 	f.WaitFor("the accounts are connected", func() bool {
 		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")

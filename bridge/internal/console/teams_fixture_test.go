@@ -38,6 +38,7 @@ func newTeamsFixture(t *testing.T) teamsFixture {
 		identity.TokenRule{Claim: "groups", Values: []string{"auditors"}, Role: identity.RoleViewer})
 	f := teamsFixture{&fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}, issueToken}
 	f.WaitForReady()
+	f.ConnectFakePlugin()
 	return f
 }
 

@@ -13,24 +13,19 @@ func cacheFieldChecks() []check {
 		name:           "cache-fields",
 		successMessage: "connected agents send only the fields that Spinnaker and Fairlead read",
 		skipReason: func(env *checkInput) string {
-			switch {
-			case env.AccountsError != "":
-				return "the accounts cannot be listed"
-			case env.AccountsByCacheFields == nil:
-				return requiresBridge
-			case len(env.AccountsByCacheFields) == 0:
-				return "no connected agent has reported its cluster"
+			if reason := accountsSkipReason(env); reason != "" || len(env.Accounts.ByCacheFields) > 0 {
+				return reason
 			}
-			return ""
+			return "no connected agent has reported its cluster"
 		},
 		run: func(_ context.Context, env *checkInput) (findings []Finding) {
-			if names := env.AccountsByCacheFields[""]; len(names) > 0 {
-				findings = warningFinding(reasoncode.Missing,
+			if names := env.Accounts.ByCacheFields[""]; len(names) > 0 {
+				findings = noteFinding(reasoncode.Missing,
 					"accounts that cache whole manifests, including env values and arguments: "+summarizeNames(names),
 					"upgrade their agents if necessary, and set kubernetes.cacheFields to reduced in the agent "+
 						"configuration; if another plugin reads cached manifests, set it to full")
 			}
-			if names := env.AccountsByCacheFields[cachefields.Full]; len(names) > 0 {
+			if names := env.Accounts.ByCacheFields[cachefields.Full]; len(names) > 0 {
 				findings = append(findings, Finding{Level: OK,
 					Text: "accounts that cache whole manifests on request: " + summarizeNames(names)})
 			}

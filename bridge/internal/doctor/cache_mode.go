@@ -85,7 +85,7 @@ func checkCacheMode(_ context.Context, env *checkInput) []Finding {
 	case !env.isPolling() || cache != "":
 		return nil
 	case env.Plugin.SelfCheck == nil:
-		return warningFinding(reasoncode.Unknown,
+		return noteFinding(reasoncode.Unknown,
 			"the plugin has not reported Clouddriver's cache; Clouddriver is starting, or the plugin is "+
 				"too old for polling mode", "if this finding persists, "+upgradeFix)
 	}

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -13,7 +14,7 @@ import (
 const expiryWarningPeriod = 72 * time.Hour
 
 func certificateChecks() []check {
-	return []check{{"certificate", "certificates are valid", func(env *checkInput) string {
+	return []check{{CheckCertificate, "certificates are valid", func(env *checkInput) string {
 		if len(env.Certificates) == 0 {
 			return "no certificate to check; the bridge generates one after it connects to the database"
 		}
@@ -24,6 +25,7 @@ func certificateChecks() []check {
 func checkCertificates(_ context.Context, env *checkInput) (findings []Finding) {
 	for _, c := range env.Certificates {
 		renew := "replace the certificate and key files, manually or with cert-manager; the bridge reloads them within a minute, without a restart"
+		clients := cmp.Or(c.Clients, "agents")
 		switch {
 		case c.Err != nil:
 			findings = append(findings, errorFinding(reasoncode.InvalidConfiguration,
@@ -32,13 +34,14 @@ func checkCertificates(_ context.Context, env *checkInput) (findings []Finding) 
 		case env.Now.After(c.Leaf.NotAfter):
 			findings = append(findings,
 				errorFinding(reasoncode.Expired,
-					fmt.Sprintf("the certificate of %s expired at %s, so agents cannot connect", c.Description,
-						c.Leaf.NotAfter.UTC().Format(time.RFC3339)), renew)...)
+					fmt.Sprintf("the certificate of %s expired at %s, so %s cannot connect", c.Description,
+						c.Leaf.NotAfter.UTC().Format(time.RFC3339), clients), renew)...)
+			findings[len(findings)-1].ProblemCode = reasoncode.Expiring
 		case env.Now.Before(c.Leaf.NotBefore):
 			findings = append(findings,
 				errorFinding(reasoncode.NotYetValid,
-					fmt.Sprintf("the certificate of %s is not valid until %s, so agents cannot connect", c.Description,
-						c.Leaf.NotBefore.UTC().Format(time.RFC3339)),
+					fmt.Sprintf("the certificate of %s is not valid until %s, so %s cannot connect", c.Description,
+						c.Leaf.NotBefore.UTC().Format(time.RFC3339), clients),
 					"check this host's clock; if the clock is correct, use the previous certificate until the new one is valid")...)
 		case c.Leaf.NotAfter.Sub(env.Now) < expiryWarningPeriod:
 			findings = append(findings,
@@ -46,5 +49,5 @@ func checkCertificates(_ context.Context, env *checkInput) (findings []Finding) 
 					c.Leaf.NotAfter.Sub(env.Now).Round(time.Minute)), renew)...)
 		}
 	}
-	return findings
+	return append(findings, env.Reports[CheckCertificate]...)
 }

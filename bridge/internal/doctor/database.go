@@ -26,15 +26,13 @@ func databaseChecks() []check {
 			}
 			return ""
 		}, checkDatabaseReachable},
-		{"database-writable", "the database is writable", databaseSkipReason, func(_ context.Context,
-			env *checkInput) []Finding {
-			if !env.dbInfo.ReadOnly {
-				return nil
+		{"database-writable", "the database is writable", databaseSkipReason, checkWritable},
+		{"database-latency", "the database responds in time", func(env *checkInput) string {
+			if env.Reports == nil {
+				return requiresBridge
 			}
-			return errorFinding(reasoncode.ReadOnly, fmt.Sprintf(
-				"the database %s is read-only; it is a replica or a reader endpoint", env.DatabaseAddress),
-				"set database.dsn to the writer endpoint (on Aurora, the cluster endpoint instead of cluster-ro)")
-		}},
+			return databaseSkipReason(env)
+		}, checkLatency},
 		{"database-keeps-up", "cache lag is within the limit", inSQLMode(func(env *checkInput) string {
 			if env.CacheLag == nil {
 				return requiresBridge
@@ -75,7 +73,7 @@ func databaseChecks() []check {
 				if env.dbInfo.MaximumPacket >= required {
 					return nil
 				}
-				return warningFinding(reasoncode.InvalidConfiguration, fmt.Sprintf(
+				return noteFinding(reasoncode.InvalidConfiguration, fmt.Sprintf(
 					"the database's max_allowed_packet is %d, which is too small for cache.maximumBodyBytes (%d)",
 					env.dbInfo.MaximumPacket, env.Config.Cache.MaximumBodyBytes),
 					fmt.Sprintf("set max_allowed_packet to at least %d on the server, or lower cache.maximumBodyBytes",
@@ -102,7 +100,7 @@ func databaseChecks() []check {
 				if env.dbInfo.Newer == 0 {
 					return nil
 				}
-				return warningFinding(reasoncode.Outdated, fmt.Sprintf(
+				return noteFinding(reasoncode.Outdated, fmt.Sprintf(
 					"a newer bridge migrated the fairlead_* tables to schema version %d, which this bridge does not recognize",
 					env.dbInfo.Newer),
 					"upgrade this bridge to match the others; \"fairlead status\" shows a bridge's version")
@@ -129,6 +127,11 @@ func checkPrivileges(_ context.Context, env *checkInput) []Finding {
 	denied, postgresFix := env.dbInfo.Denied, store.PostgresPrivilegeFix
 	if env.isPolling() {
 		denied, postgresFix = env.dbInfo.DeniedWithoutCache, store.PostgresSchemaPrivilegeFix
+	}
+	if err := env.WriteFailures.Denied; err != nil && len(denied) == 0 {
+		return errorFinding(reasoncode.Forbidden,
+			fmt.Sprintf("the database %s denies writes by the bridge: %v", env.DatabaseAddress, err),
+			`as a database administrator, grant the missing privilege; "fairlead doctor" tests all required privileges`)
 	}
 	if len(denied) == 0 {
 		return nil
@@ -163,7 +166,7 @@ func checkArmoryTables(_ context.Context, env *checkInput) []Finding {
 	const fix = afterMigrationAdvice + "disable the Armory.Kubesvc plugin (in Armory CD 2.38 and later, set armory.kubesvc.enabled " +
 		"to false) and restart all Clouddriver pods; this finding clears 10 minutes after the plugin's last write"
 	if env.isArmoryActive() {
-		return warningFinding(reasoncode.ServedByArmory, text+", so the Fairlead plugin is inactive", fix)
+		return noteFinding(reasoncode.ServedByArmory, text+", so the Fairlead plugin is inactive", fix)
 	}
 	return errorFinding(reasoncode.ServedByArmory, text+", so two plugins are caching the same accounts", fix)
 }
@@ -220,6 +223,8 @@ func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 		return errorFinding(reasoncode.TLSFailed,
 			fmt.Sprintf("the database %s does not support TLS, which the bridge requires", env.DatabaseAddress),
 			"enable TLS on the server, or remove database.caFile and the TLS options in database.dsn")
+	case store.IsDiskFull(err):
+		return errorFinding(reasoncode.ServerError, describeFullDisk(env, err), fullDiskFix)
 	case !store.IsUnreachable(err):
 		return errorFinding(reasoncode.ServerError,
 			fmt.Sprintf("the database %s responded with an error: %v", env.DatabaseAddress, err),
@@ -227,31 +232,12 @@ func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 	default:
 		reason := err.Error()
 		if errors.Is(err, context.DeadlineExceeded) {
-			reason = "timed out after " + databaseTimeout.String()
+			reason = "timed out"
 		}
 		return errorFinding(reasoncode.Unreachable,
 			fmt.Sprintf("the database %s is unreachable: %s", env.DatabaseAddress, reason),
 			"check that the database is running, that database.dsn is correct, and that no network policy or firewall blocks this pod; docs/troubleshoot/outages.md lists what works until then")
 	}
-}
-
-// MaxCacheLag is how long a change may wait to be written to the database before the cache lag check fails. It matches
-// the threshold of the FairleadCacheBehind alert.
-const MaxCacheLag = 30 * time.Second
-
-func checkCacheLag(_ context.Context, env *checkInput) []Finding {
-	if *env.CacheLag <= MaxCacheLag {
-		return nil
-	}
-	activity := "SHOW FULL PROCESSLIST"
-	if env.dbInfo.PostgreSQL {
-		activity = "pg_stat_activity"
-	}
-	return errorFinding(reasoncode.Degraded,
-		fmt.Sprintf("writes to the database %s are delayed by %s, so Spinnaker shows outdated data", env.DatabaseAddress,
-			env.CacheLag.Round(time.Second)),
-		"check for locks or long transactions ("+activity+"), and check the database's disk; "+
-			"see docs/runbooks/FairleadCacheBehind.md")
 }
 
 // maxClockSkew is the largest tolerated difference between two clocks. The limit is low because history entries from

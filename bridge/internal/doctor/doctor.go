@@ -5,6 +5,8 @@
 // with and without a running bridge. A running bridge provides a Target that includes its connected agents and plugin.
 // If the bridge does not start, the CLI builds a Target from the configuration file.
 //
+// The same checks produce the list of problems behind "fairlead status", the console and the metrics; see Problems.
+//
 // The package keeps its path, because released function signatures contain its types.
 package doctor
 
@@ -16,15 +18,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
-	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/cachefields"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/reasoncode"
-	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
 // Finding is one result of a check, and Level is its severity.
@@ -53,6 +52,9 @@ type Target struct {
 	Database Database
 	// DatabaseAddress identifies the database in messages.
 	DatabaseAddress string
+	// DatabaseLatency is the sustained round-trip time, and WriteFailures has the recent errors of a running bridge.
+	DatabaseLatency time.Duration
+	WriteFailures   store.WriteFailures
 	// CacheLag is how long the oldest unwritten change has been waiting to be written to the database.
 	CacheLag *time.Duration
 	// BridgeVersion is the version of the bridge.
@@ -61,26 +63,10 @@ type Target struct {
 	Plugin *PluginStatus
 	// Agents are the connected and the rejected agents.
 	Agents []AgentStatus
-	// AccountProblems maps each account that an agent serves to its problem, or to "" if the account is healthy.
-	AccountProblems map[string]string
-	// AccountsError is why a running bridge could not list its accounts, or "".
-	AccountsError string
-	// HasNoAccounts is true if a running bridge has listed its accounts and found none.
-	HasNoAccounts bool
-	// PollProblems lists the failed, denied and missing polls in polling mode.
-	PollProblems []polls.Problem
-	// UnlistedResources maps each account that an agent serves to the kinds and namespaces that the agent cannot list.
-	UnlistedResources map[string][]string
-	// AccountsByCacheFields lists the connected accounts by their agent's setting.
-	AccountsByCacheFields map[cachefields.Mode][]string
-	// AccountsWithoutAgent are the names of the accounts that no agent serves.
-	AccountsWithoutAgent []string
-	// RejectedAccounts are the names that exist only in an agent's rejected declaration.
-	RejectedAccounts []string
-	// FrozenAccounts and PausedAccounts are the names of the accounts that reject changes, and that are not cached.
-	FrozenAccounts, PausedAccounts []string
-	// CanRollBackCA is true between the activation of a new CA and the retirement of the previous CA.
-	CanRollBackCA bool
+	// Accounts is the status of the accounts.
+	Accounts *AccountsStatus
+	// Reports holds the findings of a running bridge's components, by check.
+	Reports map[string][]Finding
 	// Groups is the status of the groups and their rollouts. It is nil if no groups are defined.
 	Groups *GroupsStatus
 	// Replacements lists the names that built-in accounts also use.
@@ -105,25 +91,6 @@ type Database interface {
 	Diagnose(ctx context.Context) (store.Diagnostics, error)
 }
 
-// PluginStatus is the connection status of the Clouddriver plugin, as seen by one bridge.
-type PluginStatus struct {
-	// Version is the version of the plugin that called most recently, or "" if that plugin did not report a version.
-	Version string
-	// Connected is true while the plugin has a call to the bridge in progress. A running plugin always keeps a call
-	// open.
-	Connected bool
-	// LastCallAt is when the last call ended. ListeningSince is when the bridge started listening.
-	LastCallAt, ListeningSince time.Time
-	// IsRemote is true if plugins connect over the network instead of from the bridge's own pod. In that case, each
-	// plugin is connected to only one of the bridges.
-	IsRemote bool
-	// SelfCheck is the result of the plugin's startup checks, or nil if no plugin has reported it.
-	SelfCheck *clouddriverv1.SelfCheck
-	// CacheProbe is whether Clouddriver finds the bridge's cache rows. CacheProbeMismatch is the text if it does not.
-	CacheProbe         cacheprobe.State
-	CacheProbeMismatch string
-}
-
 // AgentStatus describes whether the version of an agent is current and supported.
 type AgentStatus struct {
 	Name, Version string
@@ -133,11 +100,13 @@ type AgentStatus struct {
 	Rejected bool
 }
 
-// Certificate is a certificate that is presented to agents.
+// Certificate is a certificate that the bridge presents.
 type Certificate struct {
 	// Description names the certificate by its setting, such as "agents.tls.certFile (/etc/…)".
 	Description string
 	Leaf        *x509.Certificate
+	// Clients names who verifies the certificate. The default is "agents".
+	Clients string
 	// Err is the error from loading the certificate.
 	Err error
 }
@@ -168,7 +137,33 @@ type checkInput struct {
 }
 
 // Run runs all checks and returns the findings, the most severe first.
-func Run(ctx context.Context, target *Target) []Finding {
+func Run(ctx context.Context, target *Target) []Finding { return run(ctx, target, allChecks()) }
+
+// Problems returns the findings that are problems, the most severe first. It omits the checks that do I/O or need
+// Clouddriver's profiles. target.Database must respond from memory.
+func Problems(target *Target) []Finding {
+	list := slices.DeleteFunc(run(context.Background(), target, continuousChecks()),
+		func(f Finding) bool { return !f.IsProblem() })
+	for i, f := range list {
+		list[i].Code = cmp.Or(f.ProblemCode, releasedProblemCode(f.Check), f.Code, reasoncode.Unknown)
+	}
+	return list
+}
+
+// releasedProblemCode returns the code that the status has for every finding of a check, or "".
+func releasedProblemCode(check string) reasoncode.Code {
+	switch check {
+	case "database-reachable":
+		return reasoncode.DatabaseUnavailable
+	case "cache-mode", "database-templates", "database-namespace", "database-shared":
+		return reasoncode.CacheUnavailable
+	case "database-keeps-up":
+		return reasoncode.CacheLagging
+	}
+	return ""
+}
+
+func run(ctx context.Context, target *Target, checks []check) []Finding {
 	env := &checkInput{Target: target}
 	if target.Database != nil {
 		dbCtx, cancel := context.WithTimeout(ctx, databaseTimeout)
@@ -176,7 +171,7 @@ func Run(ctx context.Context, target *Target) []Finding {
 		cancel()
 	}
 	var all []Finding
-	for _, c := range allChecks() {
+	for _, c := range checks {
 		if reason := c.skipReason(env); reason != "" {
 			all = append(all, Finding{Check: c.name, Level: Skipped, Text: reason, Code: skipCode(reason)})
 			continue
@@ -203,10 +198,16 @@ func SortBySeverity(list []Finding) {
 	})
 }
 
+// continuousChecks returns the checks that only inspect the Target.
+func continuousChecks() []check {
+	return slices.Concat(databaseChecks(), certificateChecks(), configChecks(), pluginChecks(), reportedChecks(),
+		agentChecks(), accountChecks(), selfChecks(), cacheModeChecks(), cacheProbeChecks(), fastReadChecks(),
+		dialectChecks(), groupChecks(), headerChecks(), tokenChecks())
+}
+
 func allChecks() []check {
-	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), selfChecks(), cacheModeChecks(),
-		cacheProbeChecks(), fastReadChecks(), dialectChecks(), groupChecks(), replacementChecks(), spinnakerChecks(),
-		cacheFieldChecks(), headerChecks(), tokenChecks(), endpointChecks())
+	return slices.Concat(continuousChecks(), replacementChecks(), spinnakerChecks(), cacheFieldChecks(),
+		endpointChecks())
 }
 
 const databaseTimeout = 15 * time.Second
@@ -248,4 +249,14 @@ func warningFinding(code reasoncode.Code, text, fix string) []Finding {
 	return []Finding{{Level: Warning, Code: code, Text: text, Fix: fix}}
 }
 
+func noteFinding(code reasoncode.Code, text, fix string) []Finding {
+	return []Finding{{Level: Warning, Code: code, Text: text, Fix: fix, IsNote: true}}
+}
+
 func joinNames(names []string) string { return strings.Join(names, ", ") }
+
+// maxListedNames is the maximum number of agents or accounts that a check lists by name.
+const maxListedNames = 10
+
+// summarizeNames joins the first maxListedNames names, and counts the others.
+func summarizeNames(names []string) string { return english.List(names, maxListedNames) }

@@ -2,8 +2,12 @@ package doctor
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
 // GroupsStatus is the status of a running bridge's groups and their rollouts.
@@ -16,6 +20,13 @@ type GroupsStatus struct {
 	RolloutFindings []Finding
 	// RolloutsErr is the error from reading the rollouts. If it is set, RolloutFindings may be incomplete.
 	RolloutsErr error
+	// UnreadableDefinitions names the stored groups that the bridge cannot parse, and UnreadableManifests has the keys
+	// of the resources that it cannot decrypt, by group. ManifestsErr is why a scan of the manifests failed.
+	UnreadableDefinitions []string
+	UnreadableManifests   map[string][]string
+	ManifestsErr          error
+	// SelfCheck is the last report of a plugin, or nil.
+	SelfCheck *clouddriverv1.SelfCheck
 }
 
 // groupChecks returns the checks for groups and rollouts. These checks report only warnings, because a failed
@@ -31,6 +42,7 @@ func groupChecks() []check {
 	return []check{
 		{"groups-available", "every group is available to Clouddriver", groupsSkipReason, checkUnavailableGroups},
 		{"groups-rollouts", "no rollout is stopped, interrupted or paused, and no cluster is behind", groupsSkipReason, checkRollouts},
+		{"groups-readable", "the bridge can read every stored group and its manifests", groupsSkipReason, checkReadable},
 		{"groups-orca", "the plugin can ask Orca whether a pipeline was canceled", groupsSkipReason, checkOrca},
 	}
 }
@@ -49,7 +61,7 @@ func checkRollouts(_ context.Context, env *checkInput) (findings []Finding) {
 		findings = append(findings, warningFinding(f.Code, f.Text, f.Fix)...)
 	}
 	if names := env.Groups.FrozenGroups; len(names) > 0 {
-		findings = append(findings, warningFinding(reasoncode.Frozen,
+		findings = append(findings, noteFinding(reasoncode.Frozen,
 			"a freeze rejects rollouts of "+summarizeNames(names),
 			freezeAdvice)...)
 	}
@@ -59,13 +71,31 @@ func checkRollouts(_ context.Context, env *checkInput) (findings []Finding) {
 	return findings
 }
 
+func checkReadable(_ context.Context, env *checkInput) (findings []Finding) {
+	if names := env.Groups.UnreadableDefinitions; len(names) > 0 {
+		findings = warningFinding(reasoncode.InvalidConfiguration,
+			"Spinnaker cannot use these groups, because this bridge cannot parse their definitions: "+summarizeNames(names),
+			`upgrade the bridge, or replace the definition with "fairlead group set -f FILE"`)
+	}
+	for _, name := range slices.Sorted(maps.Keys(env.Groups.UnreadableManifests)) {
+		findings = append(findings, warningFinding(reasoncode.PreviousStateMissing,
+			fmt.Sprintf("group %q: these resources cannot be synced, because their manifests cannot be decrypted: %s",
+				name, summarizeNames(env.Groups.UnreadableManifests[name])),
+			"deploy the resources to the group again, or restore the encryption key (see docs/runbooks/lost-key.md)")...)
+	}
+	if err := env.Groups.ManifestsErr; err != nil {
+		findings = append(findings, Finding{Level: Skipped, Text: "cannot check the manifests: " + err.Error()})
+	}
+	return findings
+}
+
 // checkOrca shows the plugin's result, because only Clouddriver has Orca's address and the certificates for it.
 func checkOrca(_ context.Context, env *checkInput) []Finding {
-	if env.Plugin == nil || env.Plugin.SelfCheck == nil || env.Plugin.SelfCheck.OrcaError == nil {
+	if env.Groups.SelfCheck == nil || env.Groups.SelfCheck.OrcaError == nil {
 		return []Finding{{Level: Skipped,
 			Text: "no plugin has contacted Orca; Clouddriver may be starting, or its plugin may be outdated"}}
 	}
-	if text := env.Plugin.SelfCheck.GetOrcaError(); text != "" {
+	if text := env.Groups.SelfCheck.GetOrcaError(); text != "" {
 		return warningFinding(reasoncode.Unreachable,
 			"the plugin cannot query Orca, so a canceled rollout ends only after 15 minutes: "+text,
 			"check that Clouddriver can connect to Orca at its services.orca.baseUrl, and that the pipeline's user "+

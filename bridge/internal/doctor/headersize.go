@@ -101,7 +101,7 @@ func (h *AccountsHeader) unknownLimitFindings(reason string) []Finding {
 	if !h.isNearLimit(defaultHeaderLimit) {
 		return []Finding{{Level: Skipped, Text: text}}
 	}
-	return warningFinding(reasoncode.NearLimit,
+	return noteFinding(reasoncode.NearLimit,
 		fmt.Sprintf("%s; %s, and the default limit is %d bytes", text, h.describeSize(), defaultHeaderLimit),
 		h.recommendedFix())
 }

@@ -18,10 +18,17 @@ const referencePage = `# Doctor checks
 [~fairlead doctor~](../troubleshoot/README.md#run-diagnostics) prints the cause and a fix for each check that fails.
 ~--all~ also shows why a check was skipped. The checks of groups only warn.
 
-| Check | Passes if |
-|---|---|
+Bridges run the continuous checks all the time. Their errors and warnings are
+[the list of problems](../troubleshoot/README.md#list-the-problems), except for advice and intentional states.
+
+| Check | Passes if | Continuous |
+|---|---|---|
 %s
 If ~plugin-self-check~ reports an error, the plugin withholds all agent accounts from Clouddriver.
+
+A bridge reports a full disk or a missing privilege when one of its writes fails; ~doctor~ also tests a scratch table.
+~groups-readable~ scans the stored manifests less often as they grow; ~doctor~ scans them immediately.
+~accounts-permissions~ cannot find a role that has no members.
 
 For ~database-shared~, the plugin looks up a recent row of the bridge's database in Clouddriver's SQL cache. The check
 fails after two minutes of misses. It skips an empty cache, reports a copy of Clouddriver's database only while the copy
@@ -35,14 +42,17 @@ func TestReference_ListsEveryCheck(t *testing.T) {
 		check{name: "database-ca", successMessage: "database.caFile has a CA bundle"},
 		check{name: "database-dsn", successMessage: "database.dsn is valid"},
 		check{name: "database-password", successMessage: "database.passwordFile is readable"},
-		check{name: "key-file", successMessage: "the key file has the key that the database needs"},
 		check{name: "single-sign-on", successMessage: "the bridge can use the identity provider"})
 	var rows []string
 	for _, c := range checks {
 		if c.successMessage == "" {
 			t.Errorf("the check %s has no success message", c.name)
 		}
-		rows = append(rows, fmt.Sprintf("| `%s` | %s |\n", c.name, c.successMessage))
+		continuous := "no"
+		if slices.ContainsFunc(continuousChecks(), func(other check) bool { return other.name == c.name }) {
+			continuous = "yes"
+		}
+		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |\n", c.name, c.successMessage, continuous))
 	}
 	slices.Sort(rows)
 	generated.Check(t, "../../../docs/reference/doctor-checks.md",

@@ -18,6 +18,9 @@ import (
 // presents its token only when it renews its certificate, which it does once in this period.
 const rejectionReportPeriod = 24 * time.Hour
 
+// enrollmentRetryPeriod is how long a failed enrollment is a problem. An agent without an identity retries sooner.
+const enrollmentRetryPeriod = 3 * time.Minute
+
 // restoreReportPeriod is how long a restore is reported.
 const restoreReportPeriod = 24 * time.Hour
 
@@ -39,7 +42,7 @@ func tokenChecks() []check {
 			switch {
 			case env.Tokens == nil:
 				return requiresBridge
-			case env.Tokens.Err != nil:
+			case env.Tokens.Err != nil && len(env.Tokens.Shared) == 0:
 				return "the tokens cannot be read from the database"
 			}
 			return ""
@@ -49,25 +52,27 @@ func tokenChecks() []check {
 }
 
 func checkTokens(_ context.Context, env *checkInput) (findings []Finding) {
-	findings = SharedTokenFindings(env.Tokens.Shared, env.Now)
+	findings = sharedTokenFindings(env.Tokens.Shared, env.Now)
 	if at := env.Tokens.LastRestore; env.Now.Sub(at) < restoreReportPeriod {
-		findings = append(findings, warningFinding(reasoncode.Unauthorized, "a restore of the database was detected "+
+		findings = append(findings, noteFinding(reasoncode.Unauthorized, "a restore of the database was detected "+
 			humantime.FormatAgo(at, env.Now)+", so tokens that were revoked after the backup can be valid again",
 			`run "fairlead token list", revoke them again, and complete the steps in docs/administer/backup.md`)...)
 	}
-	byState := map[identity.TokenState][]string{}
+	byState, isRetrying := map[identity.TokenState][]string{}, map[identity.TokenState]bool{}
 	for _, t := range env.Tokens.List {
 		state, name := identity.StateOfToken(t, env.Now), t.GetId()+" for "+english.List(t.GetAccounts(), 1)
 		if state == identity.TokenPermanent {
 			byState[state] = append(byState[state], name)
 		} else if at := t.GetLastRejected().AsTime(); env.Now.Sub(at) < rejectionReportPeriod {
+			isRetrying[state] = isRetrying[state] || env.Now.Sub(at) < enrollmentRetryPeriod
 			byState[state] = append(byState[state], fmt.Sprintf("%s (agent %q, %s)", name,
 				truncate.Text(t.GetRejectedAgent(), 63), humantime.FormatAgo(at, env.Now)))
 		}
 	}
 	report := func(state identity.TokenState, code reasoncode.Code, text, fix string) {
 		if names := byState[state]; len(names) > 0 {
-			findings = append(findings, warningFinding(code, text+": "+summarizeNames(names), fix)...)
+			findings = append(findings, Finding{Level: Warning, Code: code, Text: text + ": " + summarizeNames(names),
+				Fix: fix, IsNote: !isRetrying[state]})
 		}
 	}
 	const rejoin = `run "` + identity.JoinCommand + `" with the account's previous flags, and apply the output; ` +
@@ -82,9 +87,9 @@ func checkTokens(_ context.Context, env *checkInput) (findings []Finding) {
 	return findings
 }
 
-// SharedTokenFindings returns a finding for each of the first shared tokens. It stays until the token is revoked,
+// sharedTokenFindings returns a finding for each of the first shared tokens. It stays until the token is revoked,
 // because the wrong agents may have had access to its accounts.
-func SharedTokenFindings(tokens []identity.SharedToken, now time.Time) (findings []Finding) {
+func sharedTokenFindings(tokens []identity.SharedToken, now time.Time) (findings []Finding) {
 	describe := func(keys []store.TokenKey) string {
 		var agents []string
 		for _, key := range keys {

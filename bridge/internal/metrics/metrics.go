@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/session/agentmetrics"
 )
@@ -28,6 +29,8 @@ type Sources struct {
 	IsDatabaseUp func() bool
 	// IsConfigInvalid reports whether the last reload rejected the configuration file.
 	IsConfigInvalid func() bool
+	// Problems returns the problems of this bridge and of the fleet.
+	Problems func() []problem.Finding
 	// RejectedAccounts returns the accounts that agents declare but the bridge rejects.
 	RejectedAccounts func() []rejected.Account
 
@@ -98,7 +101,7 @@ func Register(registry prometheus.Registerer, src Sources) {
 			}),
 		gauge("history_waiting", "Operation history rows queued for the database (at most 4,096).", nil,
 			func() float64 { return float64(src.History.QueueLen()) }),
-		&accountCollector{src},
+		&accountCollector{src}, problemCollector(src.Problems),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",

@@ -23,6 +23,10 @@ type CallTracker struct {
 	// the plugin.
 	everCalled    bool
 	pluginVersion string
+	lastRequestAt time.Time
+	// rejection is why a plugin's call was last rejected. Calls have been rejected from rejectedSince to rejectedAt.
+	rejection                 error
+	rejectedSince, rejectedAt time.Time
 	// earliestExpiry describes the client certificate of a remote plugin that expires first.
 	earliestExpiry atomic.Pointer[certificateExpiry]
 }
@@ -38,14 +42,39 @@ type Activity struct {
 	IdleSince time.Time
 	// PluginVersion is the plugin's version, or "" if the plugin did not report it.
 	PluginVersion string
+	// LastRequestAt is when a plugin that reports its version last started a call, or zero.
+	LastRequestAt time.Time
+	// Rejection is why the calls of a plugin keep being rejected, or nil.
+	Rejection error
 }
 
 // Activity returns a summary of the plugin's calls.
 func (c *CallTracker) Activity() Activity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return Activity{CallInProgress: c.inFlight > 0, EverCalled: c.everCalled, IdleSince: c.idleSince,
-		PluginVersion: c.pluginVersion}
+	a := Activity{CallInProgress: c.inFlight > 0, EverCalled: c.everCalled, IdleSince: c.idleSince,
+		PluginVersion: c.pluginVersion, LastRequestAt: c.lastRequestAt}
+	if time.Since(c.rejectedAt) < rejectionTTL && c.rejectedAt.Sub(c.rejectedSince) >= minRejectionPeriod {
+		a.Rejection = c.rejection
+	}
+	return a
+}
+
+// A rejected plugin retries within rejectionTTL. Rejections that end within minRejectionPeriod are part of replacing
+// the secret.
+const rejectionTTL, minRejectionPeriod = 10 * time.Second, 3 * time.Second
+
+// recordRejection records that a call failed authentication. It ignores other programs, such as port scanners.
+func (c *CallTracker) recordRejection(userAgent string, err error) {
+	if !strings.HasPrefix(userAgent, userAgentPrefix) {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.rejectedAt) >= rejectionTTL {
+		c.rejectedSince = time.Now()
+	}
+	c.rejection, c.rejectedAt = err, time.Now()
 }
 
 // NewCallTracker returns a tracker with no calls. The tracker is separate from Server, because components that are
@@ -69,7 +98,7 @@ func (c *CallTracker) beginCall(userAgent string) {
 	defer c.mu.Unlock()
 	c.everCalled = true
 	if version, ok := strings.CutPrefix(userAgent, userAgentPrefix); ok {
-		c.pluginVersion = version
+		c.pluginVersion, c.lastRequestAt = version, time.Now()
 	}
 	if c.inFlight++; c.inFlight == 1 {
 		c.idle = make(chan struct{})

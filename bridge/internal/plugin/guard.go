@@ -45,6 +45,10 @@ func (s *Server) requirePluginCaller(next http.Handler) http.Handler {
 			return
 		}
 		caller, err := s.authenticate(r)
+		// A remote plugin cannot be identified without the database, which has its own checks.
+		if err != nil && (s.opts.RemoteAuth == nil || !errors.Is(err, identity.ErrUnavailable)) {
+			s.callTracker.recordRejection(r.UserAgent(), err)
+		}
 		switch {
 		case errors.Is(err, identity.ErrUnavailable):
 			s.opts.Log.Warn("temporarily unable to authenticate the caller", "path", r.URL.Path, "remote", r.RemoteAddr,

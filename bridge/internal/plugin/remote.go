@@ -92,6 +92,6 @@ func (c *CallTracker) ExpiryWarning() string {
 	if expiresAt := c.CertificateExpiry(); expiresAt.IsZero() || time.Until(expiresAt) >= expiryWarningPeriod {
 		return ""
 	}
-	return fmt.Sprintf("the plugin's %s expires at %s; run \"fairlead plugin certificate\" to issue a new one",
+	return fmt.Sprintf("the plugin's %s expires at %s",
 		strings.TrimPrefix(e.name, "plugin "), e.expiresAt.UTC().Format(time.RFC3339))
 }

@@ -26,8 +26,6 @@ const (
 
 // Problem describes accounts whose views are outdated or incomplete.
 type Problem struct {
-	// Summary has no account names or errors, so it can be shown without authentication.
-	Summary   string
 	Text, Fix string
 	Code      reasoncode.Code
 }
@@ -93,8 +91,7 @@ func (t *Tracker) ProblemsOf(includes func(account string) bool) (list []Problem
 	add := func(accounts affectedAccounts, code reasoncode.Code, text, fix string) {
 		maps.DeleteFunc(accounts, func(name, _ string) bool { return !includes(name) })
 		if len(accounts) > 0 {
-			list = append(list, Problem{Summary: text + " " + accounts.count(), Text: text + " " + accounts.String(),
-				Fix: fix, Code: code})
+			list = append(list, Problem{Text: text + " " + accounts.String(), Fix: fix, Code: code})
 		}
 	}
 	add(s.failed, reasoncode.PollsFailed, "Spinnaker's views are outdated because polls fail for", failedFix)

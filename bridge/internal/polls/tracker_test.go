@@ -180,7 +180,7 @@ func TestMissingPoll_CountsThePollsOfAllBridges(t *testing.T) {
 		time.Sleep(time.Minute)
 		f.expect("cannot reach all other bridges, and in ten minutes has seen no poll of accounts never, only-crds")
 		p := f.Problems()[0]
-		if !strings.Contains(p.Fix, "bridge-b") || !strings.HasSuffix(p.Summary, "of 2 accounts") {
+		if !strings.Contains(p.Fix, "bridge-b") || !strings.Contains(p.Text, "of accounts ") {
 			f.t.Errorf("got %#v", p)
 		}
 		f.isPeerDown.Store(false)

@@ -34,6 +34,23 @@ type Finding struct {
 	Text, Fix string
 	// Code is the reason for the result. A check that passed or was skipped can leave it empty.
 	Code reasoncode.Code
+	// ProblemCode replaces Code in the list of problems. It is set where status and doctor have released different
+	// codes for one condition.
+	ProblemCode reasoncode.Code
+	// IsNote marks a warning that is not a problem: advice, an intentional state, or a restart that is still on time.
+	// Only the doctor shows notes.
+	IsNote bool
+}
+
+// IsProblem reports whether the finding belongs in the list of problems.
+func (f Finding) IsProblem() bool { return (f.Level == Fault || f.Level == Warning) && !f.IsNote }
+
+// String returns the text and the fix on one line.
+func (f Finding) String() string {
+	if f.Fix == "" {
+		return f.Text
+	}
+	return f.Text + "; " + f.Fix
 }
 
 // ToProto returns the API message for the finding, which always has a reason code.

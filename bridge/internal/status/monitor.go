@@ -1,7 +1,7 @@
 // Package status tracks the readiness of a bridge and reports its problems to probes, the admin API and the plugin.
 //
-// Readiness never reverts after startup is complete. Problems are computed from memory, and must not contain secrets
-// because Clouddriver's /health shows them without authentication.
+// Readiness never reverts after startup is complete. Problems are the results of the doctor's checks on state in
+// memory, so they are also available while the database is not.
 package status
 
 import (
@@ -17,8 +17,9 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
+	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
-	"github.com/fairlead/fairlead/bridge/internal/polls"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
@@ -35,12 +36,12 @@ type Options struct {
 	Sessions      *session.Service
 	Groups        *group.Groups
 	PluginCallers *plugin.CallTracker
-	Polls         *polls.Tracker
+	Peers         *peer.Client
 	CacheProber   *cacheprobe.Prober
 	// IsConfigInvalid reports whether the last reload rejected the configuration file.
 	IsConfigInvalid func() bool
-	// ClouddriverCache returns where Clouddriver keeps its cache, as its plugin reported, or "" if that is unknown.
-	ClouddriverCache func() string
+	// Plugin returns the plugin endpoint, which is created after the monitor.
+	Plugin func() *plugin.Server
 	// MetricsErr returns the reason why metrics cannot be served, or nil.
 	MetricsErr func() error
 	Log        *slog.Logger
@@ -51,8 +52,11 @@ type Monitor struct {
 	opts Options
 	// ready is set when startup is complete, and stays set.
 	ready atomic.Bool
-	// databaseOutage is nil while the database is available.
-	databaseOutage atomic.Pointer[outage]
+	// database is nil before the first ping.
+	database      atomic.Pointer[databaseState]
+	fleetProblems atomic.Pointer[[]problem.Finding]
+	// remotePluginSeenAt is when another bridge last had a plugin, in Unix nanoseconds.
+	remotePluginSeenAt atomic.Int64
 	// templateTablesFoundAt is when the bridge found Clouddriver's cats_v1 template tables, from which the cache tables
 	// are created. It is nil until then.
 	templateTablesFoundAt atomic.Pointer[time.Time]
@@ -64,78 +68,14 @@ type Monitor struct {
 }
 
 // NewMonitor returns the monitor of a bridge that has not started yet.
-func NewMonitor(opts Options) *Monitor { return &Monitor{opts: opts} }
+func NewMonitor(opts Options) *Monitor {
+	m := &Monitor{opts: opts}
+	m.SetFleetProblems(nil)
+	return m
+}
 
 // IsReady reports whether startup is complete.
 func (m *Monitor) IsReady() bool { return m.ready.Load() }
-
-// IsConfigInvalid reports whether the last reload of the configuration file failed.
-func (m *Monitor) IsConfigInvalid() bool { return m.opts.IsConfigInvalid() }
-
-// CacheProber returns the check that Clouddriver reads the bridge's database.
-func (m *Monitor) CacheProber() *cacheprobe.Prober { return m.opts.CacheProber }
-
-// IsDatabaseUp reports whether the last database ping succeeded. It is true before the first ping.
-func (m *Monitor) IsDatabaseUp() bool { return m.databaseOutage.Load() == nil }
-
-// CheckDatabase is like IsDatabaseUp, but also detects an outage that has just begun. Callers share its pings, so that
-// their number does not affect the database.
-func (m *Monitor) CheckDatabase(ctx context.Context) bool {
-	if !m.IsDatabaseUp() {
-		return false
-	}
-	m.checkMu.Lock()
-	defer m.checkMu.Unlock()
-	if time.Since(m.checkedAt) > checkTTL {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkTimeout)
-		defer cancel()
-		m.checkErr = m.opts.Store.Ping(ctx)
-		m.checkedAt = time.Now()
-	}
-	return m.checkErr == nil
-}
-
-type outage struct {
-	since time.Time
-	err   error
-}
-
-const (
-	pingInterval = 5 * time.Second
-	pingTimeout  = 3 * time.Second
-	// checkTimeout limits a ping of CheckDatabase, and checkTTL is how long its result is reused.
-	checkTimeout, checkTTL = 1500 * time.Millisecond, 250 * time.Millisecond
-	// templateTablesGracePeriod is how long after startup the bridge waits before it reports Clouddriver's template
-	// tables as missing.
-	templateTablesGracePeriod = 5 * time.Second
-)
-
-// WatchDatabase pings the database periodically and records outages, until ctx ends.
-func (m *Monitor) WatchDatabase(ctx context.Context) error {
-	ticker := time.NewTicker(pingInterval)
-	defer ticker.Stop()
-	for {
-		pingCtx, cancel := context.WithTimeout(ctx, pingTimeout)
-		err := m.opts.Store.Ping(pingCtx)
-		cancel()
-		previous := m.databaseOutage.Load()
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case err == nil && previous != nil:
-			m.databaseOutage.Store(nil)
-			m.opts.Log.Info("database is available again", "downtime", time.Since(previous.since).Round(time.Second))
-		case err != nil && previous == nil:
-			m.databaseOutage.Store(&outage{since: time.Now(), err: err})
-			m.opts.Log.Warn("database is unavailable", "database", m.opts.Store.Address(), "error", err)
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
-	}
-}
 
 // Readiness reports whether the bridge is ready, and the reason if it is not. After startup is complete, the bridge
 // always stays ready.

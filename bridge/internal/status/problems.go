@@ -1,126 +1,103 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// Problems returns a human-readable sentence for each current problem. It omits the names and errors of polled
-// accounts, because Clouddriver's /health shows the sentences without authentication.
-func (m *Monitor) Problems() (list []string) {
-	for _, p := range append(m.BridgeProblems(), m.AccountProblems(identity.FullVisibility())...) {
-		list = append(list, p.Text)
-	}
-	for _, p := range m.opts.Polls.Problems() {
-		list = append(list, p.Summary+`; for details, run "fairlead status"`)
+// BridgeProblems returns the problems of this bridge and its dependencies. It reads only memory.
+func (m *Monitor) BridgeProblems() []problem.Finding { return doctor.Problems(m.Target()) }
+
+// PeerReport returns what other bridges learn from this one: its problems, and a passed check if it has a plugin. It
+// omits that the bridge is starting, which is part of every rolling update.
+func (m *Monitor) PeerReport() []problem.Finding {
+	list := slices.DeleteFunc(m.BridgeProblems(), func(f problem.Finding) bool {
+		return f.Code == reasoncode.NotReady && time.Since(m.opts.StartedAt) < startupGracePeriod
+	})
+	if m.opts.PluginCallers.IsPluginConnected() {
+		list = slices.Insert(list, 0, pluginIsConnected())
 	}
 	return list
 }
 
-// BridgeProblems returns the problems of the bridge and its dependencies.
-func (m *Monitor) BridgeProblems() (list []doctor.Finding) {
-	add := func(code reasoncode.Code, format string, args ...any) {
-		list = append(list, doctor.Finding{Code: code, Text: fmt.Sprintf(format, args...)})
-	}
-	if o := m.databaseOutage.Load(); o != nil {
-		add(reasoncode.DatabaseUnavailable, "the database %s has been unavailable for %s: %v", m.opts.Store.Address(),
-			time.Since(o.since).Round(time.Second), o.err)
-	} else if problem := m.cacheProblem(); problem != "" {
-		add(reasoncode.CacheUnavailable, "%s", problem)
-	}
-	if err := m.opts.MetricsErr(); err != nil {
-		add(reasoncode.MetricsUnavailable,
-			"cannot serve metrics on metrics.address: %v; free the port, or set another address and restart the bridge", err)
-	}
-	if m.opts.IsConfigInvalid() {
-		// Omit the error, because it quotes the file and Clouddriver's /health shows problems without authentication.
-		add(reasoncode.InvalidConfiguration,
-			"the configuration file is invalid; the bridge is using its previous settings and would fail to restart. "+
-				`For details, see the bridge log or run "fairlead config check --bridge-config %s"`,
-			m.opts.Config.File)
-	}
-	if finding := m.opts.Trust.KeyFileProblem(); finding != nil {
-		add(reasoncode.InvalidConfiguration, "%s. To fix this, %s", finding.Text, finding.Fix)
-	}
-	for _, err := range m.opts.Trust.Problems() {
-		add(cmp.Or(reasoncode.FromError(err), reasoncode.InvalidConfiguration), "%v", err)
-	}
-	if problem := m.opts.PluginCallers.ExpiryWarning(); problem != "" {
-		add(reasoncode.Expiring, "%s", problem)
-	}
-	if age := m.CacheLag(); age > doctor.MaxCacheLag {
-		add(reasoncode.CacheLagging, "cache updates have been waiting for the database for %s", age.Round(time.Second))
-	}
-	return list
+// startupGracePeriod is how long a bridge may take to start before other bridges list that as a problem.
+const startupGracePeriod = 45 * time.Second
+
+// WithRemoteProblems appends the problems of other bridges to this bridge's findings. It omits those that are already
+// listed, such as a problem with the shared database.
+func (m *Monitor) WithRemoteProblems(local []problem.Finding) []problem.Finding {
+	return mergeReports(local, m.opts.Peers.RemoteProblems())
 }
 
-// cacheProblem returns why resources do not reach Clouddriver's cache, or "".
-func (m *Monitor) cacheProblem() string {
-	switch cache := m.opts.ClouddriverCache(); {
-	case m.opts.Config.Cache.IsPolling():
-		return "" // Polls do not depend on this bridge alone, so their problems are listed separately.
-	case cache != "" && cache != "sql":
-		return `Spinnaker's views of agent accounts are not updated, because cache.mode is "sql" and Clouddriver does ` +
-			`not use its SQL cache; set cache.mode to "polling", for example with "fairlead install --cache-mode polling"`
-	case m.opts.Trust.HasAuthority() && m.templateTablesFoundAt.Load() == nil &&
-		time.Since(m.opts.StartedAt) > templateTablesGracePeriod:
-		return "nothing can be cached because Clouddriver has not created its cats_v1 template tables; " +
-			"check that database.dsn names Clouddriver's database, and that Clouddriver has started with sql.cache.enabled"
-	case m.opts.CacheProber.State() == cacheprobe.Mismatch:
-		return m.opts.CacheProber.DescribeMismatch() + "; " + cacheprobe.Fix
+func mergeReports(local []problem.Finding, reports map[string][]problem.Finding) []problem.Finding {
+	list, isListed := slices.Clone(local), map[string]bool{}
+	for _, f := range local {
+		isListed[f.Text] = true
 	}
-	return ""
-}
-
-// AccountProblems returns at most one finding, which summarizes the visible, connected accounts that have a problem.
-// Its code is that of the account that it names.
-func (m *Monitor) AccountProblems(visibility identity.Visibility) (list []doctor.Finding) {
-	degraded, example, code := 0, "", reasoncode.Unknown
-	all, _, _ := m.opts.Registry.List()
-	for _, a := range all {
-		if problem := a.Facts.GetProblem(); problem != "" && a.IsConnected() &&
-			visibility.Includes(a.Declaration.GetName()) {
-			if degraded++; example == "" {
-				example = fmt.Sprintf("%s: %s", a.Declaration.GetName(), problem)
-				code = reasoncode.Code(a.Facts.GetProblemCode())
+	for _, bridge := range slices.Sorted(maps.Keys(reports)) {
+		for _, f := range reports[bridge] {
+			if !f.IsProblem() || isListed[f.Text] {
+				continue
 			}
+			isListed[f.Text], f.Text = true, "bridge "+bridge+": "+f.Text
+			list = append(slices.DeleteFunc(list,
+				func(l problem.Finding) bool { return l.Check == f.Check && l.Level == problem.OK }), f)
 		}
-	}
-	switch {
-	case degraded == 1:
-		list = append(list, doctor.Finding{Code: code, Text: "account " + example})
-	case degraded > 1:
-		list = append(list, doctor.Finding{Code: code,
-			Text: fmt.Sprintf("%d accounts are degraded, including %s", degraded, example)})
 	}
 	return list
 }
 
-// PluginStatus returns the status that the plugin shows in Clouddriver's /health.
-func (m *Monitor) PluginStatus() plugin.Status {
-	all, connected := m.countAccounts()
-	return plugin.Status{
-		Version:               m.opts.Version,
-		AgentCount:            len(m.opts.Sessions.Sessions()),
-		AccountCount:          all,
-		ConnectedAccountCount: connected,
-		Problems:              append(m.Problems(), m.opts.Groups.Inspector.Problems()...),
-	}
+// SetFleetProblems stores the problems of all accounts, groups and tokens for callers that cannot query the database.
+func (m *Monitor) SetFleetProblems(list []problem.Finding) { m.fleetProblems.Store(&list) }
+
+// RecentProblems returns BridgeProblems and the last stored problems of the fleet.
+func (m *Monitor) RecentProblems() []problem.Finding {
+	return append(m.BridgeProblems(), *m.fleetProblems.Load()...)
 }
 
-func (m *Monitor) countAccounts() (all, connected int) {
-	list, _, _ := m.opts.Registry.List()
-	for _, a := range list {
-		if a.IsConnected() {
-			connected++
+// healthProblems returns the problems that make the bridge degraded. A stopped rollout or an offline cluster does not,
+// nor does a Clouddriver that may be starting. Probes report the bridge's own startup separately.
+func (m *Monitor) healthProblems() []problem.Finding {
+	list := slices.DeleteFunc(m.BridgeProblems(), func(f problem.Finding) bool {
+		return f.Check == doctor.CheckStarted || f.Check == doctor.CheckPlugin && f.Level != problem.Fault
+	})
+	for _, f := range *m.fleetProblems.Load() {
+		if f.Level == problem.Fault {
+			list = append(list, f)
 		}
 	}
-	return len(list), connected
+	return list
+}
+
+// Problems returns the sentences that the probes show to an authenticated caller.
+func (m *Monitor) Problems() (list []string) {
+	for _, f := range m.healthProblems() {
+		list = append(list, f.String())
+	}
+	return list
+}
+
+// PluginStatus returns the status that the plugin shows in Clouddriver's /health. That page needs no authentication,
+// so it gets only the check and the reason code of each problem.
+func (m *Monitor) PluginStatus() plugin.Status {
+	all, _, _ := m.opts.Registry.List()
+	status := plugin.Status{Version: m.opts.Version, AgentCount: len(m.opts.Sessions.Sessions()), AccountCount: len(all)}
+	for _, a := range all {
+		if a.IsConnected() {
+			status.ConnectedAccountCount++
+		}
+	}
+	for _, f := range m.healthProblems() {
+		status.Problems = append(status.Problems,
+			fmt.Sprintf(`the check %s reports %s; for details, run "fairlead status"`, f.Check, f.Code))
+	}
+	status.Problems = append(slices.Compact(status.Problems), m.opts.Groups.Inspector.Problems()...)
+	return status
 }

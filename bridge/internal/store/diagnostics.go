@@ -47,7 +47,12 @@ type Diagnostics struct {
 
 // Diagnose inspects the database. To check the user's privileges, it creates and drops a scratch table named
 // fairlead_doctor_* on MySQL. The result of that check is cached for one minute.
-func (s *Store) Diagnose(ctx context.Context) (Diagnostics, error) {
+func (s *Store) Diagnose(ctx context.Context) (Diagnostics, error) { return s.diagnose(ctx, true) }
+
+// Inspect is like Diagnose, but only reads, and does not check privileges.
+func (s *Store) Inspect(ctx context.Context) (Diagnostics, error) { return s.diagnose(ctx, false) }
+
+func (s *Store) diagnose(ctx context.Context, withPrivileges bool) (Diagnostics, error) {
 	e := Diagnostics{PostgreSQL: s.isPostgres()}
 	start := time.Now()
 	var clock int64
@@ -66,7 +71,7 @@ func (s *Store) Diagnose(ctx context.Context) (Diagnostics, error) {
 	}
 	e.ReadOnly = isVariableEnabled(readOnly) || isVariableEnabled(innodbReadOnly)
 	var err error
-	if !e.ReadOnly {
+	if withPrivileges && !e.ReadOnly {
 		if e.Denied, err = s.missingPrivileges(ctx, true); err != nil {
 			return e, err
 		}

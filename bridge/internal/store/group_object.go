@@ -30,6 +30,9 @@ type GroupObject struct {
 	AppliedAt int64
 }
 
+// SecretName returns the name with which the object's manifest is encrypted.
+func (o GroupObject) SecretName() string { return GroupObjectSecretPrefix + o.Group + "/" + o.Object }
+
 // PutGroupObject stores the desired state of a group's object, replacing its previous state.
 func (s *Store) PutGroupObject(ctx context.Context, o GroupObject) error {
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_group_object (grp, object, sealed, scaled, stale, user, told)
@@ -93,9 +96,9 @@ func (s *Store) queryGroupObjects(ctx context.Context, group, query string, args
 	return list, nil
 }
 
-// eachEncryptedGroupObject calls visit for each stored manifest. It pages by primary key and reads one manifest
+// EachGroupObject calls visit for each stored manifest. It pages by primary key and reads one manifest
 // at a time, because all manifests together may not fit in memory. No query is open while visit runs.
-func (s *Store) eachEncryptedGroupObject(ctx context.Context, visit func(name string, encrypted []byte) error) error {
+func (s *Store) EachGroupObject(ctx context.Context, visit func(GroupObject) error) error {
 	const pageSize = 500
 	var last GroupObject
 	for {
@@ -107,16 +110,15 @@ func (s *Store) eachEncryptedGroupObject(ctx context.Context, visit func(name st
 			return fmt.Errorf("cannot list group resources: %w", err)
 		}
 		for _, o := range page {
-			var encrypted []byte
 			err := s.db.QueryRowContext(ctx, `SELECT sealed FROM fairlead_group_object WHERE grp = ? AND object = ?`,
-				o.Group, o.Object).Scan(&encrypted)
+				o.Group, o.Object).Scan(&o.EncryptedManifest)
 			if errors.Is(err, sql.ErrNoRows) {
 				continue // The object was deleted after the page was read.
 			}
 			if err != nil {
 				return wrapGroupObjectError(o, err)
 			}
-			if err := visit(GroupObjectSecretPrefix+o.Group+"/"+o.Object, encrypted); err != nil {
+			if err := visit(o); err != nil {
 				return err
 			}
 		}

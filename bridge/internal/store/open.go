@@ -139,7 +139,8 @@ func newStore(opts Options, connector, migrationConnector driver.Connector, host
 	db.SetConnMaxLifetime(30 * time.Minute)
 	return &Store{
 		marks: markState{turn: make(chan struct{}, 1)},
-		db:    retryingDB{db}, log: opts.Log, host: host, address: host + "/" + database, maxIdleConns: limit,
+		db:    retryingDB{db, &writeTracker{}},
+		log:   opts.Log, host: host, address: host + "/" + database, maxIdleConns: limit,
 		migrationConnector: migrationConnector, privilegeCache: privilegeCache{lock: make(chan struct{}, 1)},
 	}
 }
@@ -257,13 +258,18 @@ func (l driverLogger) Print(v ...any) {
 	}
 }
 
-// retryingDB is a sql.DB whose ExecContext retries on conflicts.
-type retryingDB struct{ *sql.DB }
+// retryingDB is a sql.DB whose ExecContext retries on conflicts and records failures.
+type retryingDB struct {
+	*sql.DB
+
+	writes *writeTracker
+}
 
 // ExecContext is like sql.DB.ExecContext, but retries on conflicts.
 func (p retryingDB) ExecContext(ctx context.Context, query string, args ...any) (result sql.Result, err error) {
 	err = retryOnConflict(ctx, func() error {
 		result, err = p.DB.ExecContext(ctx, query, args...)
+		p.writes.observe(ctx, err)
 		return err
 	})
 	return result, err
@@ -297,7 +303,8 @@ func (s *Store) runTransactionWithRetry(ctx context.Context, f func(*sql.Tx) err
 }
 
 // runTransaction runs f in one transaction and commits it. It always releases the connection.
-func (s *Store) runTransaction(ctx context.Context, f func(*sql.Tx) error) error {
+func (s *Store) runTransaction(ctx context.Context, f func(*sql.Tx) error) (err error) {
+	defer func() { s.db.writes.observe(ctx, err) }()
 	tx, err := s.db.BeginTx(ctx, nil)
 	if err != nil {
 		return err

@@ -48,7 +48,8 @@ func (s *Store) ForEachEncryptedValue(ctx context.Context, visit func(name strin
 			return err
 		}
 	}
-	if err := s.eachEncryptedGroupObject(ctx, visit); err != nil {
+	if err := s.EachGroupObject(ctx,
+		func(o GroupObject) error { return visit(o.SecretName(), o.EncryptedManifest) }); err != nil {
 		return err
 	}
 	if err := s.eachEncryptedPreviousState(ctx, visit); err != nil {

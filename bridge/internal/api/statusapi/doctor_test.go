@@ -7,7 +7,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -19,10 +18,9 @@ func (fakeLoadingLister) ListAccounts(context.Context,
 	return nil, connect.NewError(connect.CodeUnavailable, errors.New("accounts are not loaded yet"))
 }
 
-func TestAddAccounts_KeepsReasonForFailedList(t *testing.T) {
-	var target doctor.Target
-	(&StatusHandler{AccountLister: fakeLoadingLister{}}).addAccounts(t.Context(), &target)
-	if target.AccountsError != "accounts are not loaded yet" {
-		t.Errorf("got the reason %q", target.AccountsError)
+func TestListAccounts_KeepsReasonForFailedList(t *testing.T) {
+	got := (&StatusHandler{AccountLister: fakeLoadingLister{}}).listAccounts(t.Context())
+	if got.Error != "accounts are not loaded yet" {
+		t.Errorf("got the reason %q", got.Error)
 	}
 }

@@ -28,7 +28,5 @@ func (s *StatusHandler) addSSOFinding(ctx context.Context, findings []doctor.Fin
 		finding.Code = reasoncode.RequestFailed
 		finding.Fix = "check admin.sso, the issuer and caFile in admin.oidc, and the bridge's network access to the provider"
 	}
-	findings = append(findings, finding)
-	doctor.SortBySeverity(findings)
-	return findings
+	return append(findings, finding)
 }

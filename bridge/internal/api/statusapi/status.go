@@ -3,10 +3,8 @@
 package statusapi
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
-	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -17,7 +15,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/continuity"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
@@ -27,6 +24,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/status"
@@ -56,12 +54,10 @@ type StatusHandler struct {
 	GroupRegistry    *registry.Registry
 	Plugin           *plugin.Server
 	Polls            *polls.Tracker
-	PluginCallers    *plugin.CallTracker
 	Log              *slog.Logger
 	// AccountLister lists the accounts that the CLI and the console show, so that the doctor agrees with them.
 	AccountLister AccountLister
-	// Repairs reads the progress of the cache repair after a database restore.
-	Repairs func(context.Context) continuity.Repairs
+	Manifests     *status.ManifestChecker
 }
 
 // AccountLister lists all accounts with their health.
@@ -80,45 +76,46 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 		AgentsAddress: s.Trust.AgentsAddress(), AgentsTlsNames: s.Trust.CertificateNames(),
 		AgentsRegistry: s.Config.Agents.Registry, AgentsImagePullSecret: s.Config.Agents.ImagePullSecret,
 	}
-	bridgeProblems, starting := s.Monitor.BridgeProblems(), []doctor.Finding(nil)
-	if ready, reason := s.Monitor.Readiness(); !ready {
-		starting = []doctor.Finding{{Code: reasoncode.NotReady, Text: reason}}
-	}
-	if !visibility.IsLimited() {
+	own := s.Monitor.BridgeProblems()
+	all := s.Monitor.WithRemoteProblems(own)
+	if visibility.IsLimited() {
+		own, all = hideDetails(own), hideDetails(all)
+	} else {
 		keys := s.Keyring.KeyIDs()
 		response.SealingKey, response.FormerKeys = keys[len(keys)-1], keys[:len(keys)-1]
 		response.RowsWritten, response.LinksWritten = s.Cache.CommittedTotals()
 		response.Operations = s.Runner.Count()
-	} else if len(bridgeProblems) > 0 { // The problems of a bridge can name agents and accounts.
-		bridgeProblems = []doctor.Finding{
-			{Code: reasoncode.Degraded, Text: `the bridge is degraded; ask an operator to run "fairlead doctor"`}}
 	}
-	problems := slices.Concat(bridgeProblems, s.Monitor.AccountProblems(visibility), s.repairProblems(ctx, visibility))
-	if !visibility.IsLimited() {
-		for _, f := range doctor.SharedTokenFindings(s.Trust.Tokens().SharedTokens(), time.Now()) {
-			problems = append(problems, doctor.Finding{Code: f.Code, Text: f.Text + ". To fix this, " + f.Fix})
+	for _, f := range append(all, s.fleetProblems(ctx)...) {
+		response.Findings = append(response.Findings, f.ToProto())
+		response.Problems = append(response.Problems, f.String())
+		response.ProblemCodes = append(response.ProblemCodes, string(f.Code))
+		if f.Code.IsPollFailure() {
+			response.PollProblems = append(response.PollProblems, f.String())
 		}
 	}
-	for _, p := range s.Polls.ProblemsOf(visibility.Includes) {
-		problems = append(problems, doctor.Finding{Code: p.Code, Text: p.String()})
-		response.PollProblems = append(response.PollProblems, p.String())
-	}
-	response.Problems, response.ProblemCodes = formatProblems(slices.Concat(problems, starting, s.groupProblems(ctx)))
-	response.Bridges = s.listBridges(slices.Concat(bridgeProblems, starting))
+	response.Bridges = s.listBridges(own)
 	return connect.NewResponse(response), nil
 }
 
-// formatProblems returns the text and the reason code of each problem.
-func formatProblems(problems []doctor.Finding) (texts, codes []string) {
-	for _, p := range problems {
-		texts, codes = append(texts, p.Text), append(codes, string(cmp.Or(p.Code, reasoncode.Unknown)))
+// hideDetails summarizes the problems of bridges for a team role, because they can name any agent or account. It omits
+// the problems of single agents, which do not affect other teams.
+func hideDetails(list []problem.Finding) []problem.Finding {
+	for _, f := range list {
+		if f.Check != doctor.CheckAgents && f.Check != doctor.CheckAgentVersions {
+			return []problem.Finding{{Check: f.Check, Level: f.Level, Code: reasoncode.Degraded,
+				Text: "the bridge is degraded", Fix: `ask an operator to run "fairlead doctor"`}}
+		}
 	}
-	return texts, codes
+	return nil
 }
 
 // listBridges returns this bridge, followed by the other running bridges in sorted order.
-func (s *StatusHandler) listBridges(findings []doctor.Finding) []*adminv1.Bridge {
-	problems, _ := formatProblems(findings)
+func (s *StatusHandler) listBridges(findings []problem.Finding) []*adminv1.Bridge {
+	var problems []string
+	for _, f := range findings {
+		problems = append(problems, f.String())
+	}
 	list := []*adminv1.Bridge{{Name: s.Config.Name, Version: s.Version, Started: timestamppb.New(s.StartedAt),
 		Problems: problems}}
 	for _, b := range s.Directory.OtherBridges() {

@@ -128,6 +128,18 @@ func (r *Registry) Refresh(ctx context.Context) error {
 	return nil
 }
 
+// Unreadable returns the names of the stored groups that Refresh has skipped.
+func (r *Registry) Unreadable() (names []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, row := range r.dynamicRows {
+		if !containsName(r.dynamicSpecs, row.Name) {
+			names = append(names, row.Name)
+		}
+	}
+	return names
+}
+
 // FindDynamic returns the row of a dynamic group. It returns false if there is no such group or the configuration
 // defines the name.
 func (r *Registry) FindDynamic(name string) (row store.Group, found bool) {

@@ -25,7 +25,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/proto/certfile"
 	"github.com/fairlead/fairlead/proto/proof"
@@ -337,9 +336,9 @@ func (t *Manager) AgentsAddress() string {
 // Problems describes problems with the configured certificate files.
 func (t *Manager) Problems() (list []error) {
 	for _, p := range []struct {
-		section, whose string
-		pair           *certfile.Pair
-	}{{"agents", "agents", t.customAgentCert}, {"plugin", "plugins", t.customPluginCert}} {
+		section string
+		pair    *certfile.Pair
+	}{{"agents", t.customAgentCert}, {"plugin", t.customPluginCert}} {
 		if p.pair == nil {
 			continue
 		}
@@ -347,11 +346,6 @@ func (t *Manager) Problems() (list []error) {
 			list = append(list, fmt.Errorf(
 				"cannot reload %s.tls.certFile and keyFile, so the previous certificate is still in use: %w",
 				p.section, err))
-		}
-		if remaining := time.Until(p.pair.Get().Leaf.NotAfter); remaining < 72*time.Hour {
-			list = append(list, reasoncode.Expiring.Wrap(fmt.Errorf(
-				"the certificate in %s.tls.certFile expires in %s, after which %s cannot connect",
-				p.section, remaining.Round(time.Minute), p.whose)))
 		}
 	}
 	clientCAs := map[string]*identity.ExternalCAs{"agents": t.agentAuthenticator.ExternalCAs(),

@@ -1,0 +1,98 @@
+package statusapi
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
+	"github.com/fairlead/fairlead/internal/cachefields"
+	"github.com/fairlead/fairlead/internal/permission"
+	"github.com/fairlead/fairlead/internal/wake"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+const (
+	// fleetCheckInterval is how often the problems of the fleet are updated for the metrics and the probes.
+	fleetCheckInterval = 15 * time.Second
+	// fleetCheckTimeout limits the delay that a slow database adds to a status request.
+	fleetCheckTimeout = 2 * time.Second
+)
+
+// Run keeps the problems of the fleet current until ctx ends.
+func (s *StatusHandler) Run(ctx context.Context) error {
+	for range wake.Every(ctx, fleetCheckInterval) {
+		s.fleetProblems(ctx)
+	}
+	return nil
+}
+
+// fleetProblems returns the problems of the accounts, groups and tokens that the caller can see. A complete result
+// also goes to the monitor, so that the metrics and the probes are never older than the last status.
+func (s *StatusHandler) fleetProblems(ctx context.Context) []problem.Finding {
+	target := &doctor.Target{Now: time.Now()}
+	s.addFleet(ctx, target)
+	list := doctor.Problems(target)
+	if !admin.VisibilityFromContext(ctx).IsLimited() && ctx.Err() == nil {
+		s.Monitor.SetFleetProblems(list)
+	}
+	return list
+}
+
+// addFleet adds the accounts, groups and tokens that the caller can see to target.
+func (s *StatusHandler) addFleet(ctx context.Context, target *doctor.Target) {
+	ctx, cancel := context.WithTimeout(ctx, fleetCheckTimeout)
+	defer cancel()
+	var reads sync.WaitGroup
+	reads.Go(func() { target.Accounts = s.listAccounts(ctx) })
+	reads.Go(func() { target.Groups = s.checkGroups(ctx) })
+	if !admin.VisibilityFromContext(ctx).IsLimited() {
+		target.Tokens = s.listTokens(ctx)
+	}
+	reads.Wait()
+}
+
+func (s *StatusHandler) listTokens(ctx context.Context) *doctor.TokensStatus {
+	rows, err := s.Store.Tokens(ctx)
+	restoredAt, restoreErr := s.Store.LastRestore(ctx)
+	tokens := &doctor.TokensStatus{Shared: s.Trust.Tokens().SharedTokens(), Err: cmp.Or(err, restoreErr)}
+	if restoredAt != 0 {
+		tokens.LastRestore = time.UnixMilli(restoredAt)
+	}
+	for _, row := range rows {
+		tokens.List = append(tokens.List, respond.Token(row))
+	}
+	return tokens
+}
+
+// listAccounts returns the state of the visible accounts, including those that never connected.
+func (s *StatusHandler) listAccounts(ctx context.Context) *doctor.AccountsStatus {
+	list, err := s.AccountLister.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{Findings: true}))
+	if err != nil {
+		return &doctor.AccountsStatus{Error: strings.TrimPrefix(err.Error(), connect.CodeOf(err).String()+": ")}
+	}
+	result := &doctor.AccountsStatus{List: list.Msg.GetAccounts(),
+		PollProblems:  s.Polls.ProblemsOf(admin.VisibilityFromContext(ctx).Includes),
+		ByCacheFields: map[cachefields.Mode][]string{}, Permissions: map[string]permission.Set{}}
+	if selfCheck := s.Plugin.SelfCheck(); selfCheck != nil {
+		result.UsesFiat = selfCheck.FiatEnabled
+	}
+	for _, a := range result.List {
+		registered, _ := s.Registry.Get(a.GetName())
+		if !registered.IsConnected() {
+			continue
+		}
+		result.Permissions[a.GetName()] = permission.FromAccount(registered.Declaration)
+		if mode, isKnown := registered.CacheFields(); isKnown {
+			result.ByCacheFields[mode] = append(result.ByCacheFields[mode], a.GetName())
+		}
+	}
+	return result
+}

@@ -1,0 +1,152 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/polls"
+	"github.com/fairlead/fairlead/internal/cachefields"
+	"github.com/fairlead/fairlead/internal/permission"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/shell"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// CALockoutAdvice is the first thing to check for a disconnected agent during a CA rotation.
+const CALockoutAdvice = `a CA rotation is in progress, and an agent without the new pin cannot connect; ` +
+	`give the agent the active pin from "fairlead ca show", or run "fairlead ca rollback"`
+
+const freezeAdvice = `wait for the freeze to expire, or lift it with "fairlead unfreeze PATTERN"`
+
+const (
+	// agentRestartTimeout is how long an account may be disconnected before that is a problem.
+	agentRestartTimeout = 30 * time.Second
+	// maxCausesPerCode limits the findings with one reason code, so that a common cause cannot hide a rare one.
+	maxCausesPerCode = 10
+)
+
+// AccountsStatus holds the accounts with their findings, or the reason why they cannot be listed.
+type AccountsStatus struct {
+	List  []*adminv1.Account
+	Error string
+	// PollProblems lists the failed, denied and missing polls in polling mode.
+	PollProblems []polls.Problem
+	// ByCacheFields lists the connected accounts by their agent's setting.
+	ByCacheFields map[cachefields.Mode][]string
+	Permissions   map[string]permission.Set
+	// UsesFiat is nil if no plugin has reported whether Clouddriver uses Fiat.
+	UsesFiat *bool
+}
+
+func accountChecks() []check {
+	return []check{
+		{"accounts-work", "all accounts are connected and healthy", func(env *checkInput) string {
+			if env.Accounts == nil {
+				return requiresBridge
+			}
+			return ""
+		}, checkAccounts},
+		{"accounts-permissions", "the permissions of every account allow some role to deploy", accountsSkipReason,
+			checkPermissions},
+	}
+}
+
+func accountsSkipReason(env *checkInput) string {
+	switch {
+	case env.Accounts == nil:
+		return requiresBridge
+	case env.Accounts.Error != "":
+		return "the accounts cannot be listed"
+	}
+	return ""
+}
+
+func checkAccounts(_ context.Context, env *checkInput) (findings []Finding) {
+	switch {
+	case env.Accounts.Error != "": // The checks of the bridge's startup and its database name the cause.
+		findings = noteFinding(reasoncode.Unknown, "the accounts were not checked: "+env.Accounts.Error,
+			`resolve any database findings, or wait for the bridge to start, and run "fairlead doctor" again`)
+	case len(env.Accounts.List) == 0:
+		findings = noteFinding(reasoncode.Missing, "there are no accounts yet", accounthealth.NoAccountsAdvice)
+	}
+	for _, p := range env.Accounts.PollProblems {
+		findings = append(findings, errorFinding(p.Code, p.Text, p.Fix)...)
+	}
+	var causes accountCauses
+	for _, a := range env.Accounts.List {
+		for _, f := range accountFindings(a, env.Now) {
+			causes.add(a.GetName(), f)
+		}
+	}
+	return append(findings, causes.findings()...)
+}
+
+// accountFindings returns the findings of one account. In their texts, namesPlaceholder stands for its name.
+func accountFindings(a *adminv1.Account, now time.Time) (findings []Finding) {
+	show := fmt.Sprintf(`run "fairlead account show %s" for the cause and the fix`, shell.Quote(a.GetName()))
+	health, code := accounthealth.ForAccount(a), reasoncode.Code(a.GetProblemCode())
+	switch {
+	case code.IsPollFailure(): // PollProblems covers these accounts.
+	case health.NeedsAttention():
+		findings = []Finding{describeAccountProblem(a, now, show)}
+	case len(a.GetListFailures()) > 0: // A Role may omit kinds on purpose.
+		var resources []string
+		for _, f := range a.GetListFailures() {
+			resources = append(resources, accounthealth.DescribeResources(f.GetKind(), f.GetNamespace()))
+		}
+		findings = noteFinding(reasoncode.ListFailed, accountsPlaceholder+" cannot list or watch "+
+			summarizeNames(resources)+", so Spinnaker does not show these resources", show)
+	}
+	if a.GetFreeze() != nil {
+		findings = append(findings,
+			noteFinding(reasoncode.Frozen, "a freeze rejects changes to "+namesPlaceholder, freezeAdvice)...)
+	}
+	if a.GetState() == "paused" {
+		findings = append(findings, noteFinding(reasoncode.Paused, "caching is paused for "+namesPlaceholder, show)...)
+	}
+	return findings
+}
+
+// describeAccountProblem returns why an account needs attention. An account without an agent is only a warning, because
+// in a large fleet some cluster is always offline.
+func describeAccountProblem(a *adminv1.Account, now time.Time, defaultFix string) Finding {
+	code := reasoncode.Code(a.GetProblemCode())
+	f := Finding{Level: Fault, Code: reasoncode.Degraded, ProblemCode: code, Fix: cmp.Or(accountFix(a), defaultFix),
+		Text: accountsPlaceholder + ": " + cmp.Or(a.GetProblem(), "its state is "+a.GetState())}
+	switch {
+	case a.GetState() == "refused" && code == reasoncode.DeclarationRejected:
+		f.Level, f.Code = Warning, code
+		f.Text = "the bridge rejected an agent's declaration of " + namesPlaceholder + "; deployments go to the " +
+			"built-in account or group of that name, or fail if there is none: " + a.GetProblem()
+	case accounthealth.ForAccount(a) == accounthealth.Disconnected:
+		f.Level, f.Code = Warning, reasoncode.Disconnected
+		f.Text = "no agent is connected for " + namesPlaceholder + ", so deployments fail and Spinnaker shows the " +
+			"last known state"
+		if a.GetProblem() != "" {
+			f.Text = "no agent is connected for " + namesPlaceholder + ", so deployments fail: " + a.GetProblem()
+		}
+		if accounthealth.IsNotLoaded(a) {
+			f.Text = "deployments to " + accountsPlaceholder + " fail: " + a.GetProblem()
+		}
+		// A dynamic account is not stale while it is being assigned, and gets a problem if that takes too long.
+		f.IsNote = code == "" && a.GetState() != "stale" ||
+			now.Sub(a.GetSince().AsTime()) < agentRestartTimeout && !accounthealth.IsNotLoaded(a)
+	}
+	return f
+}
+
+// accountFix returns the fix of the finding that matches an account's problem, or else that of its first fault.
+func accountFix(a *adminv1.Account) (fix string) {
+	for _, f := range a.GetFindings() {
+		if f.GetReasonCode() == a.GetProblemCode() {
+			return f.GetFix()
+		}
+		if Level(f.GetLevel()) == Fault {
+			fix = cmp.Or(fix, f.GetFix())
+		}
+	}
+	return fix
+}
