@@ -48,9 +48,8 @@ spec:
       # The excluded problems have their own alerts. A stopped rollout fails its pipeline instead.
       expr: >-
         max by (check, level, reason) (
-        fairlead_bridge_problems{check!~"accounts-work|agents-current|bridge-started|database-keeps-up|database-reachable|groups-rollouts"}
-        unless fairlead_bridge_problems{check=~"plugin-loaded|certificate",reason=~"Disconnected|Expiring|NotReady"}
-        unless fairlead_bridge_problems{check="agents-work",reason="InvalidConfiguration"}) > 0
+        fairlead_bridge_problems{check!~"accounts-work|agents-configuration|agents-current|bridge-started|database-keeps-up|database-reachable|groups-rollouts"}
+        unless fairlead_bridge_problems{check=~"plugin-loaded|certificate",reason=~"Disconnected|Expiring|NotReady"}) > 0
       for: 5m
       labels: {severity: warning}
       annotations:

@@ -471,8 +471,8 @@ func TestDoctor_ListsUnhealthyAccounts(t *testing.T) {
 	server := httptest.NewServer(handler)
 	defer server.Close()
 	out, code := runCLI(t, "doctor --bridge "+server.URL+" --token-file "+writeTempFile(t, "token", "fla_x"))
-	for _, want := range []string{"error  accounts-work", "account broken-09: API server https://a does not take",
-		`"fairlead account show broken-09" for the cause and the fix`, "2 more accounts"} {
+	for _, want := range []string{"error  accounts-work", "broken-09 and 2 more: API server https://a does not take",
+		`"fairlead account show broken-00" for the cause and the fix`, "accounts broken-00, "} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not in\n%s", want, out)
 		}

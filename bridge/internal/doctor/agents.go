@@ -7,12 +7,9 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// CheckAgentVersions is the name of the check for outdated agents.
-const CheckAgentVersions = "agents-current"
-
 func agentChecks() []check {
 	return []check{
-		{CheckAgentVersions, "no agent is outdated", func(env *checkInput) string {
+		{"agents-current", "no agent is outdated", func(env *checkInput) string {
 			if env.Agents == nil {
 				return requiresBridge
 			}

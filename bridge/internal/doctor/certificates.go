@@ -49,5 +49,5 @@ func checkCertificates(_ context.Context, env *checkInput) (findings []Finding) 
 					c.Leaf.NotAfter.Sub(env.Now).Round(time.Minute)), renew)...)
 		}
 	}
-	return append(findings, env.Reports[CheckCertificate]...)
+	return findings
 }

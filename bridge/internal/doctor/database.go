@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -28,10 +29,7 @@ func databaseChecks() []check {
 		}, checkDatabaseReachable},
 		{"database-writable", "the database is writable", databaseSkipReason, checkWritable},
 		{"database-latency", "the database responds in time", func(env *checkInput) string {
-			if env.Reports == nil {
-				return requiresBridge
-			}
-			return databaseSkipReason(env)
+			return cmp.Or(bridgeSkipReason(env), databaseSkipReason(env))
 		}, checkLatency},
 		{"database-keeps-up", "cache lag is within the limit", inSQLMode(func(env *checkInput) string {
 			if env.CacheLag == nil {

@@ -65,8 +65,8 @@ type Target struct {
 	Agents []AgentStatus
 	// Accounts is the status of the accounts.
 	Accounts *AccountsStatus
-	// Reports holds the findings of a running bridge's components, by check.
-	Reports map[string][]Finding
+	// Reports holds the findings of a running bridge's components. It is nil without a bridge.
+	Reports []Finding
 	// Groups is the status of the groups and their rollouts. It is nil if no groups are defined.
 	Groups *GroupsStatus
 	// Replacements lists the names that built-in accounts also use.
@@ -185,6 +185,9 @@ func run(ctx context.Context, target *Target, checks []check) []Finding {
 			findings = []Finding{{Check: c.name, Level: OK, Text: c.successMessage}}
 		}
 		all = append(all, findings...)
+	}
+	for _, f := range target.Reports {
+		all = Add(all, f)
 	}
 	SortBySeverity(all)
 	return all

@@ -110,7 +110,10 @@ func describeMissingPlugin(env *checkInput) Finding {
 	}
 	switch {
 	case absence > pluginConnectTimeout && !p.IsRemote: // An older bridge does not report its plugin to this one.
-		f.Level = Fault
+		if f.Level = Fault; p.LastCallAt.IsZero() {
+			f.Text = fmt.Sprintf("the Clouddriver plugin has not connected since the bridge started %s ago; "+
+				"the plugin is not loaded or cannot reach this bridge", absence)
+		}
 	case !p.LastCallAt.IsZero():
 		f.IsNote = absence <= pluginSilenceTimeout
 	case p.IsConnectedElsewhere: // The new pod of a rolling update is starting.

@@ -51,7 +51,7 @@ func TestProblems_ListFaultsButNotRestartsOrIntentionalStates(t *testing.T) {
 	plugin := func(p PluginStatus) Target { return Target{Plugin: &p} }
 	account := func(a *adminv1.Account) Target { return Target{Accounts: &AccountsStatus{List: []*adminv1.Account{a}}} }
 	writes := func(f store.WriteFailures) Target {
-		return Target{Database: fakeDatabase{}, WriteFailures: f, Reports: map[string][]Finding{}}
+		return Target{Database: fakeDatabase{}, WriteFailures: f, Reports: []Finding{}}
 	}
 	roles := func(usesFiat bool, read, write []string) Target {
 		return Target{Accounts: &AccountsStatus{UsesFiat: &usesFiat, Permissions: map[string]permission.Set{

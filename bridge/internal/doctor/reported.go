@@ -5,34 +5,44 @@ import (
 	"slices"
 )
 
-// These checks show the findings in Target.Reports, which components of a running bridge produce themselves.
+// These checks have findings in Target.Reports that the monitor of a running bridge produces.
 const (
-	CheckAgents      = "agents-work"
 	CheckCertificate = "certificate"
-	CheckClouddriver = "clouddriver-works"
 	CheckKeyFile     = "key-file"
 	CheckMetrics     = "metrics"
-	CheckPeers       = "bridges-reach"
 	CheckStarted     = "bridge-started"
 )
 
+// reportedChecks returns the checks that components run themselves. They pass unless Target.Reports has a finding.
 func reportedChecks() []check {
 	reported := func(name, successMessage string) check {
-		return check{name, successMessage,
-			func(env *checkInput) string {
-				if env.Reports == nil {
-					return requiresBridge
-				}
-				return ""
-			},
-			func(_ context.Context, env *checkInput) []Finding { return slices.Clone(env.Reports[name]) }}
+		return check{name, successMessage, bridgeSkipReason, func(context.Context, *checkInput) []Finding { return nil }}
 	}
 	return []check{
 		reported(CheckStarted, "the bridge has started"),
 		reported(CheckKeyFile, "the key file has the key that the database needs"),
 		reported(CheckMetrics, "the metrics address is available"),
-		reported(CheckPeers, "the bridge can reach every other bridge"),
-		reported(CheckClouddriver, "no plugin reports a missing account or a failing dependency"),
-		reported(CheckAgents, "no agent reports a problem with its configuration or identity"),
+		reported("peers", "no other bridge is unreachable"),
+		reported("plugin-settings", "no plugin reports an invalid setting"),
+		reported("clouddriver-accounts", "no plugin reports an account that Clouddriver has not loaded"),
+		reported("clouddriver-authorization", "no plugin reports that Fiat is unavailable"),
+		reported("agents-configuration", "no agent reports an invalid configuration"),
+		reported("agents-identity", "no agent reports that its stored identity is lost"),
+		reported("agents-certificate", "no agent reports that its certificate is about to expire"),
+		reported("accounts-certificate", "no agent reports that a cluster's client certificate is about to expire"),
 	}
+}
+
+func bridgeSkipReason(env *checkInput) string {
+	if env.Reports == nil {
+		return requiresBridge
+	}
+	return ""
+}
+
+// Add appends a problem to findings, and removes any result that says that its check has passed or was skipped.
+func Add(findings []Finding, p Finding) []Finding {
+	return append(slices.DeleteFunc(findings, func(f Finding) bool {
+		return f.Check == p.Check && (f.Level == OK || f.Level == Skipped)
+	}), p)
 }

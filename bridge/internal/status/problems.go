@@ -47,8 +47,7 @@ func mergeReports(local []problem.Finding, reports map[string][]problem.Finding)
 				continue
 			}
 			isListed[f.Text], f.Text = true, "bridge "+bridge+": "+f.Text
-			list = append(slices.DeleteFunc(list,
-				func(l problem.Finding) bool { return l.Check == f.Check && l.Level == problem.OK }), f)
+			list = doctor.Add(list, f)
 		}
 	}
 	return list

@@ -102,15 +102,12 @@ func (m *Monitor) certificates() (list []doctor.Certificate) {
 	return list
 }
 
-// reports returns the findings that components produce themselves, by check.
-func (m *Monitor) reports() map[string][]problem.Finding {
-	reports := map[string][]problem.Finding{
-		doctor.CheckPeers:       m.opts.Peers.Problems(),
-		doctor.CheckAgents:      m.opts.Sessions.Problems(),
-		doctor.CheckClouddriver: m.opts.Plugin().Problems(),
-	}
+// reports returns the findings that components produce themselves. The result is never nil.
+func (m *Monitor) reports() []problem.Finding {
+	reports := append([]problem.Finding{},
+		slices.Concat(m.opts.Peers.Problems(), m.opts.Plugin().Problems(), m.opts.Sessions.Problems())...)
 	add := func(check string, level problem.Level, code reasoncode.Code, text, fix string) {
-		reports[check] = append(reports[check], problem.Finding{Level: level, Code: code, Text: text, Fix: fix})
+		reports = append(reports, problem.Finding{Check: check, Level: level, Code: code, Text: text, Fix: fix})
 	}
 	if ready, reason := m.Readiness(); !ready {
 		add(doctor.CheckStarted, problem.Warning, reasoncode.NotReady, reason, "if this persists, check the bridge's log")

@@ -5,6 +5,7 @@ package statusapi
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -15,7 +16,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
@@ -102,7 +102,7 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 // the problems of single agents, which do not affect other teams.
 func hideDetails(list []problem.Finding) []problem.Finding {
 	for _, f := range list {
-		if f.Check != doctor.CheckAgents && f.Check != doctor.CheckAgentVersions {
+		if !strings.HasPrefix(f.Check, "agents-") && !strings.HasPrefix(f.Check, "accounts-") {
 			return []problem.Finding{{Check: f.Check, Level: f.Level, Code: reasoncode.Degraded,
 				Text: "the bridge is degraded", Fix: `ask an operator to run "fairlead doctor"`}}
 		}
