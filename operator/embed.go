@@ -5,5 +5,6 @@ import "embed"
 
 // Files are the manifests from which "fairlead install" generates its output.
 //
+//go:embed destinationrule.yml
 //go:embed *.yml deck-plugin kustomize kustomize-bridges spinnakerservice monitoring/*.yml monitoring/dashboards
 var Files embed.FS

@@ -134,6 +134,7 @@ spec:
 type fakeCluster struct {
 	objects   objectSet
 	openShift bool
+	istio     bool
 	// forbidden is a part of the paths that the user may not read.
 	forbidden string
 }
@@ -164,7 +165,8 @@ func (f fakeCluster) respond(r *http.Request) (int, any) {
 		return http.StatusBadRequest, nil
 	case f.forbidden != "" && strings.Contains(r.URL.Path, f.forbidden):
 		return http.StatusForbidden, nil
-	case f.openShift && r.URL.Path == "/apis/security.openshift.io/v1":
+	case f.openShift && r.URL.Path == "/apis/security.openshift.io/v1",
+		f.istio && r.URL.Path == "/apis/networking.istio.io/v1beta1":
 		return http.StatusOK, map[string]any{"kind": "APIResourceList"}
 	}
 	var deployments []any

@@ -98,6 +98,11 @@ func (c *clusterReader) isOpenShift(ctx context.Context) (bool, error) {
 		&struct{}{})
 }
 
+func (c *clusterReader) hasIstio(ctx context.Context) (bool, error) {
+	return c.doRequest(ctx, c.client.Get().AbsPath("/apis/networking.istio.io/v1beta1"), "discover API groups",
+		&struct{}{})
+}
+
 // getData returns the keys and values of a Secret or ConfigMap, or nil if it does not exist.
 func (c *clusterReader) getData(ctx context.Context, namespace string,
 	ref spinnaker.ObjectRef) (map[string][]byte, error) {

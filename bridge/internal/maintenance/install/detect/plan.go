@@ -38,6 +38,7 @@ type Plan struct {
 	Cache         CacheSettings
 	Database      DatabaseSettings
 	AgentAccess   AgentAccess
+	Istio         IstioSettings
 	DeckPlugin    bool
 }
 
@@ -88,6 +89,7 @@ func Run(ctx context.Context, options Options, result *report.Report) (Plan, err
 			p.DeckPlugin, err = s.resolveDeckPlugin()
 			return err
 		},
+		func() error { return p.Istio.resolve(ctx, s, &p) },
 		s.checkSpringConfigImport,
 	} {
 		if err := step(); err != nil {

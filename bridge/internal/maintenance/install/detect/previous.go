@@ -63,6 +63,13 @@ func (b *PreviousBridge) envValue(name string) string {
 	return spinnaker.LiteralEnvValue(b.Container, name)
 }
 
+func (b *PreviousBridge) podAnnotation(key string) string {
+	if b == nil {
+		return ""
+	}
+	return b.deployment.Spec.Template.Annotations[key]
+}
+
 // installedDSN returns the DSN of the installed bridge. It returns "" if the DSN is unknown, or if it contains a
 // password and therefore must not be copied.
 func (s *sources) installedDSN() string {

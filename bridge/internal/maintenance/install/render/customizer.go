@@ -163,6 +163,7 @@ func (c *customizer) customizeResources(f *File) {
 		object := yamledit.Root(document)
 		if pod := podSpec(object); pod != nil {
 			c.customizePodSpec(pod)
+			c.annotatePods(yamledit.GetString(object, "metadata", "name"), object)
 		}
 		if yamledit.GetString(object, "kind") == "Service" &&
 			yamledit.FindItem(yamledit.Get(object, "spec", "ports"), "grpc") != nil {

@@ -204,6 +204,7 @@ func (r halyardRenderer) renderServiceSettings(service string, userConfig *yaml.
 		yamledit.PutItem(kubernetes, "imagePullSecrets", yamledit.Scalar(secret))
 	}
 	r.setUserAndGroupIDs(kubernetes)
+	r.setIstioAnnotations(service, kubernetes, "podAnnotations")
 
 	// Only one volume can be mounted at the plugin directory. If the user already mounts one for other plugins,
 	// Fairlead's init container writes to that volume.

@@ -114,6 +114,7 @@ func (r kustomizeRenderer) clouddriverPatches(files FileSet, entry *yaml.Node) (
 		yamledit.Set(yamledit.EnsureMapping(pod, "securityContext"), "fsGroup",
 			yamledit.Number(detect.DefaultClouddriverUID))
 		r.customizePodSpec(pod)
+		r.annotatePods(service, patch.root())
 
 		name := service + ".yml"
 		files[componentDir+"/"+name] = patch

@@ -60,8 +60,11 @@ func (r operatorRenderer) render(files FileSet) error {
 		case yamledit.Get(object, "kind") == nil && podSpec(object) != nil:
 			edit(object)
 		case yamledit.GetString(object, "kind") == spinnaker.ConfigMapKind:
-			for _, patch := range yamledit.Entries(yamledit.Get(object, "data")) {
-				err = cmp.Or(err, yamledit.EditString(patch, edit))
+			for service, patch := range yamledit.Entries(yamledit.Get(object, "data")) {
+				err = cmp.Or(err, yamledit.EditString(patch, func(patch *yaml.Node) {
+					edit(patch)
+					r.annotatePods(service, patch)
+				}))
 			}
 		}
 	}

@@ -47,7 +47,7 @@ func Run(p detect.Plan, result *report.Report) (FileSet, error) {
 	if err := cmp.Or(render(files), r.renderOptionalManifests(files)); err != nil {
 		return nil, err
 	}
-	if err := r.addDeckPlugin(files); err != nil {
+	if err := cmp.Or(r.addDeckPlugin(files), r.addDestinationRule(files)); err != nil {
 		return nil, err
 	}
 	if r.Bridge.Config != nil {

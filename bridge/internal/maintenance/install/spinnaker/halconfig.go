@@ -23,6 +23,8 @@ type HalyardConfig struct {
 	// ServiceSettings holds the files in the service-settings directory, by service name.
 	ServiceSettings map[string]*yaml.Node
 	Gate            GateConfig
+	// patches is spec.kustomize of a SpinnakerService.
+	patches *yaml.Node
 }
 
 func (h *HalyardConfig) DeploymentEnvironment() *yaml.Node {

@@ -1,6 +1,7 @@
 package spinnaker
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 
@@ -16,7 +17,7 @@ import (
 func readSpinnakerService(file string, service *yaml.Node) (*HalyardConfig, error) {
 	config := yamledit.Get(service, "spec", "spinnakerConfig")
 	h := &HalyardConfig{deployment: yamledit.Get(config, "config"), Profiles: map[string]ProfileFile{},
-		ServiceSettings: map[string]*yaml.Node{}}
+		ServiceSettings: map[string]*yaml.Node{}, patches: yamledit.Get(service, "spec", "kustomize")}
 	profiles, err := profile.ServiceProfiles(file, service)
 	if err != nil {
 		return nil, err
@@ -38,6 +39,20 @@ func readSpinnakerService(file string, service *yaml.Node) (*HalyardConfig, erro
 	maps.Insert(h.ServiceSettings, yamledit.Entries(yamledit.Get(config, "service-settings")))
 	h.Gate.Err = checkOperatorGate(config)
 	return h, nil
+}
+
+// PodAnnotation returns an annotation of a service's pods, from its service settings or from the operator's strategic
+// merge patches. It returns "" if neither sets it.
+func (h *HalyardConfig) PodAnnotation(service, key string) string {
+	value := yamledit.GetString(yamledit.Root(h.ServiceSettings[service]), "kubernetes", "podAnnotations", key)
+	for _, patch := range yamledit.Items(yamledit.Get(h.patches, service, "deployment", "patchesStrategicMerge")) {
+		documents, _ := yamledit.Parse([]byte(patch.Value)) // The operator rejects an invalid patch.
+		for _, document := range documents {
+			annotations := yamledit.Get(yamledit.Root(document), "spec", "template", "metadata", "annotations")
+			value = cmp.Or(yamledit.GetString(annotations, key), value)
+		}
+	}
+	return value
 }
 
 // stringProfiles returns the names of the profiles that Fairlead patches and that a SpinnakerService has as strings.
