@@ -24,10 +24,12 @@ func (c *testCase) interfere(ctx context.Context) error {
 		return c.duringSoak(ctx, c.scaleUpAndDown)
 	case "evict":
 		return c.duringSoak(ctx, c.evictPod)
+	case "resize":
+		return c.duringSoak(ctx, c.resizePods)
 	case "fix-job":
 		return c.fixJobs(ctx)
 	}
-	return fmt.Errorf("during is %q: choose scale, evict or fix-job", c.During)
+	return fmt.Errorf("during is %q: choose scale, evict, resize or fix-job", c.During)
 }
 
 // duringSoak calls action with the canary's namespace after the first check of the soak has passed.
@@ -72,6 +74,32 @@ func (c *testCase) evictPod(ctx context.Context, namespace string) error {
 		return fmt.Errorf("%s has no pod to evict", c.id)
 	}
 	return pods.EvictV1(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Name: list.Items[0].Name}})
+}
+
+// resizePods changes the memory limit of each pod in place, as a vertical autoscaler does, and waits for the restart.
+func (c *testCase) resizePods(ctx context.Context, namespace string) error {
+	pods := c.kube.CoreV1().Pods(namespace)
+	list, err := pods.List(ctx, c.podSelector())
+	if err != nil {
+		return err
+	}
+	if len(list.Items) == 0 {
+		return fmt.Errorf("%s has no pod to resize", c.id)
+	}
+	const patch = `[{"op":"replace","path":"/spec/containers/0/resources/limits/memory","value":"200Mi"}]`
+	for _, pod := range list.Items {
+		if _, err := pods.Patch(ctx, pod.Name, types.JSONPatchType, []byte(patch), metav1.PatchOptions{},
+			"resize"); err != nil {
+			return err
+		}
+		if err := poll(ctx, "the restart of "+pod.Name, func() (bool, error) {
+			resized, err := pods.Get(ctx, pod.Name, metav1.GetOptions{})
+			return err == nil && resized.Status.ContainerStatuses[0].RestartCount > 0, err
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // fixJobs creates the ConfigMap that the Job needs in each member, after the third failure there.

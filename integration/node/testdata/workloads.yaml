@@ -121,6 +121,11 @@
 - {name: drained, during: evict}
 - {name: drained-probed, run: *warm, container: *probed, spec: {replicas: 2}, during: evict}
 - {name: drained-stateful-set, kind: StatefulSet, run: *warm, container: *probed, during: evict}
+- name: resized
+  container: &resizable {resizePolicy: [{resourceName: memory, restartPolicy: RestartContainer}]}
+  during: resize
+- {name: resized-probed, run: *warm, container: {<<: [*probed, *resizable]}, during: resize}
+- {name: resized-then-crash, run: once && idle; sleep 5; exit 1, container: *resizable, during: resize, reason: *crash}
 - name: job-three-failures
   in: [orca]
   kind: Job

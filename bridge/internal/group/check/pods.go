@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/podresize"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -61,7 +63,7 @@ func (c *Checker) checkSoakedPods(ctx context.Context, key string, o objectStatu
 }
 
 // readPods returns the pods of an object, or nil if it has no list of pods. It fails if a container has restarted since
-// the previous call.
+// the previous call, other than for an in-place resize.
 func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]plan.Object, rollout.Result) {
 	t, success := c.Detail.Objects[key], rollout.Result{Code: rollout.Success}
 	if t.RanToCompletion || !t.Ref.IsWorkload() && !plan.HasPodTemplate(o.live) {
@@ -77,12 +79,18 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]p
 	}
 	restarts := map[string]int64{}
 	for _, pod := range pods {
+		resized, a := c.findResizes(ctx, key, pod)
+		if a.IsTemporary() {
+			return nil, unknownHealth(a.ToProblem(nil, false).WithPrefix(t.Ref.String() + ": cannot list events: "))
+		}
 		status := pod.NestedObject("status")
 		// A terminated pod may be left from an older revision, whose restarts the agent's count does not include.
 		isActive := status.StringField("phase") != "Failed" && status.StringField("phase") != "Succeeded"
 		for _, container := range slices.Concat(status.ListField("containerStatuses"), sidecarStatuses(pod)) {
 			id, count := uidOf(pod)+"/"+container.StringField("name"), container.IntField("restartCount")
 			switch hasRestarted := isActive && t.Soak.Restarts != nil && count > t.Soak.Restarts[id]; {
+			case resized[container.StringField("name")]:
+				restarts[id] = count
 			case hasRestarted && o.namesProbe: // The exit code would not show that a probe killed the container.
 				return nil, rollout.Result{Problem: o.problem}
 			case hasRestarted:
@@ -94,6 +102,29 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]p
 	}
 	c.updateSoak(key, func(s *journal.SoakedObject) { s.Restarts = restarts })
 	return pods, success
+}
+
+// findResizes returns the containers of a pod that have restarted for an in-place resize. Like a drained pod, such a
+// pod need not stay ready.
+func (c *Checker) findResizes(ctx context.Context, key string, pod plan.Object) (map[string]bool, member.Result) {
+	soak, a := c.Detail.Objects[key].Soak, member.Success(c.MemberName)
+	found := podresize.Find(pod, func(container string) int64 { return soak.Restarts[uidOf(pod)+"/"+container] },
+		func(selector string) []byte {
+			a = c.list(ctx, &linkv1.List{Kinds: []string{"event"}, Namespace: pod.Ref().Namespace,
+				FieldSelector: selector})
+			return a.Output
+		})
+	if found.IsDisrupted {
+		ready := maps.Clone(soak.ReadyPodUIDs)
+		delete(ready, uidOf(pod))
+		c.updateSoak(key, func(s *journal.SoakedObject) { s.ReadyPodUIDs = ready })
+	}
+	return found.Containers, a
+}
+
+func (c *Checker) list(ctx context.Context, list *linkv1.List) member.Result {
+	return c.Client.Read(ctx, c.MemberName,
+		&linkv1.Operation{Operation: &linkv1.Operation_List{List: list}, Caller: member.CallerOf(ctx)})
 }
 
 // countRemainingPods returns how many of the pods with the given UIDs still exist and are not being disrupted.
@@ -154,9 +185,7 @@ func (c *Checker) listPods(ctx context.Context, workload plan.Object) (pods []pl
 	case selector == "" && workload.NestedObject("spec", "selector") == nil:
 		return nil, member.Success(c.MemberName)
 	}
-	list := &linkv1.List{Kinds: []string{"pod"}, Namespace: ref.Namespace, LabelSelector: selector}
-	a = c.Client.Read(ctx, c.MemberName,
-		&linkv1.Operation{Operation: &linkv1.Operation_List{List: list}, Caller: member.CallerOf(ctx)})
+	a = c.list(ctx, &linkv1.List{Kinds: []string{"pod"}, Namespace: ref.Namespace, LabelSelector: selector})
 	if !a.OK() {
 		return nil, a
 	}

@@ -1,0 +1,55 @@
+package group
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+func TestSoak_ExcusesOnlyRestartThatResizeCaused(t *testing.T) {
+	const resize, minute = "Container app resize requires restart", "2000-01-01T00:00:"
+	// The container's previous run lasted from second 10 to second 20.
+	for name, test := range map[string]struct {
+		message, exitReason string
+		second, restarts    int
+		succeeds            bool
+	}{
+		"resize":                      {resize, "Error", 19, 1, true},
+		"crash after a resize":        {resize, "Error", 10, 1, false},
+		"crash before a resize":       {resize, "Error", 25, 1, false},
+		"crash and resize":            {resize, "Error", 19, 2, false},
+		"out of memory":               {resize, "OOMKilled", 19, 1, false},
+		"liveness probe":              {"Container app failed liveness probe", "Error", 19, 1, false},
+		"resize of another container": {"Container proxy resize requires restart", "Error", 19, 1, false},
+	} {
+		runWithSoak(t, name, func(t *testing.T, w *fixture) {
+			w.servePods()
+			listPods := w.intercept
+			w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+				if !slices.Contains(op.GetList().GetKinds(), "event") {
+					return listPods(member, op)
+				}
+				return doneOutcome(), fmt.Sprintf(`{"items":[{"message":%q,"lastTimestamp":"%s%dZ"}]}`, test.message,
+					minute, test.second), nil
+			}
+			w.putPod("web-abc", 0)
+			time.AfterFunc(20*time.Second, func() {
+				w.withLock(func() {
+					pod := w.clusters["shop-00"].objects["pod/n/web-abc-x"]
+					pod["spec"] = fromJSON(`{"containers":[{"name":"app","resizePolicy":[{"restartPolicy":"RestartContainer"}]}]}`)
+					pod["status"] = fromJSON(fmt.Sprintf(`{"containerStatuses":[{"name":"app","restartCount":%d,"lastState":
+						{"terminated":{"reason":%q,"startedAt":"%[3]s10Z","finishedAt":"%[3]s20Z"}}}]}`,
+						test.restarts, test.exitReason, minute))
+				})
+			})
+			if test.succeeds {
+				w.mustRollOut(t, deployWebWithSelector())
+			} else {
+				expectText(t, w.rollOut(t, deployWebWithSelector()), `container "app" restarted`)
+			}
+		})
+	}
+}
