@@ -32,7 +32,8 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 		Metrics:       b.metricsRegistry,
 		Log:           b.log,
 		DeckViews: &deckapi.Views{Groups: b.groups.Directory, Rollouts: b.groups.Statuses, Accounts: b.accountRegistry,
-			FindFreeze: b.freezes.Lookup, RolloutURL: b.cfg.Admin.RolloutURL},
+			FindFreeze: b.freezes.Lookup, RolloutURL: b.cfg.Admin.RolloutURL,
+			ListMissed: (&deckapi.BehindIndex{Monitor: b.groups.Monitor, DesiredState: b.groups.Desired}).List},
 	})
 }
 

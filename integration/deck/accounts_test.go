@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -38,12 +40,54 @@ func TestAccount_ShowsDisconnectedAgent(t *testing.T) {
 	plugin.expect(banner, "Stale data in "+remote, "is disconnected (since ")
 	plugin.expectAbsent(banner, canary)
 	plugin.inspect("disconnected")
+	plugin.open("/clusters?acct=" + remote)
+	plugin.openDetails(".server-group-title")
+	plugin.expect(".fl-state-unknown "+detailsPanel, "AgentDisconnected")
+	plugin.expectAbsent(detailsPanel, "Not Fully Available")
+	plugin.expectAbsent(detailsPanel, "Transitioning")
+	plugin.inspect("disconnected-deployment")
+	rows := map[string]string{"loadBalancers": ".load-balancer-pod ", "firewalls": ".security-group-pod "}
+	for page, row := range rows {
+		plugin.click(`a[href*="/`+application+"/"+page+`"]`, "")
+		plugin.expect(row+rowHeading, strings.ToUpper(remote)+" Stale in "+group)
+		plugin.inspect("stale-" + page)
+	}
 
 	err := f.Gate.REST(testenv.DeveloperUser).Get(t.Context(),
 		"/manifests/"+remote+"/"+namespace+"/deployment%20web", nil)
 	if !hasStatus(err, http.StatusInternalServerError) {
 		t.Errorf("got %v, want status 500 instead of cached data for a client other than Deck", err)
 	}
+}
+
+func TestAccount_MarksClusterThatMissedRelease(t *testing.T) {
+	f := newFixture(t, object{"waves": waves("0s", "0s"), "skipAbsent": true})
+	must.NoError(t, f.Stop(t.Context(), "agent", f.clusterIndex(remote), false))
+	reconnect := sync.OnceFunc(func() {
+		must.NoError(t, f.Start(context.Background(), "agent", f.clusterIndex(remote)))
+	})
+	t.Cleanup(reconnect)
+	plugin, _ := f.start(withPlugin, deployStage(group, deployment(newImage)))
+	plugin.expect(executionStatus, orca.Succeeded)
+	reconnect()
+
+	plugin.open("/clusters")
+	plugin.expect(banner, "Behind the last release to "+group+": "+remote, "deployment web")
+	plugin.expect(rowHeading, strings.ToUpper(remote)+" Behind in "+group, strings.ToUpper(canary)+" in "+group)
+	plugin.inspect("behind")
+	checkCurrent := func(ctx context.Context, user, app string) error {
+		view, err := f.readView(ctx, user, canary, app, "fairlead-accounts")
+		if strings.Contains(view, "behind") {
+			return fmt.Errorf("%s sees %s in application %s", user, view, app)
+		}
+		return err
+	}
+	must.NoError(t, checkCurrent(t.Context(), testenv.ReaderUser, publicApplication))
+
+	_, _, err := f.RESTAs(testenv.AdminUser).Run(must.Context(t, waitTimeout),
+		testenv.Deploy(group, application, deployment(newImage)))
+	must.NoError(t, err)
+	f.wait(func(ctx context.Context) error { return checkCurrent(ctx, testenv.DeveloperUser, application) })
 }
 
 // openDetails clicks a resource until its panel opens, because Deck can lose a click right after it has loaded.

@@ -174,6 +174,8 @@ func (f *fixture) deployOldRelease(account string) {
 	f.t.Helper()
 	task, _, err := f.RESTAs(testenv.AdminUser).Run(must.Context(f.t, waitTimeout), testenv.Deploy(account, application,
 		object{"apiVersion": "v1", "kind": "Namespace", "metadata": object{"name": namespace}}, deployment(oldImage),
+		object{"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
+			"metadata": object{"name": "web", "namespace": namespace}, "spec": object{"podSelector": object{}}},
 		object{"apiVersion": "v1", "kind": "Service", "metadata": object{"name": "web", "namespace": namespace},
 			"spec": object{"selector": object{"app": "web"}, "ports": []object{{"port": 8080}}}}))
 	must.NoError(f.t, err)

@@ -19,6 +19,7 @@ const (
 	stagePanel      = ".stage-details"
 	stageEvents     = ".manifest-events"
 	stageError      = ".stage-details .alert-danger"
+	rowHeading      = ".rollup-title-cell"
 	detailsPanel    = ".detail-content"
 )
 

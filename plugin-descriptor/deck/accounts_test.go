@@ -1,6 +1,7 @@
 package deck_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -37,6 +38,37 @@ func TestBanner_ShowsAccountsOfApplication(t *testing.T) {
 		b.serve(accountsPath, problemResponse("Unreachable"))
 		b.advanceClock(time.Minute)
 		b.wantText("Account status unknown.")
+	})
+}
+
+func TestLabels_MarkRowsOfAccounts(t *testing.T) {
+	startBrowser(t).test("behind, stale, member and recovered", func(b browser) {
+		b.serveRaw(accountsPath, `{accounts: {notices: [{account: "eu-2", staleCode: "Paused"}], behind: [`+
+			`{group: "shops", accounts: ["eu-1", "new"], resources: ["deployment web"], omittedResources: 2}]}}`)
+		b.serveRaw(strings.Replace(accountsPath, "-accounts", "-members", 1),
+			`{accounts: {groups: [{name: "shops", members: ["eu-1"]}]}}`)
+		b.do(`application.dataSources.push({data: [{cloudProvider: "kubernetes", account: "eu-1"}]});
+			render(h(overrides.get("core.insight.banners"), {app: application}), ...["eu-1", "eu-2", "eu-3"].map(
+				(account) => h("div", {className: "rollup-title-cell"}, h(core.AccountTag, {account}))))`)
+		b.advanceClock(time.Second)
+		b.wantText("Behind the last release to shops: eu-1 new", "deployment web and 2 more",
+			"Row of eu-1 Behind in shops Row of eu-2 Stale Row of eu-3")
+		b.wantAccessible()
+		b.serveRaw(accountsPath, "{accounts: {behindUnknown: true}}")
+		b.advanceClock(time.Minute)
+		b.wantText("Release status unknown.", "Row of eu-1 in shops Row of eu-2 Row of eu-3")
+	})
+}
+
+func TestDetails_ReplaceStatusOnlyOfPlaceholder(t *testing.T) {
+	startBrowser(t).test("placeholder, and its late response", func(b browser) {
+		b.do(`render(h("p", {className: "band-warning"}, "Unavailable"), h("p", {className: "band-active"}));
+			core.ManifestReader.getManifest("disconnected.fairlead.io/v1")`)
+		b.wantNoText("Unavailable")
+		b.do(`core.ManifestReader.getManifest(new Promise((resolve) => { window.respond = resolve }));
+			core.ManifestReader.getManifest("apps/v1")`)
+		b.do(`respond("disconnected.fairlead.io/v1")`)
+		b.wantText("Unavailable")
 	})
 }
 

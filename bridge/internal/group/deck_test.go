@@ -48,6 +48,16 @@ func TestCheckHealth_NamesSkippedMemberForDeck(t *testing.T) {
 	})
 }
 
+func TestCheckHealth_NamesNoResourceInReasonOfSkippedMember(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.rollOutWithout(t, "shop-01", deployStage(applyCommand(configMap("web", "1")), applyWeb("1")))
+		if got := w.readNotices(deckContext(t)); !strings.Contains(got, "ClusterSkipped: shop-01") ||
+			strings.Contains(got, " web:") {
+			t.Errorf("got %q, want a reason for the whole release", got)
+		}
+	})
+}
+
 func TestCheckHealth_OmitsDisconnectedMemberOnlyForDeck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(3)

@@ -64,6 +64,7 @@ type Groups struct {
 	Syncer     *syncer.Syncer
 	Monitor    *syncer.Monitor
 	AutoSyncer *syncer.AutoSyncer
+	Desired    *desired.State
 
 	pool     *member.Pool
 	journal  *journal.Journal
@@ -78,26 +79,26 @@ func New(opts Options) *Groups {
 	g.Guard = &registry.Guard{Directory: g.Directory, Breaker: opts.Breaker, DescribeFreeze: opts.DescribeFreeze}
 	checker := healthcheck.New(healthcheck.Options{Runner: opts.Members.Runner, Policy: opts.HealthPolicy,
 		MaxOperations: opts.Members.MaxOperations, Metrics: opts.Metrics})
-	desiredState := &desired.State{Store: opts.DesiredState, Encrypter: opts.Encrypter,
+	g.Desired = &desired.State{Store: opts.DesiredState, Encrypter: opts.Encrypter,
 		Directory: g.Directory, Journal: g.journal, Log: opts.Log}
-	g.Supervisor = &supervise.Supervisor{Directory: g.Directory, Journal: g.journal, DesiredState: desiredState,
+	g.Supervisor = &supervise.Supervisor{Directory: g.Directory, Journal: g.journal, DesiredState: g.Desired,
 		Log: opts.Log, Outcomes: supervise.NewOutcomeCounter(opts.Metrics),
 		TaskLeases: &tasklease.Leases{Store: opts.TaskLeases, Journal: g.journal, Encrypter: opts.Encrypter,
 			Log: opts.Log, OnClaim: g.pool.ExpectFailover}}
 	g.Statuses = &rolloutstatus.Reader{Directory: g.Directory, Journal: g.journal, History: opts.History}
 	g.Reader = &query.Reader{Directory: g.Directory, Pool: g.pool, Journal: g.journal, Supervisor: g.Supervisor,
 		Checker: checker, HealthPolicy: opts.HealthPolicy, Cache: opts.Cache}
-	g.Comparer = compare.New(compare.Options{Directory: g.Directory, Pool: g.pool, DesiredState: desiredState},
+	g.Comparer = compare.New(compare.Options{Directory: g.Directory, Pool: g.pool, DesiredState: g.Desired},
 		opts.Metrics)
 	g.Restorer = restore.New(restore.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
-		DesiredState: desiredState, Supervisor: g.Supervisor, Statuses: g.Statuses, HealthPolicy: opts.HealthPolicy,
+		DesiredState: g.Desired, Supervisor: g.Supervisor, Statuses: g.Statuses, HealthPolicy: opts.HealthPolicy,
 		Operations: opts.Operations, Log: opts.Log}, opts.Metrics)
 	g.deployer = deploy.New(deploy.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
-		DesiredState: desiredState, Supervisor: g.Supervisor, Restorer: g.Restorer, Checker: checker,
+		DesiredState: g.Desired, Supervisor: g.Supervisor, Restorer: g.Restorer, Checker: checker,
 		HealthPolicy: opts.HealthPolicy, Log: opts.Log}, opts.Metrics)
 	g.Syncer = &syncer.Syncer{Directory: g.Directory, Comparer: g.Comparer, Journal: g.journal,
 		Operations: opts.Operations, Deployer: g.deployer, Jobs: job.NewRunner(), Log: opts.Log}
-	g.Monitor = syncer.NewMonitor(desiredState, g.Guard, g.pool, opts.Metrics)
+	g.Monitor = syncer.NewMonitor(g.Desired, g.Guard, g.pool, opts.Metrics)
 	g.AutoSyncer = &syncer.AutoSyncer{Syncer: g.Syncer, Monitor: g.Monitor, Audit: opts.Audit,
 		BridgeName: opts.BridgeName}
 	return g

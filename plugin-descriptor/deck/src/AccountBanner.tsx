@@ -1,30 +1,32 @@
+import { publishLabels } from './AccountLabels';
 import { type Application, React } from './deck';
 import { fold, type NonEmpty } from './fold';
 import { formatTime, formatUser } from './format';
 import { asArray, getField } from './json';
 import { usePolling } from './usePolling';
 import { useSampled } from './useSampled';
-import { fetchView, isAccountName, isTransient, type Notice, type Result, type View } from './views';
+import { type Behind, fetchView, isAccountName, isTransient, type Notice, type Result, type View } from './views';
 import { Names, Note, Truncated } from './widgets';
 
-const pollInterval = 30_000;
+const pollIntervals = { accounts: 30_000, members: 300_000 };
+type Kind = keyof typeof pollIntervals;
 const maxAttempts = 5;
 
-/** Warns about the application's accounts that are stale or frozen. */
+/** Warns about the application's accounts that are stale, behind or frozen. */
 export function AccountBanner({ application }: { application: Application }) {
   const accounts = new Set<string>(JSON.parse(useSampled(application, readAccounts)));
   const candidates = JSON.stringify([...accounts].slice(0, maxAttempts));
-  const poller = React.useMemo(
-    () => ({
-      load: () => fetchNotices(JSON.parse(candidates), application.name),
-      nextDelay: ({ view }: Result<View<'accounts'>>) => view && pollInterval,
-    }),
-    [candidates, application.name],
-  );
-  const { view, problem, receivedAt } = usePolling(poller);
+  const { view, problem, receivedAt } = useView('accounts', candidates, application.name);
+  const members = useView('members', candidates, application.name).view;
+  React.useEffect(() => {
+    publishLabels(view, members);
+    return () => publishLabels();
+  }, [view, members]);
+  // A cluster that missed the first release has no resources, so it is not among the application's accounts.
+  const behind = view?.behind ?? [];
   const notices = view?.notices.filter((n) => accounts.has(n.account)) ?? [];
   const isBridgeFailing = ['Unreachable', 'DatabaseUnavailable'].includes(problem?.reasonCode ?? '');
-  if (notices.length === 0 && !isBridgeFailing) return null;
+  if (notices.length + behind.length === 0 && !view?.behindUnknown && !isBridgeFailing) return null;
   const stale = fold(
     notices.filter((n) => n.staleCode),
     (n) => n.staleCode,
@@ -44,12 +46,47 @@ export function AccountBanner({ application }: { application: Application }) {
       {stale.map((set) => (
         <StaleNote key={set[0].staleCode} notices={set} />
       ))}
+      {view?.behindUnknown && (
+        <Note>
+          <b>Release status unknown.</b> Fairlead cannot check whether a cluster has missed a release.
+        </Note>
+      )}
+      <Truncated limit={2}>
+        {behind.map((b) => (
+          <BehindNote key={`${b.group}/${b.accounts[0]}`} {...b} />
+        ))}
+      </Truncated>
       <Truncated limit={2}>
         {frozen.map((set) => (
           <FreezeNote key={set[0].account} notices={set} />
         ))}
       </Truncated>
     </div>
+  );
+}
+
+/** Polls a view through the first usable account of candidates, which is a JSON array. */
+function useView(kind: Kind, candidates: string, application: string) {
+  const poller = React.useMemo(
+    () => ({
+      load: () => fetchFromAny(kind, JSON.parse(candidates), application),
+      nextDelay: ({ view }: Result<View<Kind>>) => view && pollIntervals[kind],
+    }),
+    [kind, candidates, application],
+  );
+  return usePolling(poller);
+}
+
+function BehindNote({ group, accounts, resources, omittedResources }: Behind) {
+  return (
+    <Note>
+      <b>Behind the last release</b> to {group}: <Names names={accounts} />
+      <p>
+        Not deployed or not verified: {resources.join(', ')}
+        {omittedResources > 0 && ` and ${omittedResources} more`}. Run the pipeline again, or see{' '}
+        <span className="fl-name">fairlead group status {group}</span>
+      </p>
+    </Note>
   );
 }
 
@@ -91,9 +128,9 @@ function FreezeNote({ notices }: { notices: NonEmpty<Notice> }) {
 }
 
 /** Every account has the same view, but a pipeline can name an account that is deleted or not readable. */
-async function fetchNotices(accounts: string[], application: string): Promise<Result<View<'accounts'>>> {
+async function fetchFromAny(kind: Kind, accounts: string[], application: string): Promise<Result<View<Kind>>> {
   for (const account of accounts) {
-    const result = await fetchView('accounts', account, application);
+    const result = await fetchView(kind, account, application);
     if (!result.problem || isTransient(result.problem)) return result;
   }
   return {};

@@ -1,5 +1,5 @@
 // This file declares everything that the plugin uses from Deck.
-import type { ComponentType } from 'react';
+import type { ComponentType, ReactNode } from 'react';
 
 export interface Application {
   name: string;
@@ -52,6 +52,8 @@ interface Core {
   Registry: { pipeline: { getStageConfig(stage?: Stage): StageConfig | null | undefined } };
   overridesComponent(component: ComponentType<BannerProps>, key: string): void;
   overrideRegistrationQueue?: { overrideRegistry?: { getComponent(key: string): BannerProps['OriginalComponent'] } };
+  AccountTag?: { prototype?: { render?(this: { props: { account: string } }): ReactNode } };
+  ManifestReader?: { getManifest(...path: string[]): PromiseLike<unknown> };
   ReactInjector?: { $state?: StateService };
   StageFailureMessage?: ComponentType<{ stage: Stage; message?: string }>;
   ExecutionDetailsTasks?: Section;

@@ -1,7 +1,9 @@
 // This file attaches the components to Deck's extension points.
 import { AccountBanner } from './AccountBanner';
+import { AccountLabels } from './AccountLabels';
 import { type BannerProps, core, type EditorProps, React, type Stage, type StageConfig } from './deck';
 import { GroupPreview } from './GroupPreview';
+import { getField } from './json';
 import { RolloutTab } from './rollout/RolloutTab';
 import { isGroupStage } from './rollout/taskLog';
 import styles from './styles.css';
@@ -13,7 +15,7 @@ export function install(): void {
     throw new Error('React hooks or the Gate client are missing');
   }
   document.head.appendChild(document.createElement('style')).textContent = styles;
-  for (const extend of [extendStages, extendBanners]) {
+  for (const extend of [extendStages, extendBanners, extendAccountTags, extendManifestReader]) {
     try {
       extend();
     } catch (error) {
@@ -84,4 +86,40 @@ function extendBanners(): void {
       </>
     );
   }, key);
+}
+
+// The rows of Load Balancers and Firewalls cannot be overridden, but every row has an account tag.
+function extendAccountTags(): void {
+  const prototype = core.AccountTag?.prototype;
+  const render = prototype?.render;
+  if (!prototype || !render) throw new Error('AccountTag is not a class');
+  prototype.render = function () {
+    return (
+      <>
+        {render.call(this)}
+        <ErrorBoundary>
+          <AccountLabels account={this.props.account} />
+        </ErrorBoundary>
+      </>
+    );
+  };
+}
+
+// A manifest's status has no value for unknown. The placeholder of a disconnected account must stay unavailable, because
+// a stage would otherwise show it in green. While the open details panel has one, styles.css replaces its status.
+function extendManifestReader(): void {
+  const reader = core.ManifestReader;
+  if (!reader) throw new Error('ManifestReader is missing');
+  const getManifest = reader.getManifest.bind(reader);
+  let latest: unknown;
+  reader.getManifest = (...path) => {
+    const request = getManifest(...path);
+    latest = request;
+    const update = (body: unknown) => {
+      const isPlaceholder = getField(getField(body, 'manifest'), 'apiVersion') === 'disconnected.fairlead.io/v1';
+      if (request === latest) document.body.classList.toggle('fl-state-unknown', isPlaceholder);
+    };
+    request.then(update, () => undefined); // Deck handles the error.
+    return request;
+  };
 }

@@ -69,12 +69,24 @@ const notice = message({
   frozenBy: string,
   freezeReason: string,
 });
+const behind = message({
+  group: string,
+  accounts: repeated(string),
+  resources: repeated(string),
+  omittedResources: number,
+});
+const accounts = message({
+  notices: repeated(notice),
+  behind: repeated(behind),
+  behindUnknown: boolean,
+  groups: repeated(message({ name: string, members: repeated(string) })),
+});
 const groupWave = message({ accounts: repeated(string), soakMs: number, maxConcurrent: number });
 const problem = message({ reasonCode: string, message: string });
 const response = message({
   problem: optional(problem),
   rollout: optional(message({ rollout, consoleUrl: string, hasVerification: boolean })),
-  accounts: optional(message({ notices: repeated(notice) })),
+  accounts: optional(accounts),
   group: optional(message({ waves: repeated(groupWave), autoRollback: boolean, problem: string })),
 });
 
@@ -86,8 +98,9 @@ export type Diff = ReturnType<typeof diff>;
 export type Rollback = ReturnType<typeof rollback>;
 export type Rollout = ReturnType<typeof rollout>;
 export type Notice = ReturnType<typeof notice>;
+export type Behind = ReturnType<typeof behind>;
 export type Problem = ReturnType<typeof problem>;
-type Views = Omit<ReturnType<typeof response>, 'problem'>;
+type Views = Omit<ReturnType<typeof response>, 'problem'> & { members?: ReturnType<typeof accounts> };
 export type View<Kind extends keyof Views> = NonNullable<Views[Kind]>;
 
 export interface Result<T> {
@@ -113,7 +126,8 @@ export async function fetchView<Kind extends keyof Views>(
   }
   try {
     const decoded = response(getField(getField(body, 'manifest'), 'status'));
-    const view = decoded[kind];
+    const views: Views = { ...decoded, members: decoded.accounts };
+    const view = views[kind];
     if (view) return { view };
     if (decoded.problem) return { problem: decoded.problem };
   } catch (error) {

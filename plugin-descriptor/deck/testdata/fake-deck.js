@@ -64,6 +64,12 @@ const core = {
   Registry: { pipeline: { getStageConfig: Object.assign((stage) => (stage ? config : null), { cache: new Map() }) } },
   overridesComponent: (component, key) => overrides.set(key, component),
   overrideRegistrationQueue: { overrideRegistry: { getComponent: (key) => overrides.get(key) } },
+  AccountTag: class extends React.Component {
+    render() {
+      return `Row of ${this.props.account}`;
+    }
+  },
+  ManifestReader: { getManifest: async (apiVersion) => ({ manifest: { apiVersion: await apiVersion } }) },
   ReactInjector: { $state: { go: (_, { details }) => showStage(details) } },
   StageFailureMessage: ({ message }) => (message ? h('p', null, `Exception: ${message}`) : null),
   ExecutionDetailsTasks: newTab('taskStatus'),

@@ -1,6 +1,7 @@
 package deckapi
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -14,10 +15,12 @@ import (
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
-// getAccounts lists the accounts and groups that are stale or frozen.
-func (v *Views) getAccounts(user *clouddriverv1.UserAccess) *response {
-	view, pausedAt := &clouddriverv1.AccountsView{}, v.Accounts.PausedAccounts()
+// getAccounts lists the accounts and groups that are stale or frozen, and the members that are behind.
+func (v *Views) getAccounts(ctx context.Context, r *request) *response {
+	missed, err := v.ListMissed(ctx)
+	user, pausedAt := r.GetAccess(), v.Accounts.PausedAccounts()
 	all, _ := v.Groups.Accounts.List()
+	view := &clouddriverv1.AccountsView{Behind: v.listBehind(r, missed, all), BehindUnknown: err != nil}
 	for _, account := range all {
 		name := account.Declaration.GetName()
 		if notice := v.newNotice(name, pausedAt[name]); notice != nil && registry.CanRead(user, account.Declaration) {

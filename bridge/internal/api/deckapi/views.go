@@ -3,7 +3,7 @@
 // Clouddriver has checked the user's READ permission on the request's account and application. These invariants cover
 // the rest:
 //   - A view names only accounts that the user can read now. A rollout or a group is shown whole or not at all.
-//   - A rollout is shown only under the application that started it.
+//   - A rollout is shown only under the application that started it, and a missed resource only under its own.
 //   - No view contacts a cluster, so open browser tabs add no load to agents.
 package deckapi
 
@@ -50,6 +50,8 @@ type Views struct {
 	Accounts   AccountRegistry
 	FindFreeze func(account string) (store.Freeze, bool)
 	RolloutURL func(id string) string
+	// ListMissed is implemented by BehindIndex.List.
+	ListMissed func(context.Context) (MissedResources, error)
 }
 
 // Get returns the requested view or a problem.
@@ -60,7 +62,7 @@ func (v *Views) Get(ctx context.Context, r *clouddriverv1.GetDeckViewRequest) *c
 	case r.GetAccess().GetSource() == clouddriverv1.UserAccess_SOURCE_UNSPECIFIED:
 		return newProblem(reasoncode.Unreachable, registry.ErrRolesUnknown.Error())
 	case name == "fairlead-accounts":
-		return v.getAccounts(r.GetAccess())
+		return v.getAccounts(ctx, r)
 	case name == "fairlead-members":
 		return v.getMembers(r.GetAccess())
 	case name == "fairlead-group":

@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
+	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -57,12 +58,24 @@ func (fakeFleet) FindStageRollout(_ context.Context, _, executionID, stageID str
 	return &rolloutstatus.Status{ID: "r1", Application: "shop", Members: []rollout.Member{{Name: stageID}}}, nil
 }
 
+func listMissed(context.Context) (MissedResources, error) {
+	members := []string{"eu-offline", "eu-paused", "former"}
+	missed := MissedResources{
+		"world": {{Key: "1"}: {"cart", "api", members}},
+		"eu":    {{Key: "1"}: {"billing", "ledger", members}, {Key: "2"}: {"", "manual", members}},
+	}
+	for _, name := range []string{"a", "b", "c", "d"} {
+		missed["eu"][syncer.ObjectVersion{Key: name}] = MissedResource{"cart", name, members}
+	}
+	return missed, nil
+}
+
 func TestViews_ShowOnlyWhatUserCanRead(t *testing.T) {
 	views := &Views{
 		Groups: &registry.Directory{Accounts: fakeFleet{}, Specs: func() []groupspec.Spec {
 			return []groupspec.Spec{{Name: "eu", Accounts: []string{"eu-*"}}, {Name: "world", Accounts: []string{"*"}}}
 		}},
-		Rollouts: fakeFleet{}, Accounts: fakeFleet{},
+		Rollouts: fakeFleet{}, Accounts: fakeFleet{}, ListMissed: listMissed,
 		RolloutURL: (&config.Admin{ExternalURL: "https://example.com/"}).RolloutURL,
 		FindFreeze: func(name string) (freeze store.Freeze, found bool) {
 			if found = name == "eu" || name == "world"; found {
@@ -78,10 +91,14 @@ func TestViews_ShowOnlyWhatUserCanRead(t *testing.T) {
 	}
 	// A key is USER/ACCOUNT/APPLICATION/VIEW. A text that starts with "!" must be absent.
 	for path, texts := range map[string]string{
-		"dev/eu/shop/fairlead-accounts": "!world !vault !eu-current " +
+		"dev/eu/shop/fairlead-accounts": "!world !vault !eu-current !behind " +
 			"eu-degraded,staleCode:Degraded} staleCode:Paused,staleSince:1970-01-01T00:02:00Z " +
 			"staleCode:Disconnected,staleSince:1970-01-01T00:01:00Z,agent:agent-1 " +
 			"account:eu,frozenUntil:1970-01-01T00:00:01Z,frozenBy:admin,freezeReason:holiday",
+		"dev/eu/CART/fairlead-accounts": "!world !api !ledger !manual !former " +
+			"group:eu,accounts:[eu-offline,eu-paused],resources:[a,b,c],omittedResources:1",
+		"ops/eu/cart/fairlead-accounts":        "group:world resources:[api]",
+		"dev/eu//fairlead-accounts":            "!behind",
 		"ops/eu/shop/fairlead-accounts":        "account:world vault,staleCode:Disconnected",
 		"dev/eu/shop/fairlead-members":         "name:eu,members:[eu-current, !world",
 		"ops/eu/shop/fairlead-members":         "name:world,members: vault]",
@@ -108,5 +125,10 @@ func TestViews_ShowOnlyWhatUserCanRead(t *testing.T) {
 				t.Errorf("%s: got %s, want %s", path, got, text)
 			}
 		}
+	}
+	views.ListMissed = func(context.Context) (MissedResources, error) { return nil, context.DeadlineExceeded }
+	view := views.Get(t.Context(), &request{Access: users["dev"], View: "fairlead-accounts"}).GetAccounts()
+	if !view.GetBehindUnknown() || len(view.GetNotices()) == 0 {
+		t.Errorf("without a database, got %v", view)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // execution is the state that the phases of a rollout share while this bridge runs it. Resuming a rollout creates a new
@@ -63,7 +64,8 @@ func (e *execution) stepFailure(account string, step plan.Step, problem rollout.
 	e.mu.Lock()
 	e.failedObjectByMember[account] = cmp.Or(e.failedObjectByMember[account], step.Ref.Key())
 	e.mu.Unlock()
-	if len(e.Plans[account].AllSteps()) > 1 {
+	// A disconnected agent affects the whole release, not one of its objects.
+	if len(e.Plans[account].AllSteps()) > 1 && problem.ReasonCode != reasoncode.Disconnected {
 		problem.Reason = step.Ref.String() + ": " + problem.Reason
 		if problem.Detail != "" {
 			problem.Detail = step.Ref.String() + ": " + problem.Detail

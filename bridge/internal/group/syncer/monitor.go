@@ -38,10 +38,18 @@ type cachedRecord struct {
 // GroupStatus lists the members of a group that are not known to be current.
 type GroupStatus struct {
 	Lags []Lag
+	// MissedBy lists the members that are known to be behind, by object.
+	MissedBy map[ObjectVersion][]string
 
 	claim delivery.Claim
 	// isDue is true if a member can be synced automatically once no rollout is running.
 	isDue bool
+}
+
+// ObjectVersion identifies one stored manifest of a group.
+type ObjectVersion struct {
+	Key        string
+	DeployedAt int64
 }
 
 // NewMonitor returns a Monitor. Its gauge is updated by AutoSyncer.Run.
@@ -123,6 +131,7 @@ func (m *Monitor) loadRecord(ctx context.Context, group, revision string) (*cach
 func (a advisor) checkGroup(records map[string]*cachedRecord, members []call.Account) GroupStatus {
 	record := records[a.spec.Name]
 	status, isRestored := GroupStatus{claim: record.Claim}, record.HasRestoredObject(a.restoredAt)
+	status.MissedBy = map[ObjectVersion][]string{}
 	wasCurrent, current := *record.current.Load(), make(map[delivery.Cluster]bool, len(members))
 	for _, account := range members {
 		var gaps []delivery.Gap
@@ -136,6 +145,11 @@ func (a advisor) checkGroup(records map[string]*cachedRecord, members []call.Acc
 				status.Lags = addLag(status.Lags, a.explainRestore(), cluster.Name)
 			}
 			continue
+		}
+		for _, gap := range gaps {
+			if version := (ObjectVersion{gap.Key, gap.DeployedAt}); gap.Kind != delivery.Unknown {
+				status.MissedBy[version] = append(status.MissedBy[version], cluster.Name)
+			}
 		}
 		lag, isDue := a.explain(record.Record, account, gaps)
 		status.Lags, status.isDue = addLag(status.Lags, lag, cluster.Name), status.isDue || isDue
