@@ -99,6 +99,9 @@ var errorLinePattern = regexp.MustCompile(`^yaml: line (\d+): `)
 // syntaxError converts a YAML parser error to one that names the cause if possible. It checks the adjacent lines too,
 // because the parser's line number can be off by one and its message does not mention invisible characters.
 func syntaxError(file string, text []byte, err error) error {
+	if strings.Contains(err.Error(), "unknown anchor") { // The parser quotes the value, which can be a password.
+		return &Error{File: file, Cause: `invalid YAML: unknown anchor; quote values that start with "*"`}
+	}
 	line := 1
 	if match := errorLinePattern.FindStringSubmatch(err.Error()); match != nil {
 		line, _ = strconv.Atoi(match[1]) // The pattern matches only digits.

@@ -68,3 +68,10 @@ func FuzzADocumentIsReadOrRefused(f *testing.F) {
 	f.Add([]byte("a:\n\u00A0b: [*a]\n---\n\xff"))
 	f.Fuzz(func(_ *testing.T, content []byte) { _, _ = ParseYAMLDocuments("f", content) })
 }
+
+func TestParseYAMLDocument_OmitsUnknownAnchor(t *testing.T) {
+	_, err := ParseYAMLDocument("f.yml", []byte("password: *hunter2"))
+	if err == nil || strings.Contains(err.Error(), "hunter2") || !strings.Contains(err.Error(), "quote") {
+		t.Error(err)
+	}
+}
