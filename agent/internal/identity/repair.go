@@ -2,7 +2,6 @@ package identity
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -42,12 +41,13 @@ func (c *Credential) RepairStore(ctx context.Context) (repaired bool, err error)
 	return repaired, nil
 }
 
-// restore is like Store.SaveIfAbsent, but does not create a Secret. A deleted Secret usually held the token too, and
-// an agent that is being uninstalled must not leave its key behind.
+// restore is like Store.SaveIfAbsent, but does not create a Secret. A deleted Secret may have held the token too,
+// and an agent that is being uninstalled must not leave its key behind.
 func restore(ctx context.Context, store Store, data []byte) ([]byte, error) {
 	if s, isSecret := store.(*SecretStore); isSecret {
 		if _, err := s.secrets.Get(ctx, s.name, metav1.GetOptions{}); apierrors.IsNotFound(err) {
-			return nil, reasoncode.Missing.Wrap(errors.New("the Secret was deleted"))
+			return nil, reasoncode.Missing.Wrap(fmt.Errorf(
+				`the Secret was deleted; create it with "kubectl -n %s create secret generic %s"`, s.namespace, s.name))
 		}
 	}
 	return store.SaveIfAbsent(ctx, data)
