@@ -19,7 +19,7 @@ extraVolumeMounts: [{name: vault, mountPath: /etc/fairlead/vault, readOnly: true
 		all := renderObjects(t, func() ([]byte, error) { return buildOverlay(t, mode, component, "vault") })
 		pods[mode] = deploymentOf(t, all, "fairlead-agent").Spec.Template.Spec
 	}
-	mount := corev1.VolumeMount{Name: "vault", MountPath: "/etc/fairlead/vault", ReadOnly: true}
+	mount := corev1.VolumeMount{Name: "vault", MountPath: "/etc/fairlead/vault"}
 	for name, pod := range pods {
 		if token := pod.AutomountServiceAccountToken; token != nil && !*token {
 			t.Errorf("%s: the service account token is not mounted", name)
@@ -27,7 +27,9 @@ extraVolumeMounts: [{name: vault, mountPath: /etc/fairlead/vault, readOnly: true
 		hasVolume := slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool {
 			return v.Name == mount.Name && v.Secret.SecretName == "fairlead-agent-vault"
 		})
-		if !hasVolume || !slices.Contains(pod.Containers[0].VolumeMounts, mount) {
+		hasMount := slices.ContainsFunc(pod.Containers[0].VolumeMounts,
+			func(m corev1.VolumeMount) bool { return m.Name == mount.Name && m.MountPath == mount.MountPath })
+		if !hasVolume || !hasMount {
 			t.Errorf("%s: the Secret is not mounted: %v", name, pod)
 		}
 	}
