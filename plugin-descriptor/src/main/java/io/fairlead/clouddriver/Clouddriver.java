@@ -87,7 +87,7 @@ import org.springframework.util.ReflectionUtils;
  *          Kubernetes   V1Job (getStatus, setStatus), V1JobStatus (setSucceeded, addConditionsItem), V1JobCondition
  *                       (setType, setStatus)
  *          kork         ConfigFileService (getLocalPath), OkHttpClientProvider (getClient), DefaultServiceEndpoint,
- *                       OkHttpClientConfigurationProperties (getReadTimeoutMs)
+ *                       OkHttpClientConfigurationProperties (getReadTimeoutMs), BasicCredentialsLoader (its parser)
  *          Spring       WebServerInitializedEvent, and through it the header limit of Tomcat's connector;
  *                       HealthIndicator and Health
  * </pre>

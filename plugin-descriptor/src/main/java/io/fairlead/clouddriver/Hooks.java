@@ -173,6 +173,8 @@ final class Hooks implements BeanPostProcessor {
         selfCheck.addWarning("the plugin cannot extend " + type + ", so Deck's resource pickers are empty for groups");
       } else if (type.equals(Clouddriver.JOB_CONTROLLER)) {
         new StatusInterceptor(limiter, isAgentAccount).installForJobs(bean);
+      } else if (Clouddriver.isLoader(bean)) {
+        ParserGuard.install(bean, isAgentAccount);
       } else if (type.equals(Clouddriver.SQL_CONTEXT)) {
         TaskOrder.install(bean);
         selfCheck.addSqlContext(SqlSyntax.isMysqlOnly(bean));

@@ -3,6 +3,7 @@ package io.fairlead.clouddriver;
 import static io.fairlead.clouddriver.AccountSourceTest.eventually;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertLinesMatch;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.netflix.spinnaker.credentials.Credentials;
@@ -207,6 +208,22 @@ class AccountReloaderTest {
     bridge.accountLists.add(FakeBridge.list(true, "a", "b", "c", "d", "e"));
     eventually(() -> loadedNames().equals("a c d e"));
     assertEquals("a c d e", loadedNames());
+  }
+
+  @Test
+  void firstLoadSkipsOnlyInvalidAgentAccounts() {
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
+    BasicCredentialsLoader<CredentialsDefinition, Credentials> loader = new BasicCredentialsLoader<>(source, d -> {
+      if (d.getName().equals("a")) {
+        throw new IllegalArgumentException("unknown naming strategy");
+      }
+      return credentials(d.getName());
+    }, repository);
+    ParserGuard.install(loader, name -> false);
+    assertThrows(IllegalArgumentException.class, loader::load);
+    ParserGuard.install(loader, accounts::contains);
+    loader.load();
+    assertEquals("b", loadedNames());
   }
 
   JsonNode report(long now) {
