@@ -35,7 +35,7 @@ type interruptedCase struct {
 // TestClouddriverLoss interrupts rollouts in each phase at once. Each step starts with the pods that the last one left.
 func TestClouddriverLoss(t *testing.T) {
 	invariant.AtMostOnce(t)
-	p := startClouddriverPods(t)
+	p := startClouddriverPods(t, func(*testenv.Options) {})
 	db := p.openDatabase(t)
 	for _, step := range []struct {
 		name      string
@@ -81,7 +81,7 @@ func TestClouddriverLoss(t *testing.T) {
 	}))
 }
 
-func startClouddriverPods(t *testing.T) *clouddriverPods {
+func startClouddriverPods(t *testing.T, configure func(*testenv.Options)) *clouddriverPods {
 	p := &clouddriverPods{service: faultnet.Start(t)}
 	own := &testenv.SharedEnv{Options: sharedEnv.Options}
 	own.Options.Clouddrivers, own.Options.Bridges, own.Options.Network = 2, 2, true
@@ -96,6 +96,7 @@ func startClouddriverPods(t *testing.T) *clouddriverPods {
 			clouddriver["baseUrl"] = "http://" + p.service.Intercept(address)
 		}
 	}
+	configure(&own.Options)
 	t.Cleanup(func() {
 		kept, err := own.Close(t.Failed())
 		if kept != "" {
