@@ -63,7 +63,7 @@ func (p PodNetwork) RunIP(arguments string) {
 }
 
 // MoveBridge restarts bridge n in the network, with the default peer address. The bridge reaches the database through
-// a proxy on loopback, as with a sidecar. Its admin and agent addresses stay the same.
+// a proxy on loopback, as with a sidecar. Its admin, agent and plugin addresses stay the same.
 func (p PodNetwork) MoveBridge(env *Env, n int) {
 	t, b := p.t, env.Bridges[n]
 	t.Helper()
@@ -72,6 +72,7 @@ func (p PodNetwork) MoveBridge(env *Env, n int) {
 	outside := func(open func() error) error { return open() }
 	p.relay(regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(env.MySQL.DSN), inside, outside)
 	p.relay(b.Agents, outside, inside)
+	p.relay(strings.TrimPrefix(b.Plugin, "http://"), outside, inside)
 	p.relay(strings.TrimPrefix(b.Admin, "http://"), outside, inside)
 
 	dir := filepath.Dir(b.AdminTokenFile)

@@ -110,6 +110,7 @@ func open(ctx context.Context) (*vault.Core, string, error) {
 		return nil, "", err
 	}
 	for _, share := range made.SecretShares {
+		fmt.Printf("Unseal Key: %x\n", share) // as in Vault's dev mode
 		if _, err := core.Unseal(share); err != nil {
 			return nil, "", err
 		}

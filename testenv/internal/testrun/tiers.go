@@ -80,7 +80,7 @@ func fullTier(unit []string) Plan {
 			Stage{Steps: append([]Step{
 				suiteStep("failover"), suiteStep("parity"), suiteStep("identity"), suiteStep("migrate"),
 				suiteStep("tenfold"), suiteStep("pipelines"), suiteStep("field"), moduleSuiteStep("operate"),
-				suiteStep("permissions"), suiteStep("deck"), suiteStep("reads"),
+				suiteStep("permissions"), suiteStep("deck"), suiteStep("reads"), suiteStep("problems"),
 				withSkipPattern(suiteStep("node"), fleetTestPattern), nodeFleetStep(),
 			}, postgresSteps()...)},
 			Stage{Jobs: jobs(), Steps: postgresReleaseSteps()},
