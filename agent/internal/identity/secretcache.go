@@ -87,11 +87,12 @@ func (c *SecretCache) get(ref secrets.Reference) (string, error) {
 	// The context needs no deadline, because secrets.Reader applies its own timeout.
 	content, err := c.readSecret(context.Background(), ref)
 	if err != nil {
-		if cached {
-			// Fall back to the cached value, which may still be valid. The bridge rejects an outdated token.
-			return last.value, nil
+		if !cached {
+			return "", err
 		}
-		return "", err
+		// Keep the cached value for another interval, so that an unreachable store does not delay every caller. The
+		// value may still be valid, and the bridge rejects an outdated token.
+		content = []byte(last.value)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -56,6 +56,9 @@ func (g *startupGate) check(now time.Time, problems []*linkv1.Problem, loadedCou
 			isStoreFailing = isStoreFailing || reasoncode.Code(p.GetReasonCode()).IsSecretStoreFailure()
 		}
 	}
+	if len(blocking) == 1 && reasoncode.Code(blocking[0].GetReasonCode()) == reasoncode.SecretStoreUnavailable {
+		isStoreFailing = false // The account's own reference can be the cause, such as a mistyped region.
+	}
 	if g.blockedSince.IsZero() || isStoreFailing || len(blocking) > loadedCount {
 		g.blockedSince = now
 	}

@@ -20,7 +20,9 @@ func TestStartupGate_ProtectsAccountsOfOtherReplicas(t *testing.T) {
 		"no response yet": {code: reasoncode.VaultSealed},
 		"only account":    {code: reasoncode.SecretUnreadable, served: served},
 		"one of many":     {code: reasoncode.SecretUnreadable, served: served, loadedCount: 9, wantOpenLater: true},
-		"old bridge":      {code: reasoncode.VaultSealed, isOldBridge: true, wantOpen: true, wantOpenLater: true},
+		"wrong region": {code: reasoncode.SecretStoreUnavailable, served: served, loadedCount: 9,
+			wantOpenLater: true},
+		"old bridge": {code: reasoncode.VaultSealed, isOldBridge: true, wantOpen: true, wantOpenLater: true},
 		"not served": {code: reasoncode.VaultSealed, served: map[string]bool{"a": false},
 			wantOpen: true, wantOpenLater: true},
 	} {
