@@ -40,10 +40,10 @@ groups:
       description: "Clouddriver is down, or the plugin is not loaded or cannot reach the bridge."
       runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/runbooks/FairleadPluginNotCalling.md
   - alert: FairleadProblem
-    # The excluded problems have their own alerts. A stopped rollout fails its pipeline instead.
+    # The excluded problems have their own alerts, or fail only the pipeline that causes them.
     expr: >-
       max by (check, level, reason) (
-      fairlead_bridge_problems{check!~"accounts-work|agents-configuration|agents-current|bridge-started|database-keeps-up|database-reachable|groups-rollouts"}
+      fairlead_bridge_problems{check!~"accounts-permissions|accounts-work|agents-configuration|agents-current|bridge-started|database-keeps-up|database-reachable|groups-rollouts"}
       unless fairlead_bridge_problems{check=~"plugin-loaded|certificate",reason=~"Disconnected|Expiring|NotReady"}) > 0
     for: 5m
     labels: {severity: warning}

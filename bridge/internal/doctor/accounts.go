@@ -123,13 +123,18 @@ func describeAccountProblem(a *adminv1.Account, now time.Time, defaultFix string
 			"built-in account or group of that name, or fail if there is none: " + a.GetProblem()
 	case accounthealth.ForAccount(a) == accounthealth.Disconnected:
 		f.Level, f.Code = Warning, reasoncode.Disconnected
-		f.Text = "no agent is connected for " + namesPlaceholder + ", so deployments fail and Spinnaker shows the " +
-			"last known state"
-		if a.GetProblem() != "" {
-			f.Text = "no agent is connected for " + namesPlaceholder + ", so deployments fail: " + a.GetProblem()
+		if findings := a.GetFindings(); len(findings) > 0 { // The account's problem can predate the disconnection.
+			f.ProblemCode, f.Fix = reasoncode.Code(findings[0].GetReasonCode()), findings[0].GetFix()
 		}
-		if accounthealth.IsNotLoaded(a) {
+		switch f.Text = "no agent is connected for " + namesPlaceholder + ", so deployments fail"; {
+		case accounthealth.IsNotLoaded(a):
 			f.Text = "deployments to " + accountsPlaceholder + " fail: " + a.GetProblem()
+		case a.GetProblem() == "":
+			f.Text += " and Spinnaker shows the last known state"
+		case f.ProblemCode == code:
+			f.Text += ": " + a.GetProblem()
+		default:
+			f.Text += "; the last known problem was: " + a.GetProblem()
 		}
 		// A dynamic account is not stale while it is being assigned, and gets a problem if that takes too long.
 		f.IsNote = code == "" && a.GetState() != "stale" ||

@@ -71,14 +71,15 @@ func pluginSkipReason(env *checkInput) string {
 
 func checkPluginConnection(_ context.Context, env *checkInput) []Finding {
 	switch p := env.Plugin; {
+	case p.Rejection != nil && p.IsRemote: // The caller can be a Clouddriver that is no longer in use.
+		return warningFinding(reasoncode.Unauthorized, "the bridge rejects a Clouddriver plugin: "+p.Rejection.Error(),
+			`run "fairlead plugin certificate", and give that Clouddriver the new certificate; `+
+				`for its address, search the bridge's log for "request rejected"`)
 	case p.Rejection != nil:
-		fix := "mount one secret file in both containers, and set the bridge's plugin.secretFile and the plugin's " +
-			"secretFile to it"
-		if p.IsRemote {
-			fix = `run "fairlead plugin certificate", and give Clouddriver the new certificate`
-		}
 		return errorFinding(reasoncode.Unauthorized,
-			"the bridge rejects the Clouddriver plugin, so deployments fail: "+p.Rejection.Error(), fix)
+			"the bridge rejects the Clouddriver plugin, so deployments fail: "+p.Rejection.Error(),
+			"mount one secret file in both containers, and set the bridge's plugin.secretFile and the plugin's "+
+				"secretFile to it")
 	case p.Connected && !p.LastRequestAt.IsZero() && env.Now.Sub(p.LastRequestAt) > pluginSilenceTimeout:
 		return errorFinding(reasoncode.Timeout,
 			fmt.Sprintf("the Clouddriver plugin is connected, but has sent no request for %s",
@@ -130,10 +131,14 @@ func checkPluginVersion(_ context.Context, env *checkInput) []Finding {
 	if err == nil && bridgeErr == nil && plugin.Major() == bridge.Major() && plugin.Minor() == bridge.Minor() {
 		return comparePluginBuild(env.Plugin.Version, env.BridgeVersion)
 	}
-	return errorFinding(reasoncode.Mismatch,
+	findings := errorFinding(reasoncode.Mismatch,
 		fmt.Sprintf("the plugin version %s does not match the bridge version %s", env.Plugin.Version, env.BridgeVersion),
 		"install the plugin version that matches the bridge and restart Clouddriver; "+
 			"the files from \"fairlead install\" use one version for both")
+	// Adjacent releases work together during an upgrade.
+	findings[0].IsNote = err == nil && bridgeErr == nil && plugin.Major() == bridge.Major() &&
+		(plugin.Minor()+1 == bridge.Minor() || plugin.Minor() == bridge.Minor()+1)
+	return findings
 }
 
 // comparePluginBuild warns about different development builds of one version, because only releases are compatible.

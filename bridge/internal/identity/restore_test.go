@@ -194,7 +194,8 @@ func TestRestore_ReportsEnrollmentBeforeDetection(t *testing.T) {
 	f.detectRestore()
 	var findings []doctor.Finding
 	must.Eventually(t, 20*time.Second, "the token is reported", func() bool {
-		findings = doctor.SharedTokenFindings(f.tokens.SharedTokens(), time.Now())
+		findings = doctor.Problems(
+			&doctor.Target{Tokens: &doctor.TokensStatus{Shared: f.tokens.SharedTokens()}, Now: time.Now()})
 		return len(findings) > 0
 	})
 	if len(findings) != 1 || !strings.Contains(findings[0].Text, `agent "copy"`) {

@@ -21,18 +21,23 @@ func (t *TokenManager) ExplainDisconnect(account string, lastSeen time.Time) err
 	defer t.mu.Unlock()
 	var cause *cachedToken
 	distance := func(k *cachedToken) time.Duration { return k.endedAt().Sub(lastSeen).Abs() }
-	hasValidToken := false
+	covers := func(k *cachedToken) bool {
+		return k.Role == "" && k.CreatedAt <= lastSeen.UnixMilli() && glob.MatchAny(k.AccountPatterns, account)
+	}
+	// Match patterns last, because this runs for every disconnected account of a fleet.
 	for _, k := range t.byID {
-		switch {
-		case k.Role != "" || k.CreatedAt > lastSeen.UnixMilli() || !glob.MatchAny(k.AccountPatterns, account):
-		case !k.invalidated:
-			hasValidToken = true
-		case k.endedAt().After(lastSeen.Add(-lockoutPeriod)) && (cause == nil || distance(k) < distance(cause)):
+		if k.invalidated && k.endedAt().After(lastSeen.Add(-lockoutPeriod)) &&
+			(cause == nil || distance(k) < distance(cause)) && covers(k) {
 			cause = k
 		}
 	}
-	if cause == nil || hasValidToken && distance(cause) > lockoutPeriod {
+	if cause == nil {
 		return nil
+	}
+	for _, k := range t.byID {
+		if distance(cause) > lockoutPeriod && !k.invalidated && covers(k) {
+			return nil
+		}
 	}
 	code, verb := reasoncode.Expired, "expired"
 	if cause.RevokedAt != 0 {

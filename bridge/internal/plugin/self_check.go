@@ -31,6 +31,7 @@ func (t *selfCheckTracker) record(reported *clouddriverv1.SelfCheck, now time.Ti
 	}
 	result := &clouddriverv1.SelfCheck{
 		CommandsVerified: reported.GetCommandsVerified(),
+		Process:          truncate.Bytes(reported.GetProcess(), maxReplicaBytes),
 		FiatEnabled:      reported.FiatEnabled,
 		MysqlOnlySyntax:  reported.MysqlOnlySyntax,
 		ReadPath:         reported.GetReadPath(),

@@ -37,7 +37,7 @@ type Finding struct {
 	// ProblemCode replaces Code in the list of problems. It is set where status and doctor have released different
 	// codes for one condition.
 	ProblemCode reasoncode.Code
-	// IsNote marks a warning that is not a problem: advice, an intentional state, or a restart that is still on time.
+	// IsNote marks a finding that is not a problem: advice, an intentional state, or a restart that is still on time.
 	// Only the doctor shows notes.
 	IsNote bool
 }

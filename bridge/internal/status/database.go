@@ -14,6 +14,8 @@ const (
 	pingTimeout  = 3 * time.Second
 	// inspectInterval is how often the server's settings and tables are read.
 	inspectInterval, inspectTimeout = 20 * time.Second, 5 * time.Second
+	// After maxInspectFailures, the previous diagnostics no longer count.
+	maxInspectFailures = 5
 	// checkTimeout limits a ping of CheckDatabase, and checkTTL is how long its result is reused.
 	checkTimeout, checkTTL = 1500 * time.Millisecond, 250 * time.Millisecond
 )
@@ -27,10 +29,16 @@ type databaseState struct {
 	pings       [6]time.Duration
 	diagnostics store.Diagnostics
 	inspectedAt time.Time
+	// inspectErr is the last of inspectFailures consecutive errors.
+	inspectErr      error
+	inspectFailures int
 }
 
 // Diagnose implements doctor.Database.
 func (s *databaseState) Diagnose(context.Context) (store.Diagnostics, error) {
+	if s.pingErr == nil && s.inspectFailures >= maxInspectFailures {
+		return s.diagnostics, s.inspectErr
+	}
 	return s.diagnostics, s.pingErr
 }
 
@@ -106,9 +114,9 @@ func (m *Monitor) inspect(ctx context.Context, state *databaseState) {
 		return
 	}
 	diagnostics, err := m.opts.Store.Inspect(ctx)
-	if err != nil { // The pings and the failed writes show the cause.
-		m.opts.Log.Debug("cannot inspect the database", "error", err)
+	if state.inspectErr = err; err != nil {
+		state.inspectFailures++
 		return
 	}
-	state.diagnostics, state.inspectedAt = diagnostics, time.Now()
+	state.diagnostics, state.inspectedAt, state.inspectFailures = diagnostics, time.Now(), 0
 }

@@ -21,6 +21,12 @@ func (m *Monitor) PeerReport() []problem.Finding {
 	list := slices.DeleteFunc(m.BridgeProblems(), func(f problem.Finding) bool {
 		return f.Code == reasoncode.NotReady && time.Since(m.opts.StartedAt) < startupGracePeriod
 	})
+	for _, f := range *m.fleetProblems.Load() {
+		// These checks need a plugin's report, which only some standalone bridges have.
+		if m.opts.Config.Plugin.MutualTLS && (f.Check == "accounts-permissions" || f.Check == "groups-orca") {
+			list = append(list, f)
+		}
+	}
 	if m.opts.PluginCallers.IsPluginConnected() {
 		list = slices.Insert(list, 0, pluginIsConnected())
 	}
@@ -50,6 +56,7 @@ func mergeReports(local []problem.Finding, reports map[string][]problem.Finding)
 			list = doctor.Add(list, f)
 		}
 	}
+	doctor.SortBySeverity(list)
 	return list
 }
 
@@ -61,18 +68,11 @@ func (m *Monitor) RecentProblems() []problem.Finding {
 	return append(m.BridgeProblems(), *m.fleetProblems.Load()...)
 }
 
-// healthProblems returns the problems that make the bridge degraded. A stopped rollout or an offline cluster does not,
-// nor does a Clouddriver that may be starting. Probes report the bridge's own startup separately.
+// healthProblems returns the problems that make the bridge degraded: faults, and warnings about the bridge itself.
 func (m *Monitor) healthProblems() []problem.Finding {
-	list := slices.DeleteFunc(m.BridgeProblems(), func(f problem.Finding) bool {
-		return f.Check == doctor.CheckStarted || f.Check == doctor.CheckPlugin && f.Level != problem.Fault
+	return slices.DeleteFunc(m.RecentProblems(), func(f problem.Finding) bool {
+		return f.Level != problem.Fault && f.Check != doctor.CheckCertificate && f.Check != doctor.CheckMetrics
 	})
-	for _, f := range *m.fleetProblems.Load() {
-		if f.Level == problem.Fault {
-			list = append(list, f)
-		}
-	}
-	return list
 }
 
 // Problems returns the sentences that the probes show to an authenticated caller.

@@ -5,6 +5,7 @@ package statusapi
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -76,17 +77,17 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 		AgentsAddress: s.Trust.AgentsAddress(), AgentsTlsNames: s.Trust.CertificateNames(),
 		AgentsRegistry: s.Config.Agents.Registry, AgentsImagePullSecret: s.Config.Agents.ImagePullSecret,
 	}
-	own := s.Monitor.BridgeProblems()
-	all := s.Monitor.WithRemoteProblems(own)
+	own, all := s.Monitor.BridgeProblems(), s.fleetProblems(ctx)
 	if visibility.IsLimited() {
-		own, all = hideDetails(own), hideDetails(all)
+		own, all = hideDetails(own), append(hideDetails(s.Monitor.WithRemoteProblems(own)), all...)
 	} else {
+		all = s.Monitor.WithRemoteProblems(slices.Concat(own, all))
 		keys := s.Keyring.KeyIDs()
 		response.SealingKey, response.FormerKeys = keys[len(keys)-1], keys[:len(keys)-1]
 		response.RowsWritten, response.LinksWritten = s.Cache.CommittedTotals()
 		response.Operations = s.Runner.Count()
 	}
-	for _, f := range append(all, s.fleetProblems(ctx)...) {
+	for _, f := range all {
 		response.Findings = append(response.Findings, f.ToProto())
 		response.Problems = append(response.Problems, f.String())
 		response.ProblemCodes = append(response.ProblemCodes, string(f.Code))
