@@ -2,6 +2,7 @@ package bridges
 
 import (
 	"context"
+	"fmt"
 	"os/exec"
 	"strings"
 	"testing"
@@ -31,4 +32,21 @@ func TestBridges_ReachEachOtherBehindDatabaseProxy(t *testing.T) {
 	if err != nil || !strings.Contains(output, `"Namespace"`) {
 		t.Fatalf("read through the bridge without the agent: %v: %s", err, output)
 	}
+
+	awaitStatus := func(wantProblem bool) {
+		t.Helper()
+		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
+			output, _ := runOnSecondBridge(ctx, "status") // Any problem changes the exit code.
+			if !strings.Contains(output, "PROBLEM") ||
+				strings.Contains(output, `cannot reach bridge "bridge-0" at 10.89.0.1:9093`) != wantProblem {
+				return fmt.Errorf("want the problem: %t, got: %s", wantProblem, output)
+			}
+			t.Log(output)
+			return nil
+		}))
+	}
+	pods[0].RunIP("route add blackhole 10.89.0.2/32")
+	awaitStatus(true)
+	pods[0].RunIP("route delete blackhole 10.89.0.2/32")
+	awaitStatus(false)
 }
