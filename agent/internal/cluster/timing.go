@@ -1,6 +1,8 @@
 package cluster
 
-import "time"
+import (
+	"time"
+)
 
 // timingConfig holds the delays and timeouts of watches. Tests shorten them.
 type timingConfig struct {
@@ -37,7 +39,8 @@ type timingConfig struct {
 	// refillDelay applies to a kind with more resources than its cacheQuota allows. It is the wait between the removal
 	// of a cached resource and the relist that finds a replacement.
 	refillDelay time.Duration
-	// identityCheckInterval is how often to check whether the cluster was replaced.
+	// identityCheckInterval is how often to check whether the cluster was replaced. In an idle account, that
+	// request also reveals revoked credentials, which the API server caches for another ten seconds.
 	identityCheckInterval time.Duration
 	// authCheckDelay is the wait between two checks of the credentials. The wait grows to maxAuthCheckDelay while the
 	// API server rejects the credentials.
@@ -54,7 +57,7 @@ func defaultTiming() timingConfig {
 		watchCheckGracePeriod: 10 * time.Second, relistFailureDelay: 3 * time.Second,
 		debounceDelay: 300 * time.Millisecond, rediscoverInterval: 30 * time.Minute,
 		listSlotTimeout: 30 * time.Second,
-		eventTTL:        2 * time.Hour, refillDelay: time.Minute, identityCheckInterval: time.Minute,
+		eventTTL:        2 * time.Hour, refillDelay: time.Minute, identityCheckInterval: 40 * time.Second,
 		authCheckDelay: 2 * time.Second, maxAuthCheckDelay: 30 * time.Second, catchUpTimeout: 3 * time.Second,
 		discoveryCheckInterval: time.Minute,
 	}
