@@ -106,3 +106,18 @@ func TestGroupNames_ExistingAccountHidesConfiguredGroup(t *testing.T) {
 		t.Errorf("the group is not hidden: %s", body)
 	}
 }
+
+func TestGroupNames_DeletedGroupFreesName(t *testing.T) {
+	t.Parallel()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
+	b.WaitForReady()
+	if code, body := setGroup(b, "shops", "shop-*"); code != http.StatusOK {
+		t.Fatal(code, body)
+	}
+	agent := b.ConnectAgent(bridgetest.NewHello("agent", "shops"))
+	agent.WaitForFrame("the rejection", func(f *linkv1.SessionDown) bool { return f.GetVerdict().GetReason() != "" })
+	if code, body := b.Post("/fairlead.admin.v1.AdminService/DeleteGroup", `{"name":"shops"}`); code != http.StatusOK {
+		t.Fatal(code, body)
+	}
+	agent.WaitForFrame("the attach", func(f *linkv1.SessionDown) bool { return f.GetAttached() != nil })
+}

@@ -17,8 +17,10 @@ import (
 // buildGroups creates the circuit breaker, the group definitions and the group runner.
 func (b *Bridge) buildGroups() {
 	b.circuitBreaker = registry.NewCircuitBreaker(b.store, b.policies.CircuitBreakerPercent, b.metricsRegistry, b.log)
-	b.groupRegistry = registry.New(b.store, b.policies.Groups, config.ParseGroup, b.accountRegistry.NotifyChanged,
-		b.log)
+	b.groupRegistry = registry.New(b.store, b.policies.Groups, config.ParseGroup, func() {
+		b.accountRegistry.NotifyChanged()
+		b.sessionService.ReevaluateRejectedAccounts() // A deleted group frees its name.
+	}, b.log)
 	b.groupRegistry.CheckBuiltInName = b.accountRegistry.BuiltIn().CheckGroup
 	b.groups = b.newGroups()
 }

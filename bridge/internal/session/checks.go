@@ -159,6 +159,20 @@ func (s *Service) ReevaluateAccounts() {
 	}
 }
 
+// ReevaluateRejectedAccounts is like ReevaluateAccounts, but skips the sessions whose accounts are all accepted.
+func (s *Service) ReevaluateRejectedAccounts() {
+	for _, sess := range s.allSessions() {
+		sess.updateStateMachine(func(now time.Time) {
+			for account := range sess.declaredAccounts {
+				if !sess.acceptedAccounts[account] {
+					sess.stateMachine.Reconsider(now)
+					return
+				}
+			}
+		})
+	}
+}
+
 // recordDeclaredAccounts records the accounts that the agent has declared. For each account, it also records whether
 // the account is in released, the accounts that were handed back to Clouddriver's built-in provider.
 func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, released map[string]time.Time) {

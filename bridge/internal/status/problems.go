@@ -52,7 +52,9 @@ func mergeReports(local []problem.Finding, reports map[string][]problem.Finding)
 			if !f.IsProblem() || isListed[f.Text] {
 				continue
 			}
-			isListed[f.Text], f.Text = true, "bridge "+bridge+": "+f.Text
+			if isListed[f.Text] = true; f.Check != "peers" { // That check names both bridges.
+				f.Text = "bridge " + bridge + ": " + f.Text
+			}
 			list = doctor.Add(list, f)
 		}
 	}
