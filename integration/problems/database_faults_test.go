@@ -61,11 +61,12 @@ func (s databaseSession) updateRow(statement string, arguments ...any) {
 	}
 }
 
-// createServices adds about 1 MB of resources to a cluster, which the bridges must write to the cache.
-func (c *testCase) createServices() {
-	for i := range 20 {
+// createServices adds resources that the bridges must write to the cache. Each has 5 KB and fits into one page,
+// because MariaDB can crash if the disk has no space for a longer row.
+func (c *testCase) createServices(count int) {
+	for i := range count {
 		labels := map[string]string{}
-		for range 1000 {
+		for range 80 {
 			labels[rand.Text()] = rand.Text()
 		}
 		_, err := c.agents[0].kube.CoreV1().Services("default").Create(c.t.Context(), &corev1.Service{
@@ -101,7 +102,7 @@ func cacheTablesLocked(c *testCase) fault {
 	db := c.connect()
 	return fault{subject: databaseSubject, repair: db.script("UNLOCK TABLES"), inject: func() {
 		db.script("LOCK TABLES cats_v1_service READ")()
-		c.createServices()
+		c.createServices(1)
 	}}
 }
 
@@ -146,7 +147,7 @@ func databaseDiskFull(c *testCase) fault {
 		if err := os.WriteFile(filler, make([]byte, diskBytes), 0o600); !errors.Is(err, syscall.ENOSPC) {
 			c.t.Fatalf("the disk is not full: %v", err)
 		}
-		c.createServices()
+		c.createServices(100)
 	}}
 }
 
@@ -159,6 +160,7 @@ func (c *testCase) moveDatabaseToSmallDisk() string {
 	must.NoError(c.t, syscall.Mount("none", data, "tmpfs", 0, fmt.Sprint("mode=700,size=", diskBytes)))
 	c.t.Cleanup(func() {
 		must.NoError(c.t, errors.Join(c.env.Stop(context.Background(), "mysql", 0, false), os.RemoveAll(saved),
+			os.RemoveAll(filepath.Join(data, "server.sock")), // A crash leaves the socket, which cannot be copied.
 			os.CopyFS(saved, os.DirFS(data)), syscall.Unmount(data, syscall.MNT_DETACH), os.Remove(data),
 			os.Rename(saved, data)))
 		c.start("mysql", 0)

@@ -62,7 +62,7 @@ func sharedRows() []row {
 		{"database slow", databaseSlow, reasoncode.Degraded, "slow|latency"},
 		{"database distant with a large release", databaseDistant, reasoncode.Timeout, "slow"},
 		{"database down", databaseDown, reasoncode.DatabaseUnavailable, ""},
-		{"database disk full", databaseDiskFull, reasoncode.DatabaseUnavailable, "disk"},
+		{"database disk full", databaseDiskFull, reasoncode.DatabaseUnavailable, "disk .* is full"},
 		{"Clouddriver stopped", clouddriverStopped, reasoncode.Disconnected, "Clouddriver"},
 		{"plugin disabled", pluginDisabled, reasoncode.Disconnected, "enabled"},
 	}
