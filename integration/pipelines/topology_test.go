@@ -109,5 +109,5 @@ func (p *clouddriverPods) reportPluginProblems(t *testing.T) {
 	must.NoError(t, p.env.Pause("fiat", 0))
 	p.awaitFinding(t, "clouddriver-authorization", "fault", "users cannot deploy")
 	must.NoError(t, p.env.Resume("fiat", 0))
-	p.awaitFinding(t, "clouddriver-fiat", "ok", "")
+	p.awaitFinding(t, "clouddriver-authorization", "ok", "")
 }
