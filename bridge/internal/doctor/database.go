@@ -234,7 +234,7 @@ func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 		}
 		return errorFinding(reasoncode.Unreachable,
 			fmt.Sprintf("the database %s is unreachable: %s", env.DatabaseAddress, reason),
-			"check that the database is running, that database.dsn is correct, and that no network policy or firewall blocks this pod; docs/troubleshoot/outages.md lists what works until then")
+			"check that the database is running and has disk space, that database.dsn is correct, and that no network policy or firewall blocks this pod; docs/troubleshoot/outages.md lists what works until then")
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
@@ -43,16 +44,13 @@ func (m *Monitor) WithRemoteProblems(local []problem.Finding) []problem.Finding 
 }
 
 func mergeReports(local []problem.Finding, reports map[string][]problem.Finding) []problem.Finding {
-	list, isListed := slices.Clone(local), map[string]bool{}
-	for _, f := range local {
-		isListed[f.Text] = true
-	}
+	list := slices.Clone(local)
 	for _, bridge := range slices.Sorted(maps.Keys(reports)) {
 		for _, f := range reports[bridge] {
-			if !f.IsProblem() || isListed[f.Text] {
+			if !f.IsProblem() || slices.ContainsFunc(list, func(l problem.Finding) bool { return covers(l, f) }) {
 				continue
 			}
-			if isListed[f.Text] = true; f.Check != "peers" { // That check names both bridges.
+			if f.Check != "peers" { // That check names both bridges.
 				f.Text = "bridge " + bridge + ": " + f.Text
 			}
 			list = doctor.Add(list, f)
@@ -60,6 +58,13 @@ func mergeReports(local []problem.Finding, reports map[string][]problem.Finding)
 	}
 	doctor.SortBySeverity(list)
 	return list
+}
+
+// covers reports whether a listed finding makes another bridge's finding redundant. Bridges share the database, but get
+// different errors from it.
+func covers(listed, other problem.Finding) bool {
+	return listed.IsProblem() && listed.Check == other.Check && listed.Fix == other.Fix &&
+		(strings.HasSuffix(listed.Text, other.Text) || strings.HasPrefix(other.Check, "database-"))
 }
 
 // SetFleetProblems stores the problems of all accounts, groups and tokens for callers that cannot query the database.
