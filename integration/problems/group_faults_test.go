@@ -1,14 +1,11 @@
 package problems
 
-import (
-	"path/filepath"
-	"sync"
-)
+import "path/filepath"
 
 // createGroup creates a group that is deleted at the end of the row, or by the returned function.
 func (c *testCase) createGroup(name, accounts string) (remove func()) {
 	c.setGroup(name, accounts)
-	remove = sync.OnceFunc(func() { c.run(c.t, "group", "delete", name, "--yes") })
+	remove = once(func() { c.run(c.t, "group", "delete", name, "--yes") })
 	c.t.Cleanup(remove)
 	return remove
 }

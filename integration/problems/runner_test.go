@@ -121,7 +121,7 @@ func (c *testCase) runRow(row row) {
 
 	f.inject()
 	// Later rows need a working installation, even if this one fails.
-	repair := sync.OnceFunc(f.repair)
+	repair := once(f.repair)
 	defer repair()
 	if row.code == "" {
 		c.expectDeploy(account)
@@ -178,4 +178,10 @@ func (c *testCase) expectProblem(want problem) {
 	}); err != nil {
 		c.t.Errorf("the views disagree %v", err)
 	}
+}
+
+// once is like sync.OnceFunc, which would turn a call of t.Fatal into a panic.
+func once(action func()) func() {
+	var done sync.Once
+	return func() { done.Do(action) }
 }
