@@ -313,7 +313,7 @@ func TestStatus_ReportsUnreadableRollouts(t *testing.T) {
 	f := newGroupFixture(t)
 	f.db.Exec(t, `RENAME TABLE fairlead_group_change TO unreadable`)
 	expectOutput(t, "status", 0, "cannot check rollouts", `group "empty"`)
-	expectOutput(t, "doctor --all", 0, "skipped groups-rollouts")
+	expectOutput(t, "doctor --all", 0, "warning groups-rollouts")
 }
 
 func TestGroupCommands_ExplainOlderBridge(t *testing.T) {
