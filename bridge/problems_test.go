@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -60,5 +61,16 @@ func TestProblems_ShowWrongPluginSecretOnEveryBridge(t *testing.T) {
 		must.NoError(t, response.Body.Close())
 		_, body := b.Post("/fairlead.admin.v1.AdminService/GetStatus", "{}")
 		return strings.Contains(body, "bridge second: the bridge rejects the Clouddriver plugin")
+	})
+}
+
+func TestProblems_ReachMetricsWithoutStatusRequest(t *testing.T) {
+	t.Parallel()
+	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
+	cfg.Accounts.Groups = config.Groups{{Name: "empty", Accounts: []string{"none-*"}}}
+	b := bridgetest.Run(t, cfg)
+	b.WaitFor("the metric counts the empty group", func() bool {
+		_, text := b.Get("http://" + cfg.Metrics.Address + "/metrics")
+		return strings.Contains(text, `problems{check="groups-available",level="warning",reason="NoMembers"} 1`)
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/permission"
@@ -28,6 +29,7 @@ const (
 
 // Run keeps the problems of the fleet current until ctx ends.
 func (s *StatusHandler) Run(ctx context.Context) error {
+	ctx = admin.WithCaller(ctx, admin.Caller{Identity: identity.Identity{Role: identity.RoleViewer}})
 	for range wake.Every(ctx, fleetCheckInterval) {
 		s.fleetProblems(ctx)
 	}
