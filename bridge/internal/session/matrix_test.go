@@ -116,6 +116,17 @@ var rejectionCases = []rejectionCase{
 			f.attacker.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Relisted{Relisted: &linkv1.Relisted{
 				Account: "yours", Id: 1, Failures: []*linkv1.ListFailure{{Type: "pod", Reason: "forged"}}}}})
 		}},
+	{message: "SessionUp.problem_report", name: "ProblemReport for another's account",
+		outcome: "dropped, the response reveals nothing", run: func(t *testing.T, f *authzFixture) {
+			f.attacker.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_ProblemReport{
+				ProblemReport: &linkv1.ProblemReport{Problems: []*linkv1.Problem{
+					{Type: linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED, Account: "yours", Message: "forged"}}}}})
+			response := f.attacker.awaitFrame("the response",
+				func(d *linkv1.SessionDown) bool { return d.GetServedElsewhere() != nil })
+			if response.GetServedElsewhere().GetAccounts()["yours"] {
+				t.Error("the response shows that the account is served")
+			}
+		}},
 	{message: "SessionUp.facts", name: "Facts of another's account", outcome: "dropped", wantMetricLabel: "facts",
 		wantLog: "does not serve this account", run: func(_ *testing.T, f *authzFixture) {
 			f.attacker.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "yours",

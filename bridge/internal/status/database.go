@@ -107,7 +107,9 @@ func (m *Monitor) inspect(ctx context.Context, state *databaseState) {
 		m.opts.Store.CloseIdleConnections()
 	}
 	if failures.DiskFull != nil {
-		m.opts.Store.ProbeDiskSpace(ctx)
+		if err := m.opts.Store.ProbeDiskSpace(ctx); err != nil {
+			m.opts.Log.Debug("the database still cannot create a table", "error", err)
+		}
 	}
 	isBlocked := state.diagnostics.ReadOnly || state.diagnostics.Templates != nil && !m.opts.Config.Cache.IsPolling()
 	if time.Since(state.inspectedAt) < inspectInterval && !isBlocked {

@@ -149,6 +149,7 @@ func testRestoreOfOlderSchema(t *testing.T, d *storetest.DB) {
 	d.Exec(t, "ALTER TABLE fairlead_fence DROP COLUMN tracked_epoch")
 	d.Exec(t, "DELETE FROM fairlead_schema WHERE version_id >= 44")
 	d.Exec(t, "ALTER TABLE fairlead_fence DROP COLUMN repaired")
+	d.Exec(t, "ALTER TABLE fairlead_refused DROP COLUMN load_failure")
 	s := d.Open(t)
 	s.ReturnMark(agent)
 	expectRestores(t, d, s, 1)

@@ -103,11 +103,13 @@ func IsDiskFull(err error) bool {
 
 // ProbeDiskSpace creates and drops a scratch table, so that WriteFailures keeps reporting a full disk after the
 // writers have given up.
-func (s *Store) ProbeDiskSpace(ctx context.Context) {
+func (s *Store) ProbeDiskSpace(ctx context.Context) error {
 	// All bridges use one name, so that at most one table can be left behind.
 	const table = "fairlead_doctor_space"
-	if _, err := s.db.DB.ExecContext(ctx, "CREATE TABLE "+table+" (id int NOT NULL PRIMARY KEY)"); IsDiskFull(err) {
+	_, err := s.db.DB.ExecContext(ctx, "CREATE TABLE "+table+" (id int NOT NULL PRIMARY KEY)")
+	if IsDiskFull(err) {
 		s.db.writes.observe(ctx, err)
 	}
-	_, _ = s.db.DB.ExecContext(ctx, "DROP TABLE IF EXISTS "+table) // The next probe drops a leftover table.
+	_, dropErr := s.db.DB.ExecContext(ctx, "DROP TABLE IF EXISTS "+table)
+	return errors.Join(err, dropErr)
 }
