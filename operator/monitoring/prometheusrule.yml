@@ -48,7 +48,7 @@ spec:
       # The excluded problems have their own alerts, or fail only the pipeline that causes them.
       expr: >-
         max by (check, level, reason) (
-        fairlead_bridge_problems{check!~"accounts-permissions|accounts-work|agents-configuration|agents-current|bridge-started|database-keeps-up|database-reachable|groups-rollouts"}
+        fairlead_bridge_problems{check!~"accounts-permissions|accounts-work|accounts-writable|agents-configuration|agents-current|bridge-started|database-keeps-up|database-reachable|groups-rollouts"}
         unless fairlead_bridge_problems{check=~"plugin-loaded|certificate",reason=~"Disconnected|Expiring|NotReady"}) > 0
       for: 5m
       labels: {severity: warning}

@@ -18,7 +18,8 @@ import (
 // ConnectFakePlugin makes the bridge see a connected plugin until the test ends. The plugin reports nothing.
 func (b *Bridge) ConnectFakePlugin() {
 	b.t.Helper()
-	stream, err := b.pluginClient().WatchAccounts(b.t.Context(), newPluginRequest(b, &clouddriverv1.WatchAccountsRequest{}))
+	stream, err := b.pluginClient().WatchAccounts(b.t.Context(),
+		newPluginRequest(b, &clouddriverv1.WatchAccountsRequest{}))
 	must.NoError(b.t, err)
 	if !stream.Receive() {
 		b.t.Fatalf("no account list: %v", stream.Err())

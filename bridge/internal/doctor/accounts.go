@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
@@ -24,6 +25,8 @@ const freezeAdvice = `wait for the freeze to expire, or lift it with "fairlead u
 const (
 	// agentRestartTimeout is how long an account may be disconnected before that is a problem.
 	agentRestartTimeout = 30 * time.Second
+	// minOutageAccounts is the size from which a fleet without any agent suggests a fault on the bridges' side.
+	minOutageAccounts = 3
 	// maxCausesPerCode limits the findings with one reason code, so that a common cause cannot hide a rare one.
 	maxCausesPerCode = 10
 )
@@ -75,9 +78,14 @@ func checkAccounts(_ context.Context, env *checkInput) (findings []Finding) {
 	for _, p := range env.Accounts.PollProblems {
 		findings = append(findings, errorFinding(p.Code, p.Text, p.Fix)...)
 	}
+	isOutage := len(env.Accounts.List) >= minOutageAccounts && !slices.ContainsFunc(env.Accounts.List,
+		func(a *adminv1.Account) bool { return accounthealth.ForAccount(a) != accounthealth.Disconnected })
 	var causes accountCauses
 	for _, a := range env.Accounts.List {
 		for _, f := range accountFindings(a, env.Now) {
+			if isOutage && f.IsProblem() {
+				f.Level = Fault
+			}
 			causes.add(a.GetName(), f)
 		}
 	}

@@ -33,7 +33,8 @@ func TestAccountsWork_ReportsFailedListAndFailingPolls(t *testing.T) {
 		target Target
 		text   string
 	}{
-		Warning: {Target{Accounts: &AccountsStatus{Error: "accounts are not loaded yet"}}, "accounts are not loaded yet"},
+		Warning: {Target{Accounts: &AccountsStatus{Error: "accounts are not loaded yet"}},
+			"accounts are not loaded yet"},
 		Fault: {Target{Accounts: &AccountsStatus{
 			PollProblems: []polls.Problem{{Text: "polls fail for a", Fix: "retry"}}}}, "polls fail for a"},
 	} {
@@ -92,7 +93,8 @@ func TestProblems_ListFaultsButNotRestartsOrIntentionalStates(t *testing.T) {
 		var got reasoncode.Code
 		for _, p := range Problems(&test.target) {
 			got += p.Code
-			inDoctor := slices.ContainsFunc(Run(t.Context(), &test.target), func(f Finding) bool { return f.Text == p.Text })
+			inDoctor := slices.ContainsFunc(Run(t.Context(), &test.target),
+				func(f Finding) bool { return f.Text == p.Text })
 			if p.Fix == "" || !inDoctor {
 				t.Errorf("%s: %+v has no fix, or the doctor omits it", name, p)
 			}
@@ -107,12 +109,23 @@ func TestProblems_AreBoundedAndKeepRareCause(t *testing.T) {
 	status := &AccountsStatus{}
 	for i := range 2000 {
 		status.List = append(status.List, &adminv1.Account{Name: fmt.Sprint("offline-", i), State: "stale"},
-			&adminv1.Account{Name: fmt.Sprint("a", i), State: "connected", Problem: fmt.Sprint(i), ProblemCode: "Timeout"})
+			&adminv1.Account{Name: fmt.Sprint("a", i), State: "connected", Problem: fmt.Sprint(i),
+				ProblemCode: "Timeout"})
 	}
 	status.List = append(status.List, &adminv1.Account{Name: "z", State: "connected", Problem: "bad {names}",
 		ProblemCode: "Forbidden", Findings: []*adminv1.Finding{{ReasonCode: "Forbidden", Fix: "grant it"}}})
 	list := Problems(&Target{Accounts: status, Now: time.Now()})
 	if len(list) != maxCausesPerCode+3 || !strings.Contains(fmt.Sprint(list), "account z: bad {names}; grant it") {
 		t.Errorf("got %d problems: %v", len(list), list)
+	}
+}
+
+func TestProblems_FleetWithoutAnyAgentIsFault(t *testing.T) {
+	for state, want := range map[string]Level{"stale": Fault, "connected": Warning} {
+		list := Problems(&Target{Now: time.Now(),
+			Accounts: &AccountsStatus{List: []*adminv1.Account{{State: "stale"}, {State: "stale"}, {State: state}}}})
+		if len(list) != 1 || list[0].Level != want {
+			t.Errorf("with one %s account: got %#v, want one %s", state, list, want)
+		}
 	}
 }

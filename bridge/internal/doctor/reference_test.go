@@ -28,6 +28,7 @@ If ~plugin-self-check~ reports an error, the plugin withholds all agent accounts
 
 A bridge reports a full disk or a missing privilege when one of its writes fails; ~doctor~ also tests a scratch table.
 ~groups-readable~ scans the stored manifests less often as they grow; ~doctor~ scans them immediately.
+~accounts-writable~ reports a blocked change for ten minutes, or until a change through the same bridge succeeds.
 ~accounts-permissions~ cannot find a role that has no members.
 
 For ~database-shared~, the plugin looks up a recent row of the bridge's database in Clouddriver's SQL cache. The check

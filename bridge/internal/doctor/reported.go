@@ -16,7 +16,8 @@ const (
 // reportedChecks returns the checks that components run themselves. They pass unless Target.Reports has a finding.
 func reportedChecks() []check {
 	reported := func(name, successMessage string) check {
-		return check{name, successMessage, bridgeSkipReason, func(context.Context, *checkInput) []Finding { return nil }}
+		return check{name, successMessage, bridgeSkipReason,
+			func(context.Context, *checkInput) []Finding { return nil }}
 	}
 	return []check{
 		reported(CheckStarted, "the bridge has started"),
@@ -29,6 +30,7 @@ func reportedChecks() []check {
 		reported("agents-configuration", "no agent reports an invalid configuration"),
 		reported("agents-identity", "no agent reports that its stored identity is lost"),
 		reported("agents-certificate", "no agent reports that its certificate is about to expire"),
+		reported("accounts-writable", "no recent change was blocked by RBAC, a webhook outage, a full etcd or a lost namespace"),
 		reported("accounts-certificate", "no agent reports that a cluster's client certificate is about to expire"),
 	}
 }

@@ -56,6 +56,7 @@ type History struct {
 	retention       time.Duration
 	log             *slog.Logger
 	queue           *historyQueue
+	blocked         blockedChanges
 	droppedRows     atomic.Uint64
 	loggedDropCount uint64 // how many dropped rows were logged; used only by Run
 }
@@ -85,6 +86,7 @@ func (h *History) recordStart(e operationRecord) {
 
 // recordEnd queues the row of a finished operation.
 func (h *History) recordEnd(e operationRecord) {
+	h.blocked.observe(e.account, e.mutation, e.outcome)
 	row := h.newRow(e)
 	row.Outcome, row.Reason = classifyOutcome(e)
 	if row.Reason != "" { // Parse the manifests only if there is a reason to redact.

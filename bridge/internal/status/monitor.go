@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
+	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/problem"
@@ -36,6 +37,7 @@ type Options struct {
 	Sessions      *session.Service
 	Groups        *group.Groups
 	PluginCallers *plugin.CallTracker
+	History       *operations.History
 	Peers         *peer.Client
 	CacheProber   *cacheprobe.Prober
 	// IsConfigInvalid reports whether the last reload rejected the configuration file.

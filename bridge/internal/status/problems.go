@@ -94,7 +94,8 @@ func (m *Monitor) Problems() (list []string) {
 // so it gets only the check and the reason code of each problem.
 func (m *Monitor) PluginStatus() plugin.Status {
 	all, _, _ := m.opts.Registry.List()
-	status := plugin.Status{Version: m.opts.Version, AgentCount: len(m.opts.Sessions.Sessions()), AccountCount: len(all)}
+	status := plugin.Status{Version: m.opts.Version, AgentCount: len(m.opts.Sessions.Sessions()),
+		AccountCount: len(all)}
 	for _, a := range all {
 		if a.IsConnected() {
 			status.ConnectedAccountCount++

@@ -134,7 +134,7 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 		target = cmp.Or(address, target)
 		add(reasoncode.Disconnected, "agent-away", "fault",
 			cause+". Deployments fail, and Spinnaker shows the last known state",
-			fmt.Sprintf("check that the agent pod is running, that it can reach %s, and that its token is valid (\"fairlead token list\"). "+
+			fmt.Sprintf("check that the agent pod is running, that it can reach %s through any load balancer or proxy, and that its token is valid (\"fairlead token list\"). "+
 				"The agent's log and its /readyz endpoint show why it cannot connect. "+
 				"If the cluster was deleted or the account was removed from the agent, "+
 				"run \"fairlead account remove %s --yes\"", target, shell.Quote(name)))
