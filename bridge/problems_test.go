@@ -74,3 +74,20 @@ func TestProblems_ReachMetricsWithoutStatusRequest(t *testing.T) {
 		return strings.Contains(text, `problems{check="groups-available",level="warning",reason="NoMembers"} 1`)
 	})
 }
+
+func TestProblems_OmitDeliveriesThatRolloutHasNotRecordedYet(t *testing.T) {
+	t.Parallel()
+	database := storetest.Start(t).NewDatabase(t)
+	cfg := bridgetest.NewConfig(t, database.DSN)
+	cfg.Accounts.Groups = config.Groups{{Name: "shops", Accounts: []string{"shop-*"}}}
+	b := bridgetest.Run(t, cfg)
+	b.WaitForReady()
+	declareAccount(t, b, "shop-1")
+	s, ctx := database.Open(t), t.Context()
+	must.NoError(t, s.PutGroupObject(ctx,
+		store.GroupObject{Group: "shops", Object: "service/shop/web", EncryptedManifest: []byte("manifest")}))
+	awaitProblem(b, "possibly behind", true)
+	must.NoError(t, s.CreateRollout(ctx, store.Rollout{ID: "1", Group: "shops", State: "running", Plan: "{}",
+		EncryptedCommand: []byte("command"), EncryptedDetail: []byte("detail")}))
+	awaitProblem(b, "possibly behind", false)
+}

@@ -31,6 +31,26 @@ func listBehind(ctx context.Context, groups *group.Groups) ([]*adminv1.BehindMem
 	return slices.Concat(lists[false], lists[true]), err
 }
 
+// listBehindProblems is like listBehind, but omits the members that are unknown while their group has a running
+// rollout. A rollout records who received its manifests only after it has stored them.
+func listBehindProblems(ctx context.Context, groups *group.Groups, history History) ([]*adminv1.BehindMembers, error) {
+	isUnrecorded := func(b *adminv1.BehindMembers) bool {
+		return b.GetUnknown() && b.GetReasonCode() != string(reasoncode.DatabaseRestored)
+	}
+	list, err := listBehind(ctx, groups)
+	if err != nil || !slices.ContainsFunc(list, isUnrecorded) {
+		return list, err
+	}
+	busyGroups, err := history.GroupsWithRunningRollouts(ctx)
+	if err != nil {
+		return list, err
+	}
+	list, err = listBehind(ctx, groups) // The rollout may have ended before the query.
+	return slices.DeleteFunc(list, func(b *adminv1.BehindMembers) bool {
+		return isUnrecorded(b) && slices.Contains(busyGroups, b.GetGroup())
+	}), err
+}
+
 // addBehind sets Group.behind. If the check fails, every group is unknown.
 func (g *GroupsHandler) addBehind(ctx context.Context, groups []*adminv1.Group) {
 	ctx, cancel := context.WithTimeout(ctx, behindQueryTimeout)
@@ -51,8 +71,8 @@ func (g *GroupsHandler) addBehind(ctx context.Context, groups []*adminv1.Group) 
 }
 
 // BehindWarnings returns the warnings about the members of the visible groups that are or may be behind.
-func BehindWarnings(ctx context.Context, groups *group.Groups) (warnings []Warning, err error) {
-	list, err := listBehind(ctx, groups)
+func BehindWarnings(ctx context.Context, groups *group.Groups, history History) (warnings []Warning, err error) {
+	list, err := listBehindProblems(ctx, groups, history)
 	for _, b := range list[:min(len(list), maxWarnings)] {
 		warnings = append(warnings, Warning{Code: behindCode(b), Fix: b.GetFix(),
 			Text: fmt.Sprintf("group %q: %s", b.GetGroup(), rolloutview.DescribeBehind(b))})

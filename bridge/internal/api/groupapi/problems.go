@@ -64,7 +64,7 @@ func (h *ProblemsHandler) ListGroupProblems(ctx context.Context, r *connect.Requ
 		}
 	}
 	if r.Msg.GetAccount() == "" {
-		if response.Behind, err = listBehind(ctx, h.Groups); err != nil {
+		if response.Behind, err = listBehindProblems(ctx, h.Groups, h.History); err != nil {
 			return nil, respond.Unavailable(err)
 		}
 		for _, s := range VisibleStates(ctx, h.Groups) {

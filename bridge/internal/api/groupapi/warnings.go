@@ -38,6 +38,7 @@ type History interface {
 	SucceededRollouts(ctx context.Context, beganAfter int64) ([]store.RolloutSummary, error)
 	HaltedOrFailedRollouts(ctx context.Context, within time.Duration, limit int) ([]store.RolloutSummary, error)
 	RolloutsWithoutFailures(ctx context.Context, beganAfter int64) ([]store.RolloutSummary, error)
+	GroupsWithRunningRollouts(ctx context.Context) ([]string, error)
 	UnresolvedRollbacks(ctx context.Context) ([]store.Rollout, error)
 }
 

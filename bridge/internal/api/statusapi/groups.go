@@ -54,7 +54,7 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 		return groups
 	}
 	warnings, err := groupapi.RolloutWarnings(ctx, s.Groups, s.Store)
-	behind, behindErr := groupapi.BehindWarnings(ctx, s.Groups)
+	behind, behindErr := groupapi.BehindWarnings(ctx, s.Groups, s.Store)
 	for _, w := range append(warnings, behind...) {
 		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{Code: w.Code, Text: w.Text, Fix: w.Fix})
 	}
