@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv/internal/process"
 	"github.com/fairlead/fairlead/testenv/internal/sandbox"
 )
@@ -37,7 +36,7 @@ func NewPodNetworks(t testing.TB, addresses [2]string) (pods [2]PodNetwork) {
 		if errors.Is(err, syscall.EPERM) || errors.Is(err, exec.ErrNotFound) {
 			t.Skipf("needs root and iproute2 to create a network namespace: %v", err)
 		}
-		must.NoError(t, err)
+		failOnError(t, err)
 		t.Cleanup(func() { _ = holder.Wait() }) // The end of the test kills the process.
 		pods[i] = PodNetwork{t, holder.Process.Pid}
 	}
@@ -67,7 +66,7 @@ func (p PodNetwork) RunIP(arguments string) {
 func (p PodNetwork) MoveBridge(env *Env, n int) {
 	t, b := p.t, env.Bridges[n]
 	t.Helper()
-	must.NoError(t, env.Stop(t.Context(), "bridge", n, false))
+	failOnError(t, env.Stop(t.Context(), "bridge", n, false))
 	inside := func(open func() error) error { return sandbox.InNetwork(p.pid, open) }
 	outside := func(open func() error) error { return open() }
 	p.relay(regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(env.MySQL.DSN), inside, outside)
@@ -77,7 +76,7 @@ func (p PodNetwork) MoveBridge(env *Env, n int) {
 
 	dir := filepath.Dir(b.AdminTokenFile)
 	command := p.command(Program(t, BridgeProgram), "--config", filepath.Join(dir, "fairlead-bridge.yml"))
-	must.NoError(t, awaitHealthy(t.Context(), startForTest(t, t.TempDir(), process.Spec{
+	failOnError(t, awaitHealthy(t.Context(), startForTest(t, t.TempDir(), process.Spec{
 		Name: processName("bridge", n), Dir: dir, Log: b.Log, Health: b.Admin + "/readyz",
 		Args: append([]string{command.Path}, command.Args[1:]...),
 		Env:  []string{"FAIRLEAD_PEERS_ADDRESS=:9093", "NO_PROXY=*"},
@@ -88,7 +87,7 @@ func (p PodNetwork) MoveBridge(env *Env, n int) {
 func (p PodNetwork) relay(address string, from, to func(open func() error) error) {
 	p.t.Helper()
 	var listener net.Listener
-	must.NoError(p.t, from(func() (err error) {
+	failOnError(p.t, from(func() (err error) {
 		listener, err = net.Listen("tcp", address)
 		return err
 	}))
@@ -100,4 +99,11 @@ func (p PodNetwork) relay(address string, from, to func(open func() error) error
 		})
 		return connection, err
 	})
+}
+
+func failOnError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
