@@ -30,7 +30,9 @@ func TestMonitoring_DetectsRealFaults(t *testing.T) {
 	s.logTypicalValues(p, time.Since(start))
 	expectPanelsHaveData(t, p, forwarded)
 	if firing := p.firing(); len(firing) > 0 {
-		t.Errorf("alerts fire without a fault: %v", firing)
+		problems, err := p.query("fairlead_bridge_problems")
+		must.NoError(t, err)
+		t.Errorf("alerts fire without a fault: %v; problems: %v", firing, problems)
 	}
 	s.expectLostRowRestored(p)
 	var timings []alertTiming

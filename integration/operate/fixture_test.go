@@ -57,7 +57,8 @@ func newFixture(t *testing.T) *fixture {
 	s := &fixture{t: t, vault: testenv.Vault(t), network: faultnet.Start(t), tlsDir: t.TempDir(), ca: newAuthority(t)}
 	s.issueCertificate(90 * 24 * time.Hour)
 	s.Env = testenv.UpForTest(t, testenv.Options{AgentsPerCluster: 2, ConfigureBridge: s.configureBridge,
-		ConfigureAgent: s.configureAgent, Populate: s.createCredentials})
+		ConfigureAgent: s.configureAgent, Populate: s.createCredentials,
+		Orca: true}) // A group without Orca is a problem.
 	return s
 }
 
