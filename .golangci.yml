@@ -89,12 +89,12 @@ linters:
             - github.com/fairlead/fairlead/bridge/internal/identity$
             - github.com/fairlead/fairlead/bridge/internal/identity/join$
             - github.com/fairlead/fairlead/bridge/internal/identity/sso$
-            - github.com/fairlead/fairlead/bridge/internal/group/groupspec$
+            - github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec$
             # Pure packages with the states and the wording that the CLI also uses.
-            - github.com/fairlead/fairlead/bridge/internal/group/diff$
-            - github.com/fairlead/fairlead/bridge/internal/group/rollback$
-            - github.com/fairlead/fairlead/bridge/internal/group/rollout$
-            - github.com/fairlead/fairlead/bridge/internal/group/rolloutview$
+            - github.com/fairlead/fairlead/bridge/internal/group/pure/diff$
+            - github.com/fairlead/fairlead/bridge/internal/group/pure/rollback$
+            - github.com/fairlead/fairlead/bridge/internal/group/pure/rollout$
+            - github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview$
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the console reads and changes state only through the admin API"}
         operations:
@@ -104,7 +104,7 @@ linters:
           list-mode: lax
           allow:
             - github.com/fairlead/fairlead/bridge/internal/accounts$
-            - github.com/fairlead/fairlead/bridge/internal/group/plan$ # decodes manifests, without I/O
+            - github.com/fairlead/fairlead/bridge/internal/group/pure/plan$ # decodes manifests, without I/O
             - github.com/fairlead/fairlead/bridge/internal/operations
             - github.com/fairlead/fairlead/bridge/internal/problem$
             - github.com/fairlead/fairlead/bridge/internal/readiness$
@@ -122,6 +122,15 @@ linters:
             - github.com/fairlead/fairlead/bridge/internal/store$
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "groups do not depend on their callers or on sessions"}
+        group-pure:
+          files: ["**/bridge/internal/group/pure/**", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/fairlead/fairlead/bridge/internal/group/pure/
+            - github.com/fairlead/fairlead/bridge/internal/readiness$
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "a pure package does no I/O"}
+            - {pkg: context, desc: "a pure package does no I/O"}
         # The layers in the package comment of group. Only the layers above a package may import it.
         group-syncer:
           files: ["**/bridge/internal/group/*/*.go"]
@@ -188,8 +197,8 @@ linters:
             - "**/bridge/internal/legacy/*.go"
             - "**/bridge/internal/store/*.go"
             - "**/bridge/internal/operations/call/**"
-            - "**/bridge/internal/group/groupspec/**"
-            - "**/bridge/internal/group/rollout/**"
+            - "**/bridge/internal/group/pure/groupspec/**"
+            - "**/bridge/internal/group/pure/rollout/**"
             - "!$test"
           list-mode: lax
           allow: [github.com/fairlead/fairlead/bridge/internal/legacy$]

@@ -154,7 +154,7 @@ STEPS ?= 100000000
 simulate: ## Simulate STEPS= steps of the link protocol and of group rollouts under faults, with a new seed
 	go test ./proto/link -count=1 -v -timeout 0 -run SimulationUnderFaults -steps=$(STEPS) -seed=$(or $(FAIRLEAD_TEST_SEED),0)
 	FAIRLEAD_TEST_SEED=$(or $(FAIRLEAD_TEST_SEED),$$(date +%s)) \
-		go test ./bridge/internal/group/rollout -count=1 -v -timeout 0 -run Simulation_KeepsInvariants -steps=$(STEPS)
+		go test ./bridge/internal/group/pure/rollout -count=1 -v -timeout 0 -run Simulation_KeepsInvariants -steps=$(STEPS)
 
 .PHONY: demo
 demo: bin/prepare ## Deploy a sample application and roll back a bad canary (KEEP=1 leaves it running, COMPARE=1 adds a polled account, CLUSTER=full|docker|kubeconfig|embedded)

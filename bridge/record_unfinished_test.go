@@ -9,7 +9,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/cachefields"

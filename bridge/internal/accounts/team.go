@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/namespaces"
 	"github.com/fairlead/fairlead/internal/glob"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"

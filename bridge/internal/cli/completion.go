@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/groupcmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/operationscmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/join"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"

@@ -8,7 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )

@@ -3,7 +3,7 @@ package console
 import (
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 

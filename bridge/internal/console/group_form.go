@@ -16,7 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/apierror"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/humantime"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"

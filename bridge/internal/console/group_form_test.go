@@ -12,7 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )

@@ -12,9 +12,9 @@ import (
 	"connectrpc.com/connect"
 	"sigs.k8s.io/yaml"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/internal/humantime"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"

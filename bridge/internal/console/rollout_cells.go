@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 

@@ -3,7 +3,7 @@ package console
 import (
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 )
 
 func TestDescribeImageChange_SaysThatClustersDiffer(t *testing.T) {

@@ -13,6 +13,5 @@
 //	registry, member, job       definitions and membership, the client for members, and background work
 //	admission                   the queue in which rollouts share the capacity of a bridge
 //
-// Decisions are in packages without I/O: rollout (the state machine), rollback, plan, diff, substitution, groupspec,
-// delivery and rolloutview.
+// Decisions are in the packages under pure/, which do no I/O and import none of the above.
 package group

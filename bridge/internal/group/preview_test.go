@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/limits"

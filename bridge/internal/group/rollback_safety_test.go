@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
 	"github.com/fairlead/fairlead/bridge/internal/store"

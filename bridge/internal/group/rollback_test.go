@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"

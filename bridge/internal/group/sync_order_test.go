@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/store"

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/reasoncode"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/apierror"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/group"
-	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )

@@ -14,9 +14,9 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )

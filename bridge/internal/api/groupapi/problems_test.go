@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )

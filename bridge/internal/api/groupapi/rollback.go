@@ -8,9 +8,9 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )

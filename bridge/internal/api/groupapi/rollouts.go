@@ -14,11 +14,11 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
-	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 )
 

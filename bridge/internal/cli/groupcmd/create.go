@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 )
 
 func groupCreateCommand(o *cmdutil.Options) *cobra.Command {

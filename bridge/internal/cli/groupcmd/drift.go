@@ -8,7 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/diffcmd"
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )

@@ -12,7 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/humantime"
 	"github.com/fairlead/fairlead/internal/reasoncode"

@@ -13,8 +13,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/english"

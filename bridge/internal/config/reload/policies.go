@@ -12,7 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/glob"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"

@@ -3,12 +3,12 @@ package compare
 import (
 	"context"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 )
 
 // This file checks the objects that a group has deleted, in the members that missed the delete.

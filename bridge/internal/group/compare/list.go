@@ -2,7 +2,7 @@ package compare
 
 import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/internal/limits"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

@@ -3,7 +3,7 @@ package compare
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 )
 
 // The values of the counter's labels.

@@ -3,10 +3,10 @@ package compare
 import (
 	"sync"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
 )
 
 // This file predicts the versions that a deploy would use. Clouddriver chooses one version for the whole group from the

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"

@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 )
 
 // This file handles the two changes that depend on earlier rollouts of the same object: an undo, and the retry of a

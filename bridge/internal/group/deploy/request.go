@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 )
 
 // rolloutRequest describes a rollout to run. It is built from a Clouddriver operation, a single command or a sync.

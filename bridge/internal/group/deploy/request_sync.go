@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 )
 
 // SyncRequest describes a rollout whose plans come from the desired state.

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 )
 
 // patchableFields returns an object without the fields that change as a side effect of any command.

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 

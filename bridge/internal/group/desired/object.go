@@ -7,11 +7,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 )
 
 // This file finds out why the desired state of an object is outdated, so that a drift check or a sync can name the next

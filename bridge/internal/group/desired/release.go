@@ -11,11 +11,11 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

@@ -3,7 +3,7 @@ package desired
 import (
 	"context"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 

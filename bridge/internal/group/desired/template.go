@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

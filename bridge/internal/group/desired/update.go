@@ -8,10 +8,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 

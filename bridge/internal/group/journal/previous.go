@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 

@@ -7,8 +7,8 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )

@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 

@@ -3,7 +3,7 @@ package registry
 import (
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

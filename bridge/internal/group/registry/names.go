@@ -3,7 +3,7 @@ package registry
 import (
 	"context"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/internal/accountname"
 )
 

@@ -1,7 +1,7 @@
 package registry
 
 import (
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/permission"
 	"github.com/fairlead/fairlead/internal/reasoncode"

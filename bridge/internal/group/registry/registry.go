@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/accountname"
 )

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 )
 
 // ValueList describes which members of a group get which values.

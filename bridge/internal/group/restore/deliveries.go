@@ -3,10 +3,10 @@ package restore
 import (
 	"context"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 )
 
 // This file records which members are behind after a rollback.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 

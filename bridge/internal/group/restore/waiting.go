@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/job"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"

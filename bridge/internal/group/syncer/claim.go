@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )

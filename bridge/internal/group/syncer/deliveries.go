@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/deploy"
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
-	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 

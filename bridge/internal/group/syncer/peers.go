@@ -7,9 +7,9 @@ import (
 	"sync"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
-	"github.com/fairlead/fairlead/bridge/internal/group/delivery"
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 )
 
 // This file keeps a sync that a user has started from making a member the only one that runs a release. Unlike an

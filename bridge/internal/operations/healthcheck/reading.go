@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/health"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"

@@ -1,4 +1,4 @@
-// These lists have one row for all clusters with the same result, like bridge/internal/group/rolloutview.
+// These lists have one row for all clusters with the same result, like bridge/internal/group/pure/rolloutview.
 import { React } from '../deck';
 import { fold } from '../fold';
 import { capitalize, formatResource, formatUser, joinParts } from '../format';

@@ -1,0 +1,76 @@
+package diff
+
+import (
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+)
+
+// managedFields holds the entries of an object's metadata.managedFields.
+type managedFields []plan.Object
+
+func parseManagedFields(o plan.Object) (entries managedFields) {
+	list, _ := o.NestedObject("metadata")["managedFields"].([]any)
+	for _, item := range list {
+		if entry, isMap := item.(map[string]any); isMap {
+			entries = append(entries, entry)
+		}
+	}
+	return entries
+}
+
+// fieldOwner identifies an entry of managedFields. The manager's name is not enough: a server-side apply,
+// "kubectl scale" and "kubectl rollout undo" are all recorded as "kubectl".
+type fieldOwner struct{ manager, operation, subresource string }
+
+func ownerOfEntry(entry plan.Object) fieldOwner {
+	return fieldOwner{manager: entry.StringField("manager"), operation: entry.StringField("operation"),
+		subresource: entry.StringField("subresource")}
+}
+
+// ownerOf returns the owner of an existing value, or the zero fieldOwner if that is unknown. Of several owners, it
+// returns the one with the most specific entry, and then the one that wrote last.
+func (m managedFields) ownerOf(p path) (owner fieldOwner) {
+	bestDepth, bestTime := 0, ""
+	for _, entry := range m {
+		depth, time := ownedDepth(entry.NestedObject("fieldsV1"), p), entry.StringField("time")
+		if depth > bestDepth || depth > 0 && depth == bestDepth && time > bestTime {
+			bestDepth, bestTime, owner = depth, time, ownerOfEntry(entry)
+		}
+	}
+	return owner
+}
+
+// ownedDepth returns the length of the prefix of a path that a field set owns as a whole, or 0 if there is none.
+func ownedDepth(fields plan.Object, p path) int {
+	for depth, s := range p {
+		if fields = childFields(fields, s); fields == nil {
+			return 0
+		}
+		if len(fields) == 0 {
+			return depth + 1
+		}
+	}
+	return 0
+}
+
+// childFields returns the part of a field set for a field ("f:NAME") or for a list item ("k:{KEYS}").
+func childFields(fields plan.Object, s segment) plan.Object {
+	if !s.isItem {
+		return fields.NestedObject("f:" + s.name)
+	}
+	for name := range fields {
+		if s.mergeKey != "" && keyOf(parseItemKeys(name), s.mergeKey) == s.name {
+			return fields.NestedObject(name)
+		}
+	}
+	return nil
+}
+
+// parseItemKeys returns the keys in a name of the form "k:{KEYS}", or nil.
+func parseItemKeys(name string) (keys map[string]any) {
+	if text, isItem := strings.CutPrefix(name, "k:"); isItem {
+		keys, _ = plan.Decode([]byte(text)) // The API server has validated the name.
+	}
+	return keys
+}

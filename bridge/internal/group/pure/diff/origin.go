@@ -1,0 +1,182 @@
+package diff
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// Origins knows who wrote the fields of a live object, from its last applied manifest and its managed fields.
+type Origins struct {
+	live, applied plan.Object
+	// deploys has the entries that a deploy writes. Any other client can use their managers too.
+	all, deploys managedFields
+	isReplace    bool
+}
+
+// NewOrigins returns the origins of the fields of a live object that op deploys.
+func NewOrigins(live plan.Object, op *linkv1.Operation) Origins {
+	o := Origins{live: live, applied: withEncodedStringData(live.LastApplied()), all: parseManagedFields(live),
+		isReplace: op.GetReplace() != nil}
+	manager := cmp.Or(op.GetApply().GetFieldManager(), op.GetReplace().GetFieldManager())
+	for _, entry := range o.all {
+		names := []string{manager, "kubectl-client-side-apply", "kubectl-create", "kubectl-replace"}
+		if isServerSide(entry) {
+			names = []string{manager, "kubectl"}
+		}
+		annotations := entry.NestedObject("fieldsV1", "f:metadata", "f:annotations")
+		if slices.Contains(names, entry.StringField("manager")) || annotations["f:artifact.spinnaker.io/type"] != nil {
+			o.deploys = append(o.deploys, entry)
+		}
+	}
+	return o
+}
+
+func isServerSide(entry plan.Object) bool { return entry.StringField("operation") == "Apply" }
+
+// wasDeployed reports whether the manifest that was last deployed to the object sets a field.
+func (o Origins) wasDeployed(p path) bool {
+	// The manager of a client-side apply also owns the defaults, so only its annotation shows what it has set.
+	owners := o.deploys.entriesFor(p)
+	return p.valueIn(o.applied) != nil || slices.ContainsFunc(owners, isServerSide) || o.isReplace && len(owners) > 0
+}
+
+// HasDeployedReplicas reports whether an apply without replicas would reset the replicas.
+func (o Origins) HasDeployedReplicas() bool {
+	return o.wasDeployed(path{{name: "spec"}, {name: "replicas"}})
+}
+
+// ReplicasManager returns the field manager of the replicas, or "".
+func (o Origins) ReplicasManager() string {
+	return o.all.ownerOf(path{{name: "spec"}, {name: "replicas"}}).manager
+}
+
+// MayHaveDroppedFields reports whether the object has a field that an earlier deploy set and a manifest does not set.
+func (o Origins) MayHaveDroppedFields(manifest plan.Object) bool {
+	return len(o.droppedFields(manifest, withEncodedStringData(manifest))) > 0
+}
+
+// WithDroppedFields adds the fields to a result of Drift that an earlier deploy set and that the manifest's dry run
+// removes or resets. dryRun may be nil.
+func (o Origins) WithDroppedFields(drift Comparison, dryRun plan.Object) Comparison {
+	if dryRun == nil {
+		return drift
+	}
+	listed := map[string]bool{}
+	for _, f := range drift.fields {
+		listed[f.path.String()] = true
+	}
+	drift.fields = slices.Clone(drift.fields)
+	for _, f := range o.droppedFields(drift.before, dryRun) {
+		if f.owner = o.all.ownerOf(f.path); !listed[f.path.String()] {
+			drift.fields = append(drift.fields, f)
+		}
+	}
+	return drift
+}
+
+func (o Origins) droppedFields(manifest, expected plan.Object) []field {
+	manifest = withEncodedStringData(manifest)
+	return slices.DeleteFunc(Compare(expected, o.live).fields, func(f field) bool {
+		return f.after == nil || f.path.valueIn(manifest) != nil || !o.wasDeployed(f.path)
+	})
+}
+
+// HasAdditions reports whether a field that a manifest does not set was written after a time, by kubectl or a patch.
+// In the spec of a workload, any writer counts. Controllers fill in other objects.
+func (o Origins) HasAdditions(manifest plan.Object, after time.Time) bool {
+	var later managedFields
+	for _, entry := range o.all {
+		isSame := func(other plan.Object) bool { return ownerOfEntry(other) == ownerOfEntry(entry) }
+		if entry.StringField("subresource") == "" && !slices.ContainsFunc(o.deploys, isSame) &&
+			!(managedFields{entry}).lastWriteTime().Before(after.Truncate(time.Second)) {
+			later = append(later, entry)
+		}
+	}
+	if len(later) == 0 {
+		return false
+	}
+	fields := Compare(withEncodedStringData(manifest), o.live.WithoutRestartTriggers()).fields
+	return slices.ContainsFunc(fields, func(f field) bool {
+		return f.before == nil && !isRoutine(f.path) &&
+			slices.ContainsFunc(later.entriesFor(f.path), func(entry plan.Object) bool {
+				return strings.HasPrefix(entry.StringField("manager"), "kubectl") ||
+					f.path.hasPrefix("spec") && o.live.Ref().IsController()
+			})
+	})
+}
+
+// Write describes how a field that has drifted got its live value. It has no values.
+type Write struct {
+	// Field names the field and its manager, such as "image by kubectl-set".
+	Field                  string
+	IsReplicas, IsMetadata bool
+	// IsRestart is true for a field that a restart or a reloader overwrites.
+	IsRestart bool
+	// IsEdit is true if the write was certainly no deploy.
+	IsEdit bool
+	// MayBeRemoval is true if the field is absent, and the object does not show whether its last deploy set the field.
+	// Managed fields do not record removals.
+	MayBeRemoval bool
+	// Time is when the field's managers last wrote to the object, rounded down to a second. It is zero if unknown.
+	Time time.Time
+}
+
+// Writes returns the write of each field in a result of Drift.
+func (o Origins) Writes(drift Comparison) []Write {
+	writes := make([]Write, len(drift.fields))
+	for i, change := range drift.Changes(Public) {
+		f := drift.fields[i]
+		w := Write{Field: change.Field, IsReplicas: f.path.is("spec", "replicas"),
+			IsMetadata: f.path.hasPrefix("metadata"), IsRestart: f.path.hasField("template") && isRoutine(f.path)}
+		if change.Manager != "" {
+			w.Field += " by " + change.Manager
+		}
+		switch owners := o.all.entriesFor(f.path); {
+		case f.changeType() == FieldRemoved && f.path.valueIn(o.applied) != nil:
+			w.IsEdit = true
+		case f.changeType() == FieldRemoved:
+			w.Time, w.MayBeRemoval = o.deploys.lastWriteTime(), o.applied == nil
+		case len(owners) == 0: // For example, a server-side apply owns a Secret's stringData instead of its data.
+			w.Time = o.deploys.lastWriteTime()
+		default:
+			w.Time, w.IsEdit = owners.lastWriteTime(), len(o.deploys.entriesFor(f.path)) == 0
+		}
+		writes[i] = w
+	}
+	return writes
+}
+
+// entriesFor returns the entries that own a value or a part of it.
+func (m managedFields) entriesFor(p path) (entries managedFields) {
+	for _, entry := range m {
+		fields := entry.NestedObject("fieldsV1")
+		for _, s := range p {
+			if fields = childFields(fields, s); len(fields) == 0 {
+				break
+			}
+		}
+		if fields != nil {
+			entries = append(entries, entry)
+		}
+	}
+	return entries
+}
+
+// lastWriteTime returns the time of the newest entry. It returns zero if an entry has no time, like that of a scale.
+func (m managedFields) lastWriteTime() (last time.Time) {
+	for _, entry := range m {
+		written, err := time.Parse(time.RFC3339, entry.StringField("time"))
+		if err != nil {
+			return time.Time{}
+		}
+		if written.After(last) {
+			last = written
+		}
+	}
+	return last
+}

@@ -1,0 +1,108 @@
+package diff
+
+import (
+	"encoding/json"
+	"fmt"
+
+	jsonpatch "gopkg.in/evanphx/json-patch.v4"
+	"k8s.io/apimachinery/pkg/util/strategicpatch"
+	"k8s.io/apimachinery/pkg/util/yaml"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// Predict returns a live object as a scale, a patch, a pause or a resume would leave it. The dry runs of these
+// operations return no object. Predict returns nil if it cannot compute the result.
+func Predict(live plan.Object, op *linkv1.Operation) plan.Object {
+	patch := op.GetPatch()
+	switch {
+	case live == nil:
+		return nil
+	case op.GetScale() != nil && live.NestedObject("spec")["replicas"] != nil:
+		return live.WithReplicas(int64(op.GetScale().GetReplicas()))
+	case op.GetRolloutPause() != nil:
+		patch = &linkv1.Patch{Type: "merge", Patch: []byte(`{"spec":{"paused":true}}`)}
+	case op.GetRolloutResume() != nil:
+		patch = &linkv1.Patch{Type: "merge", Patch: []byte(`{"spec":{"paused":null}}`)}
+	case patch == nil:
+		return nil
+	}
+	content, err := applyPatch(live, patch)
+	if err != nil {
+		return nil
+	}
+	patched, _ := plan.Decode(content) // The result is nil if the patch does not leave an object.
+	return withEncodedStringData(patched)
+}
+
+func applyPatch(live plan.Object, patch *linkv1.Patch) ([]byte, error) {
+	original, err := json.Marshal(live)
+	if err != nil {
+		return nil, err
+	}
+	body, err := yaml.ToJSON(patch.GetPatch())
+	if err != nil {
+		return nil, err
+	}
+	switch patch.GetType() {
+	case "merge":
+		return jsonpatch.MergePatch(original, body)
+	case "json":
+		return applyJSONPatch(original, body)
+	}
+	return strategicpatch.StrategicMergePatchUsingLookupPatchMeta(original, body, patchSchema{})
+}
+
+// patchSchema provides the merge keys of the built-in kinds by field name. The Go types of the kinds have the same
+// information, but linking them would increase the size and the memory use of every bridge.
+type patchSchema struct {
+	// parent is the name of the field that the schema describes.
+	parent string
+}
+
+func (s patchSchema) Name() string { return s.parent }
+
+func (patchSchema) LookupPatchMetadataForStruct(name string) (strategicpatch.LookupPatchMeta, strategicpatch.PatchMeta,
+	error) {
+	return patchSchema{parent: name}, strategicpatch.PatchMeta{}, nil
+}
+
+func (s patchSchema) LookupPatchMetadataForSlice(name string) (_ strategicpatch.LookupPatchMeta,
+	meta strategicpatch.PatchMeta, _ error) {
+	key := ""
+	switch {
+	case name == "ownerReferences":
+		key = "uid"
+	case name == "ports":
+		key = map[string]string{"containers": "containerPort", "initContainers": "containerPort",
+			"spec": "port"}[s.parent]
+	case isMergedList(name):
+		key = patchKey(conventionalKeys(name)[0])
+	}
+	if key != "" || name == "finalizers" && s.parent == "metadata" {
+		meta.SetPatchStrategies([]string{"merge"})
+		meta.SetPatchMergeKey(key)
+	}
+	return patchSchema{parent: name}, meta, nil
+}
+
+// maxCopyOperations limits the copy operations of a JSON patch, each of which can double the size of the object.
+const maxCopyOperations = 4
+
+func applyJSONPatch(original, body []byte) ([]byte, error) {
+	operations, err := jsonpatch.DecodePatch(body)
+	if err != nil {
+		return nil, err
+	}
+	copies := 0
+	for _, operation := range operations {
+		if operation.Kind() == "copy" {
+			copies++
+		}
+	}
+	if copies > maxCopyOperations {
+		return nil, fmt.Errorf("the patch has more than %d copy operations", maxCopyOperations)
+	}
+	return operations.Apply(original)
+}

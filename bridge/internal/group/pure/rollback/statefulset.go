@@ -1,0 +1,61 @@
+package rollback
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+)
+
+// This file finds the pods that keep a StatefulSet from rolling back.
+
+// BlockingPods returns the pods that keep a restored StatefulSet from rolling back. The controller waits for a pod to
+// become ready before it replaces the pod, so a broken pod of the rollout's revision must be deleted. See "Forced
+// rollback" in the Kubernetes documentation of StatefulSets.
+func (c Change) BlockingPods(set plan.Object, pods []plan.Object) []Dependent {
+	spec, status := set.NestedObject("spec"), set.NestedObject("status")
+	if spec.NestedObject("updateStrategy").StringField("type") == "OnDelete" ||
+		status.IntField("observedGeneration") < set.NestedObject("metadata").IntField("generation") ||
+		!equal(spec["template"], c.before.NestedObject("spec")["template"]) {
+		return nil
+	}
+	return c.findBrokenPods(set, pods, status.StringField("updateRevision"))
+}
+
+// PredictBlockingPods returns the pods that would block a StatefulSet that is not restored yet.
+func (c Change) PredictBlockingPods(set plan.Object, pods []plan.Object) []Dependent {
+	if c.before.NestedObject("spec", "updateStrategy").StringField("type") == "OnDelete" {
+		return nil
+	}
+	return c.findBrokenPods(withField(set, c.before["spec"], "spec"), pods, "")
+}
+
+func (c Change) findBrokenPods(set plan.Object, pods []plan.Object, restoredRevision string) (broken []Dependent) {
+	previous := c.before.NestedObject("status")
+	goodRevisions := []string{"", restoredRevision, previous.StringField("currentRevision"),
+		previous.StringField("updateRevision")}
+	partition := set.NestedObject("spec", "updateStrategy", "rollingUpdate").IntField("partition")
+	for _, pod := range pods {
+		ordinal, err := strconv.ParseInt(strings.TrimPrefix(pod.Ref().Name, c.Ref.Name+"-"), 10, 64)
+		if err == nil && ordinal >= partition && isOwnedBy(pod, set) && !isTerminating(pod) &&
+			!hasCondition(pod, "Ready") && !slices.Contains(goodRevisions, pod.Labels()["controller-revision-hash"]) {
+			broken = append(broken, Dependent{Identity: IdentityOf(pod), Objection: c.findPodObjection(pod)})
+		}
+	}
+	return broken
+}
+
+// findPodObjection returns why a blocking pod must not be deleted, or "". If all pods had the same revision before the
+// rollout, the pod's other revision shows that it is new.
+func (c Change) findPodObjection(pod plan.Object) string {
+	switch previous := c.before.NestedObject("status"); {
+	case previous.IntField("updatedReplicas") != previous.IntField("replicas") && c.period.startsAfter(pod):
+		return "it existed before the rollout"
+	case hasUnknownFinalizers(pod):
+		return reasonFinalizers
+	case hasEphemeralClaims(pod):
+		return reasonClaims
+	}
+	return ""
+}
