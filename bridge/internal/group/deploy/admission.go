@@ -15,17 +15,17 @@ import (
 // This file decides whether a rollout may have any effect. Nothing in it changes a member or the journal.
 
 // admitRollout returns why the rollout must not start, or the zero Problem.
-func (e *execution) admitRollout(ctx context.Context, members []rollout.Member) (rollout.Problem, error) {
-	if problem := e.Guard.StopReason(ctx, e.Spec.Name, members, true); problem.ReasonCode != "" {
+func (c *coordinator) admitRollout(ctx context.Context, members []rollout.Member) (rollout.Problem, error) {
+	if problem := c.Guard.StopReason(ctx, c.Spec.Name, members, true); problem.ReasonCode != "" {
 		return problem, nil
 	}
-	return sequencer{e}.checkEarlierStages(ctx)
+	return c.sequencer.checkEarlierStages(ctx)
 }
 
 // admitMember checks whether the rollout may change a member now. It runs before the dry run, and again just before
 // the change. A member that has left the group is skipped.
-func (e *execution) admitMember(ctx context.Context, account string) rollout.Result {
-	problem := e.Guard.CheckMember(ctx, e.Spec.Name, account, e.Plans[account].Plan)
+func (c *coordinator) admitMember(ctx context.Context, account string) rollout.Result {
+	problem := c.Guard.CheckMember(ctx, c.Spec.Name, account, c.Plans[account].Plan)
 	r := rollout.Result{Problem: problem, NothingChanged: true}
 	switch r.ReasonCode {
 	case "":
@@ -70,7 +70,7 @@ func (c *coordinator) predictSync(ctx context.Context) (res executionResult, err
 		return res, err
 	}
 	if admitted {
-		older, err := sequencer{c.execution}.findOlderRollouts(ctx, m.State().ParticipantNames(), c.claimedObjects())
+		older, err := c.sequencer.findOlderRollouts(ctx, m.State().ParticipantNames(), c.tracker.claimedObjects())
 		if err != nil {
 			return res, err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -23,7 +24,13 @@ import (
 
 // applier runs one Apply action.
 type applier struct {
-	*execution
+	*planset.Set
+	tracker     *tracker
+	pool        *member.Pool
+	lease       *journal.Lease
+	rolloutID   string
+	recorder    *capture.Recorder
+	admitMember func(ctx context.Context, account string) rollout.Result
 
 	// client is already admitted on the member.
 	client member.Client
@@ -34,8 +41,8 @@ type applier struct {
 // applyToMember runs the plan of one member. It calls mayChange just before the first change, and changes nothing if
 // mayChange returns false.
 func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange func() bool) rollout.Result {
-	account, p, detail := a.Member, ap.Plans[a.Member], ap.memberDetail(a.Member)
-	defer ap.setMemberDetail(account, detail)
+	account, p, detail := a.Member, ap.Plans[a.Member], ap.tracker.memberDetail(a.Member)
+	defer ap.tracker.setMemberDetail(account, detail)
 	if r := ap.admitMember(ctx, account); r.Code != rollout.Success {
 		return r
 	}
@@ -46,14 +53,13 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 		return r
 	}
 	hasLedger := a.Resumed && ap.waitForOriginalAgent(ap.waitCtx, account, detail)
-	recorder := ap.newStateRecorder(ap.client, account, a.Resumed)
-	if r := ap.checkForConcurrentChanges(ap.waitCtx, a, detail, recorder.Before); ap.waitCtx.Err() != nil {
+	if r := ap.checkForConcurrentChanges(ap.waitCtx, a, detail, ap.recorder.Before); ap.waitCtx.Err() != nil {
 		return rollout.Result{Code: rollout.Deferred}
 	} else if r.Code != rollout.Success {
 		r.NothingChanged = true
 		return r
 	}
-	if r := recorder.StorePreviousState(ctx, detail, mayChange); r.Code != rollout.Success {
+	if r := ap.recorder.StorePreviousState(ctx, detail, mayChange); r.Code != rollout.Success {
 		return r
 	}
 	if !mayChange() {
@@ -62,7 +68,7 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 	if r := ap.admitMember(ctx, account); r.Code != rollout.Success { // The reads may have waited for the agent.
 		return r
 	}
-	defer recorder.StoreOutcomes(ctx, detail)
+	defer ap.recorder.StoreOutcomes(ctx, detail)
 	detail.PlanDigest = p.Digest
 	results := &journal.Outputs{Member: account}
 	for next := 0; next < len(p.Steps); {
@@ -74,7 +80,7 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 		}
 		first, nothingChanged := rollout.Result{Code: rollout.Success}, next == 0
 		for _, result := range batch { // Record all results, because the steps after a failed one may have run.
-			r := ap.recordStep(ctx, next, result, detail, recorder, results)
+			r := ap.recordStep(ctx, next, result, detail, results)
 			next++
 			nothingChanged = nothingChanged && r.NothingChanged
 			if first.Code == rollout.Success {
@@ -86,10 +92,10 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 			return first
 		}
 	}
-	ap.mu.Lock()
-	defer ap.mu.Unlock()
-	if ap.outputs == nil {
-		ap.outputs = results
+	ap.tracker.mu.Lock()
+	defer ap.tracker.mu.Unlock()
+	if ap.tracker.outputs == nil {
+		ap.tracker.outputs = results
 	}
 	return rollout.Result{Code: rollout.Success, NothingChanged: len(p.Steps) == 0 && !p.IsEmpty()}
 }
@@ -112,29 +118,29 @@ func (ap applier) runSteps(ctx context.Context, account string, indexes []int) [
 
 // recordStep records the result of step i.
 func (ap applier) recordStep(ctx context.Context, i int, result member.Result, detail *journal.MemberDetail,
-	recorder *capture.Recorder, outputs *journal.Outputs) rollout.Result {
-	account, step := recorder.Member, recorder.Steps[i]
+	outputs *journal.Outputs) rollout.Result {
+	account, step := ap.recorder.Member, ap.recorder.Steps[i]
 	if step.IsTrafficPatch && result.IsNotFound() { // The pod has terminated since it was listed.
 		result = member.Success(account)
 	}
 	if !result.OK() {
-		ap.recordDisconnected(result)
-		r := ap.stepFailure(account, step, result.ToProblem(step.Op, step.MayTouchSecret))
+		ap.tracker.recordDisconnected(result)
+		r := ap.tracker.stepFailure(account, step, result.ToProblem(step.Op, step.MayTouchSecret))
 		r.NothingChanged = result.ChangedNothing(step)
 		if result.Outcome.GetState() == linkv1.Outcome_STATE_UNKNOWN {
 			detail.AddUnconfirmed(step.Ref.Key())
 		}
-		recorder.RecordFailure(i, r.NothingChanged)
+		ap.recorder.RecordFailure(i, r.NothingChanged)
 		return r
 	}
 	after, failed := ap.recordFingerprint(ctx, step, detail, result)
 	if !failed.OK() {
-		recorder.RecordFailure(i, false)
+		ap.recorder.RecordFailure(i, false)
 		problem := failed.ToProblem(nil, step.MayTouchSecret)
-		return ap.stepFailure(account, step, rollout.Problemf(problem.ReasonCode,
+		return ap.tracker.stepFailure(account, step, rollout.Problemf(problem.ReasonCode,
 			"the change was applied, but the result cannot be read: %s", problem.Reason))
 	}
-	recorder.RecordSuccess(ctx, step, result, after)
+	ap.recorder.RecordSuccess(ctx, step, result, after)
 	outputs.Add(step, result)
 	return rollout.Result{Code: rollout.Success}
 }
@@ -144,23 +150,23 @@ func (ap applier) recordStep(ctx context.Context, i int, result member.Result, d
 // must not overwrite that newer change. It adds the objects that it reads to reads.
 func (ap applier) checkForConcurrentChanges(ctx context.Context, a rollout.Apply, detail *journal.MemberDetail,
 	reads map[string]capture.ObjectRead) rollout.Result {
-	ap.mu.Lock()
-	overlapped := ap.detail.ConflictingMembers[a.Member]
-	ap.mu.Unlock()
+	ap.tracker.mu.Lock()
+	overlapped := ap.tracker.detail.ConflictingMembers[a.Member]
+	ap.tracker.mu.Unlock()
 	steps := slices.DeleteFunc(slices.Clone(ap.Plans[a.Member].Steps), func(step plan.Step) bool {
 		return detail.Objects[step.Ref.Key()].FingerprintBefore == nil || step.Op.GetDelete() != nil
 	})
 	objectOf := member.RunTogether(ctx, ap.client, a.Member, steps,
 		func(c member.Client, step plan.Step) (member.ObjectResult, bool) {
-			live, res := c.InVersionOf(step.Manifest).GetObjectWithRetry(ctx, ap.Pool.ReconnectDeadline(), a.Member,
+			live, res := c.InVersionOf(step.Manifest).GetObjectWithRetry(ctx, ap.pool.ReconnectDeadline(), a.Member,
 				detail.Objects[step.Ref.Key()].Ref)
 			return member.ObjectResult{Live: live, Result: res}, res.OK()
 		})
 	for i, step := range steps {
 		t, live, res := detail.Objects[step.Ref.Key()], objectOf(i).Live, objectOf(i).Result
 		if !res.OK() {
-			ap.recordDisconnected(res)
-			return ap.stepFailure(a.Member, step, res.ToProblem(nil, step.MayTouchSecret))
+			ap.tracker.recordDisconnected(res)
+			return ap.tracker.stepFailure(a.Member, step, res.ToProblem(nil, step.MayTouchSecret))
 		}
 		reads[step.Ref.Key()] = capture.ObjectRead{Object: live, Content: res.Output}
 		current := res.Decoder.Fingerprint(live)
@@ -206,7 +212,7 @@ func (ap applier) runStep(ctx context.Context, account string, i int, attempt st
 func (ap applier) runOp(ctx context.Context, account string, op *linkv1.Operation, attempt string) member.Result {
 	ctx, cancel := context.WithTimeout(ctx, member.StepTimeout)
 	defer cancel()
-	sum := sha256.Sum256([]byte(ap.id + "/" + attempt + "/" + account))
+	sum := sha256.Sum256([]byte(ap.rolloutID + "/" + attempt + "/" + account))
 	for {
 		if ap.lease.IsLost() {
 			return member.Result{Member: account, Err: journal.ErrTakenOver}
@@ -229,7 +235,7 @@ func (ap applier) recordFingerprint(ctx context.Context, step plan.Step, detail 
 	}
 	live, err := result.DecodeObject()
 	if err != nil { // The output has no object, because only apply, create and replace print one.
-		if live, result = ap.client.GetObjectWithRetry(ctx, ap.Pool.ReconnectDeadline(), result.Member,
+		if live, result = ap.client.GetObjectWithRetry(ctx, ap.pool.ReconnectDeadline(), result.Member,
 			step.Ref); !result.OK() {
 			return capture.ObjectRead{}, result
 		}

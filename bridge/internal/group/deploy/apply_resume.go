@@ -29,7 +29,7 @@ func (ap applier) waitForOriginalAgent(ctx context.Context, account string, deta
 	if len(detail.AgentProcessIDs) != 1 { // With several replicas, it is unknown which replica received the step.
 		return false
 	}
-	for deadline := ap.Pool.ReconnectDeadline(); !slices.Equal(ap.Pool.AgentProcessIDs(account),
+	for deadline := ap.pool.ReconnectDeadline(); !slices.Equal(ap.pool.AgentProcessIDs(account),
 		detail.AgentProcessIDs); {
 		if time.Now().After(deadline) || backoff.Sleep(ctx, rollout.TickInterval) != nil {
 			return false
@@ -66,7 +66,7 @@ func (ap applier) resumeStep(ctx context.Context, account string, i int, detail 
 	if step.IsIdempotent() && step.Manifest == nil {
 		return repeat()
 	}
-	live, a := ap.client.InVersionOf(step.Manifest).GetObjectWithRetry(ctx, ap.Pool.ReconnectDeadline(),
+	live, a := ap.client.InVersionOf(step.Manifest).GetObjectWithRetry(ctx, ap.pool.ReconnectDeadline(),
 		account, step.Ref)
 	before, current := detail.Objects[step.Ref.Key()].FingerprintBefore, live.Fingerprint()
 	switch {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -18,37 +19,50 @@ import (
 
 // This file selects the members of a new rollout, or loads an existing rollout from the journal.
 
-// coordinator takes one rollout through its phases.
+// coordinator takes one rollout through its phases. Resuming a rollout creates a new coordinator, which takes over the
+// lease.
 type coordinator struct {
-	*execution
-
-	deployer  *Deployer
+	*rolloutRequest
+	*Deployer
+	lease     *journal.Lease
+	tracker   *tracker
 	client    member.Client
+	sequencer sequencer
 	preflight *preflight
 	saver     *saver
 	verifier  *verifier
+
 	// saveFailed is true if the last write to the journal failed. Only the goroutine of runStateMachine uses it.
 	saveFailed bool
 }
 
 func (d *Deployer) newCoordinator(ctx context.Context, r rolloutRequest) *coordinator {
-	caller, client := call.CallerOf(ctx), d.Pool.Client(r.Spec.Name).WithSharedDecoder()
-	e := &execution{
-		rolloutRequest: r, Options: &d.Options, failedObjectByMember: map[string]string{},
+	caller := call.CallerOf(ctx)
+	c := &coordinator{rolloutRequest: &r, Deployer: d, client: d.Pool.Client(r.Spec.Name).WithSharedDecoder(),
 		lease: d.Journal.NewLease(store.Rollout{
 			ID: r.id, Group: r.Spec.Name, Verb: r.verb, Target: r.target, User: caller.Actor(),
 			ExecutionHeader: caller.Execution, PipelineExecutionID: journal.PipelineID(caller.Execution),
 			TaskID: r.taskID,
-		}),
-		detail: journal.Detail{
-			ClaimedObjects: map[string]string{}, DeletedObjects: map[string]bool{},
-			Members: map[string]*journal.MemberDetail{},
-			Values:  r.Values, AutoRollback: r.Spec.AutoRollback, Caller: caller,
-		},
-	}
-	return &coordinator{execution: e, deployer: d, client: client, saver: &saver{execution: e, load: &d.load},
-		preflight: &preflight{execution: e, client: client, agentDeadline: d.Pool.AgentDeadline(r.Spec),
-			revisions: newRevisionFinder(e)}, verifier: newVerifier(e)}
+		})}
+	c.resetPhases(caller)
+	return c
+}
+
+// resetPhases discards what the phases have found out, and gives each phase the dependencies that it needs.
+func (c *coordinator) resetPhases(caller call.Caller) {
+	t := &tracker{plans: c.Plans, failedObjectByMember: map[string]string{}, detail: journal.Detail{
+		ClaimedObjects: map[string]string{}, DeletedObjects: map[string]bool{},
+		Members: map[string]*journal.MemberDetail{},
+		Values:  c.Values, AutoRollback: c.Spec.AutoRollback, Caller: caller,
+	}}
+	c.tracker, c.verifier = t, newVerifier(c.rolloutRequest, c.Pool.Client(c.Spec.Name), c.Log)
+	c.sequencer = sequencer{rolloutRequest: c.rolloutRequest, tracker: t, journal: c.Journal, row: &c.lease.Row}
+	c.preflight = &preflight{Set: c.Set, tracker: t, client: c.client, agentDeadline: c.Pool.AgentDeadline(c.Spec),
+		previous: c.Journal.Previous, newStateRecorder: c.newStateRecorder,
+		revisions: newRevisionFinder(c.rolloutRequest, t, c.HealthPolicy)}
+	c.saver = &saver{rolloutRequest: c.rolloutRequest, tracker: t, sequencer: c.sequencer, diff: &c.preflight.diff,
+		journal: c.Journal, lease: c.lease, desiredState: c.DesiredState, guard: c.Guard, load: &c.load,
+		agentProcessIDs: c.Pool.AgentProcessIDs, inJournal: c.saver != nil && c.saver.inJournal}
 }
 
 // run resumes an existing rollout, or starts a new one if existing is nil.
@@ -64,8 +78,7 @@ func (c *coordinator) run(ctx context.Context, existing *journal.Record) (execut
 func (c *coordinator) start(ctx context.Context) (executionResult, error) {
 	// A step that depends on the object's history must wait for older rollouts before it reads that history. Any other
 	// rollout stops them with its first journal write.
-	order := sequencer{c.execution}
-	older, err := order.findHistoryWriters(ctx)
+	older, err := c.sequencer.findHistoryWriters(ctx)
 	if err != nil {
 		return executionResult{}, err
 	}
@@ -78,13 +91,11 @@ func (c *coordinator) start(ctx context.Context) (executionResult, error) {
 	case err != nil:
 		return executionResult{}, err
 	case mustStopOlder:
-		if err := order.stopHistoryWriters(ctx); err != nil || c.ReplanEachWave {
+		if err := c.sequencer.stopHistoryWriters(ctx); err != nil || c.ReplanEachWave {
 			return executionResult{replanRequest: &rollout.Replan{Wave: 1, Members: c.Members}}, err
 		}
 		// Discard the preflight, because the older rollouts may have changed more members since.
-		fresh := c.deployer.newCoordinator(ctx, c.rolloutRequest)
-		fresh.lease, fresh.saver.inJournal = c.lease, c.saver.inJournal
-		*c = *fresh
+		c.resetPhases(call.CallerOf(ctx))
 		return c.start(ctx)
 	case m == nil:
 		return executionResult{state: rollout.State{Outcome: rollout.Complete}, warnings: notes}, nil
@@ -98,8 +109,8 @@ func (c *coordinator) start(ctx context.Context) (executionResult, error) {
 // prepareMachine returns the machine of a new rollout, and informational messages for the caller. The machine has the
 // result of every admission check except the dry run. It is nil if the rollout has nothing to do.
 func (c *coordinator) prepareMachine(ctx context.Context) (m *rollout.Machine, notes []string, err error) {
-	history := &historyLookup{execution: c.execution, candidates: c.Members}
-	if err := history.loadHistory(ctx); err != nil {
+	history := &historyLookup{rolloutRequest: c.rolloutRequest, tracker: c.tracker, candidates: c.Members}
+	if err := history.loadHistory(ctx, c.Journal); err != nil {
 		return nil, nil, err
 	}
 	c.preflight.earlierAttempts = history.earlierAttempts
@@ -115,7 +126,7 @@ func (c *coordinator) prepareMachine(ctx context.Context) (m *rollout.Machine, n
 	// Record the objects that the rollout changes (its claims) now, so that the journal lists them even if the rollout
 	// is rejected before its dry run.
 	for _, account := range members {
-		c.recordClaims(account.Name, c.memberDetail(account.Name))
+		c.tracker.recordClaims(account.Name, c.tracker.memberDetail(account.Name))
 	}
 	if m = c.newMachine(ctx, members); problem.ReasonCode != "" {
 		m.Reject(problem)
@@ -215,13 +226,13 @@ func (c *coordinator) resume(ctx context.Context, r *journal.Record) (executionR
 	c.verifier.resume(ctx, r.State)
 	if !r.IsUnfinished() {
 		defer c.verifier.awaitCleanup()()
-		c.detail.AutoRollback = r.Detail.AutoRollback
+		c.tracker.detail.AutoRollback = r.Detail.AutoRollback
 		return c.rollBackIfStopped(ctx, executionResult{state: r.State, errorMessage: r.Summary.Error,
 			warnings: r.Summary.Warnings, outputs: outputs, isRecorded: true})
 	}
 	c.lease.Row, c.saver.excludedMembers, c.saver.inJournal = r.Row, r.Summary.ExcludedMembers, true
-	c.outputs, c.saver.outputsSaved = outputs, outputs != nil
-	c.diff.report = r.Summary.Diff
+	c.tracker.outputs, c.saver.outputsSaved = outputs, outputs != nil
+	c.preflight.diff.report = r.Summary.Diff
 	if c.onRecorded != nil {
 		c.onRecorded()
 	}
@@ -229,12 +240,13 @@ func (c *coordinator) resume(ctx context.Context, r *journal.Record) (executionR
 	if len(r.State.Members) == 0 {
 		return c.start(ctx)
 	}
-	claims, deleted, members := c.detail.ClaimedObjects, c.detail.DeletedObjects, c.detail.Members
+	detail := &c.tracker.detail
+	claims, deleted, members := detail.ClaimedObjects, detail.DeletedObjects, detail.Members
 	maps.Copy(claims, r.Detail.ClaimedObjects)
 	maps.Copy(deleted, r.Detail.DeletedObjects)
 	maps.Copy(members, r.Detail.Members)
-	c.detail = r.Detail
-	c.detail.ClaimedObjects, c.detail.DeletedObjects, c.detail.Members = claims, deleted, members
+	*detail = r.Detail
+	detail.ClaimedObjects, detail.DeletedObjects, detail.Members = claims, deleted, members
 	if c.plannedWave == 0 {
 		c.Log.Warn("resuming a rollout that was interrupted", "group", c.Spec.Name, "rollout", c.id,
 			"change", r.Row.Verb+" "+r.Row.Target, "wavesStarted", r.State.StartedWaveCount)
@@ -247,7 +259,7 @@ func (c *coordinator) machineConfig(ctx context.Context) rollout.Config {
 		MaxFailures:   max(0, c.Spec.MaximumFailures-c.earlierStages.FailedMemberCount),
 		MaxConcurrent: member.MaxConcurrent, HealthTimeout: c.Spec.Settle,
 		LastWaveHealthTimeout: max(c.Spec.Settle, c.Spec.LastWaveSettle), ReplanEachWave: c.ReplanEachWave,
-		PlannedWave: c.plannedWave, AutoRollback: c.rollsBackAutomatically(),
+		PlannedWave: c.plannedWave, AutoRollback: c.tracker.rollsBackAutomatically(),
 	}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 		cfg.Deadline = deadline.Add(-deadlineMargin)
@@ -260,4 +272,11 @@ func (c *coordinator) machineConfig(ctx context.Context) rollout.Config {
 		cfg.LastWaveHealthTimeout = max(cfg.LastWaveHealthTimeout, cfg.HealthTimeout)
 	}
 	return cfg
+}
+
+func (c *coordinator) newStateRecorder(client member.Client, account string, isResumed bool) *capture.Recorder {
+	return capture.NewRecorder(capture.Options{Client: client, States: c.Journal.Previous, Lease: c.lease, Log: c.Log,
+		Member: account, Steps: c.Plans[account].Steps, IsRequired: c.tracker.rollsBackAutomatically(),
+		IsResumed: isResumed, OnReadFailure: c.tracker.recordDisconnected, AgentDeadline: c.Pool.ReconnectDeadline,
+		Earlier: c.interruptedSyncs[account]})
 }

@@ -66,8 +66,8 @@ func (c *coordinator) runStateMachine(ctx context.Context, m *rollout.Machine) (
 	probeStart := make(chan struct{})
 	d.probeStart, d.startProbes = probeStart, sync.OnceFunc(func() { close(probeStart) })
 	d.progress = job.Progress{Group: c.Spec.Name, Send: c.onProgress}
-	c.deployer.load.addRollouts(1)
-	defer c.deployer.load.addRollouts(-1)
+	c.load.addRollouts(1)
+	defer c.load.addRollouts(-1)
 	defer d.actionGoroutines.Wait()
 	defer cancel()
 	ticker := time.NewTicker(rollout.TickInterval)
@@ -86,7 +86,7 @@ func (c *coordinator) runStateMachine(ctx context.Context, m *rollout.Machine) (
 		case hasDeadline && time.Until(deadline) < deadlineMargin:
 			m.StopAtDeadline()
 		}
-		m.SetMaxConcurrent(c.deployer.load.maxMembersPerRollout())
+		m.SetMaxConcurrent(c.load.maxMembersPerRollout())
 		for _, action := range m.Next(time.Now()) {
 			switch a := action.(type) {
 			case rollout.Finish:
@@ -138,14 +138,14 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 			r := checker.WaitUntilHealthy(d.workCtx, a, func(problem rollout.Problem) {
 				d.sendEvent(func() { m.RecordHealthProgress(a.Member, problem) })
 			})
-			d.setMemberDetail(a.Member, checker.Detail)
+			d.tracker.setMemberDetail(a.Member, checker.Detail)
 			d.sendEvent(func() { m.RecordHealthResult(time.Now(), a.Member, r) })
 		})
 	case rollout.SoakCheck:
 		d.actionGoroutines.Go(func() {
 			checker := d.newChecker(a.Member)
 			r := checker.Soak(d.workCtx, a)
-			d.setMemberDetail(a.Member, checker.Detail)
+			d.tracker.setMemberDetail(a.Member, checker.Detail)
 			d.sendEvent(func() { m.RecordSoakResult(time.Now(), a.Member, r) })
 		})
 	case rollout.Verify:
@@ -158,7 +158,7 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 		if a.State.Stopping && a.State.ReasonCode != reasoncode.Superseded {
 			d.startProbes()
 		}
-		d.foldDiff(a.State)
+		d.preflight.diff.fold(a.State)
 		d.writesInFlight++
 		d.actionGoroutines.Go(func() {
 			signals, err := d.saver.save(d.workCtx, a)
@@ -195,21 +195,23 @@ func (d *actionDriver) apply(ctx context.Context, a rollout.Apply) rollout.Resul
 	}
 	defer release()
 	// The reads before and after a change repeat the read of the dry run, which the history already has.
-	return applier{execution: d.execution, client: client.WithRepeatedReads(), waitCtx: d.applyWaitCtx}.
+	client = client.WithRepeatedReads()
+	return applier{Set: d.Set, tracker: d.tracker, pool: d.Pool, lease: d.lease, rolloutID: d.id, client: client,
+		recorder: d.newStateRecorder(client, a.Member, a.Resumed), admitMember: d.admitMember, waitCtx: d.applyWaitCtx}.
 		applyToMember(ctx, a, d.mayChange)
 }
 
 func (d *actionDriver) newChecker(account string) *check.Checker {
 	return &check.Checker{Client: d.client, MemberName: account, Policy: d.HealthPolicy, Plan: d.Plans[account],
-		Detail: d.memberDetail(account), IsNewRevision: d.isNewRevision, OnEarlyFailure: d.Checker.CountRolloutFailure,
-		OnSoakFailure: d.deployer.soakFailures.Inc}
+		Detail: d.tracker.memberDetail(account), IsNewRevision: d.tracker.isNewRevision,
+		OnEarlyFailure: d.Checker.CountRolloutFailure, OnSoakFailure: d.soakFailures.Inc}
 }
 
 // goMemberAction starts a dry run or an apply, and counts it toward the load of the bridge while it runs.
 func (d *actionDriver) goMemberAction(action func()) {
-	d.deployer.load.activeMembers.Add(1)
+	d.load.activeMembers.Add(1)
 	d.actionGoroutines.Go(func() {
-		defer d.deployer.load.activeMembers.Add(-1)
+		defer d.load.activeMembers.Add(-1)
 		action()
 	})
 }

@@ -21,7 +21,7 @@ import (
 
 // This file reports the result of a rollout in metrics, in the log and to the plugin.
 
-// executionResult is the result of an execution: either the final state of the rollout or a request for new plans.
+// executionResult is the result of a coordinator: either the final state of the rollout or a request for new plans.
 type executionResult struct {
 	// replanRequest is set if the plugin must compute new plans before the rollout can continue.
 	replanRequest *rollout.Replan
@@ -49,9 +49,9 @@ func (c *coordinator) finish(ctx context.Context, state rollout.State) execution
 		"failed", state.CountMembers(rollout.Failed), "skipped", state.CountMembers(rollout.Skipped),
 		"notStarted", state.CountMembers(rollout.Pending), "reasonCode", state.OutcomeCode(), "reason", stored,
 		"duration", time.Since(c.requestedAt))
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r := executionResult{state: state, outputs: c.outputs, isRecorded: c.saver.inJournal}
+	c.tracker.mu.Lock()
+	defer c.tracker.mu.Unlock()
+	r := executionResult{state: state, outputs: c.tracker.outputs, isRecorded: c.saver.inJournal}
 	r.errorMessage, r.warnings = journal.ResultMessages(c.Spec.Name, state, !c.isSync)
 	return r
 }
@@ -130,8 +130,8 @@ func resultFrame(r *clouddriverv1.RolloutResponse_Result) *clouddriverv1.Rollout
 // rollBackIfStopped runs or awaits the automatic rollback of a rollout that has ended, and adds the result to the
 // rollout's error. It returns an error only if the caller has disconnected and will resume the rollout.
 func (c *coordinator) rollBackIfStopped(ctx context.Context, res executionResult) (executionResult, error) {
-	if res.state.Outcome != rollout.Stopped || !c.rollsBackAutomatically() || c.isSync && res.state.WasInterrupted() ||
-		!slices.ContainsFunc(res.state.Members, func(m rollout.Member) bool { return m.Changed }) {
+	if res.state.Outcome != rollout.Stopped || !c.tracker.rollsBackAutomatically() ||
+		c.isSync && res.state.WasInterrupted() || len(res.state.ChangedNames()) == 0 {
 		return res, nil
 	}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {

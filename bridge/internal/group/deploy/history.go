@@ -15,7 +15,8 @@ import (
 
 // historyLookup finds what the earlier rollouts of an object mean for a new rollout.
 type historyLookup struct {
-	*execution
+	*rolloutRequest
+	tracker *tracker
 
 	earlierAttempts map[string]earlierAttempt
 	// candidates are the members that may take part.
@@ -28,36 +29,36 @@ type historyLookup struct {
 }
 
 // nonIdempotentStep returns the plan's step, and true if the plan consists of a single JSON patch, restart or undo.
-func (e *execution) nonIdempotentStep() (plan.Step, bool) {
-	for _, name := range e.Members {
-		if p := e.Plans[name]; !p.PlanningFailed() && len(p.Steps) > 0 {
+func (r *rolloutRequest) nonIdempotentStep() (plan.Step, bool) {
+	for _, name := range r.Members {
+		if p := r.Plans[name]; !p.PlanningFailed() && len(p.Steps) > 0 {
 			step := p.Steps[0]
 			changesObject := step.Manifest == nil && step.Op.GetDelete() == nil
-			return step, len(p.Steps) == 1 && changesObject && !step.IsIdempotent() && !e.isSync
+			return step, len(p.Steps) == 1 && changesObject && !step.IsIdempotent() && !r.isSync
 		}
 	}
 	return plan.Step{}, false
 }
 
 // loadHistory looks up the earlier rollouts of the object that a non-idempotent step changes.
-func (h *historyLookup) loadHistory(ctx context.Context) error {
+func (h *historyLookup) loadHistory(ctx context.Context, j *journal.Journal) error {
 	step, found := h.nonIdempotentStep()
 	if !found {
 		return nil
 	}
-	history, err := h.Journal.ObjectHistory(ctx, h.Spec.Name, h.Members, step.Ref)
+	history, err := j.ObjectHistory(ctx, h.Spec.Name, h.Members, step.Ref)
 	if err != nil {
 		return err
 	}
 	switch latest := h.findEarlierAttempts(history, step); {
 	case latest != nil && latest.Detail.IsPartialUndo:
-		h.detail.IsPartialUndo = true
+		h.tracker.detail.IsPartialUndo = true
 		h.candidates = slices.DeleteFunc(slices.Clone(h.Members), func(name string) bool {
 			return latest.Detail.Members[name] == nil
 		})
 	case latest == nil && step.Op.GetRolloutUndo() != nil:
 		h.undoableChanges = journal.UndoableChanges(history, h.Members, step.Ref)
-		h.detail.IsPartialUndo = h.undoableChanges != nil
+		h.tracker.detail.IsPartialUndo = h.undoableChanges != nil
 	}
 	return nil
 }

@@ -23,15 +23,20 @@ import (
 // older rollout and waits. If the older rollout detects it, the older rollout stops before it changes anything.
 
 // sequencer orders a rollout relative to other rollouts and rollbacks.
-type sequencer struct{ *execution }
+type sequencer struct {
+	*rolloutRequest
+	tracker *tracker
+	journal *journal.Journal
+	row     *store.Rollout
+}
 
 // checkConcurrentRollouts looks for conflicts between this rollout, which must be in the journal, and other rollouts.
 // It returns either the reason why this rollout must stop, or the ID of an older rollout to wait for.
 func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.State) (stop rollout.Problem,
 	blockedBy string, err error) {
 	members := state.ParticipantNames()
-	claims := s.claimedObjects()
-	rows, err := s.Journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), time.Since(s.requestedAt))
+	claims := s.tracker.claimedObjects()
+	rows, err := s.journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), time.Since(s.requestedAt))
 	ownIndex := slices.IndexFunc(rows, func(row store.Rollout) bool { return row.ID == s.id })
 	if err != nil || ownIndex < 0 { // A rollout that changes no named object is not in rows, and cannot conflict.
 		return stop, "", err
@@ -42,7 +47,7 @@ func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.St
 			continue
 		}
 		changed, conflicts := s.findConflict(ctx, row, members, claims)
-		s.recordConflictingMembers(changed)
+		s.tracker.recordConflictingMembers(changed)
 		newer := cmp.Or(cmp.Compare(row.StartedAt, rows[ownIndex].StartedAt), cmp.Compare(row.ID, s.id)) > 0
 		switch {
 		case !conflicts:
@@ -76,7 +81,7 @@ func (s sequencer) findConflict(ctx context.Context, row store.Rollout, members 
 	if row.Verb == store.RollbackVerb && journal.IsRoutineVerb(s.verb) { // They write different fields.
 		return nil, false
 	}
-	other, err := s.Journal.DecodeRecord(ctx, row)
+	other, err := s.journal.DecodeRecord(ctx, row)
 	if err != nil {
 		return members, true
 	}
@@ -91,17 +96,6 @@ func (s sequencer) findConflict(ctx context.Context, row store.Rollout, members 
 		}
 	}
 	return changed, conflicts
-}
-
-func (s sequencer) recordConflictingMembers(members []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.detail.ConflictingMembers == nil {
-		s.detail.ConflictingMembers = map[string]bool{}
-	}
-	for _, member := range members {
-		s.detail.ConflictingMembers[member] = true
-	}
 }
 
 // mayChangeMembers reports whether a rollout may still change members. An old heartbeat proves the opposite only
@@ -119,7 +113,7 @@ func (s sequencer) requestStops(ctx context.Context, older []store.Rollout) erro
 		if row.StopReason != "" {
 			continue
 		}
-		if err := s.Journal.StopRollout(ctx, row.ID, reasoncode.Superseded, supersededReason(s.lease.Row)); err != nil {
+		if err := s.journal.StopRollout(ctx, row.ID, reasoncode.Superseded, supersededReason(*s.row)); err != nil {
 			return err
 		}
 	}
@@ -140,7 +134,7 @@ func (s sequencer) findOlderRollouts(ctx context.Context, members []string,
 	claims map[string]string) ([]store.Rollout, error) {
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
-	rows, err := s.Journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), 0)
+	rows, err := s.journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), 0)
 	return slices.DeleteFunc(rows, func(row store.Rollout) bool {
 		_, conflicts := s.findConflict(ctx, row, members, claims)
 		return !conflicts || row.ID == s.id || row.Age < time.Since(s.requestedAt) || !mayChangeMembers(row)
@@ -172,13 +166,13 @@ func (s sequencer) stopHistoryWriters(ctx context.Context) error {
 // checkEarlierStages returns why this rollout must stop if a successful earlier stage of its pipeline has a rollback.
 // The result is final only once the rollout is in the journal, where a rollback finds it.
 func (s sequencer) checkEarlierStages(ctx context.Context) (stop rollout.Problem, err error) {
-	pipeline, header := s.lease.Row.PipelineExecutionID, store.TruncateExecutionHeader(s.lease.Row.ExecutionHeader)
+	pipeline, header := s.row.PipelineExecutionID, store.TruncateExecutionHeader(s.row.ExecutionHeader)
 	if pipeline == "" || s.IsUndo() {
 		return stop, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
-	rows, err := s.Journal.PipelineRollouts(ctx, s.Spec.Name, pipeline)
+	rows, err := s.journal.PipelineRollouts(ctx, s.Spec.Name, pipeline)
 	if err != nil {
 		return stop, err
 	}
@@ -198,7 +192,7 @@ func (s sequencer) checkEarlierStages(ctx context.Context) (stop rollout.Problem
 			isEarlier[row.ExecutionHeader] = row.TaskID == "" || !strings.Contains(row.ExecutionHeader, ":")
 		}
 	}
-	rollbacks, err := s.Journal.FindRollbacks(ctx, earlier)
+	rollbacks, err := s.journal.FindRollbacks(ctx, earlier)
 	for _, row := range earlier {
 		if rollbacks[row.ID].MayHaveChangedMembers() {
 			return rollout.Problemf(reasoncode.EarlierStageRolledBack,

@@ -6,8 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -17,7 +19,11 @@ import (
 
 // preflight runs the DryRun actions of a rollout.
 type preflight struct {
-	*execution
+	*planset.Set
+	tracker          *tracker
+	diff             rolloutDiff
+	previous         *journal.PreviousStates
+	newStateRecorder func(client member.Client, account string, isResumed bool) *capture.Recorder
 
 	client    member.Client
 	revisions *revisionFinder
@@ -30,13 +36,13 @@ type preflight struct {
 // dryRun validates every step of a member's plan with a server-side dry run, and records the state of the member's
 // objects and the member's diff.
 func (pf *preflight) dryRun(ctx context.Context, account string) rollout.Result {
-	detail := pf.memberDetail(account)
+	detail := pf.tracker.memberDetail(account)
 	changes := &memberDiff{client: pf.client, member: account, objects: map[string]*objectDiff{}}
 	result := pf.dryRunPlan(ctx, account, detail, changes)
 	if result.Code == rollout.Success {
 		pf.revisions.recordNewRevisions(account, changes)
 	}
-	pf.recordClaims(account, detail)
+	pf.tracker.recordClaims(account, detail)
 	if result.Code == rollout.Success {
 		result = pf.newStateRecorder(pf.client, account, false).CheckPreviousState(ctx, detail)
 	}
@@ -71,9 +77,9 @@ func (pf *preflight) dryRunPlan(ctx context.Context, account string, detail *jou
 			a = pf.ignoreSpuriousFailure(ctx, p.Plan, i, detail, a)
 		}
 		if !a.OK() {
-			return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret)))
+			return pf.stepFailure(account, step, a)
 		}
-		pf.recordDeletions(step, a.Outcome.GetEffects())
+		pf.tracker.recordDeletions(step, a.Outcome.GetEffects())
 		if t, tracked := detail.Objects[step.Ref.Key()]; tracked && expected != nil {
 			t.Ref, t.ExpectedFingerprint = expected.Ref(), new(a.Decoder.Fingerprint(expected))
 			detail.Objects[step.Ref.Key()] = t
@@ -95,10 +101,14 @@ func (pf *preflight) dryRunVerifications(ctx context.Context, account string,
 			a = pf.ignoreSpuriousFailure(ctx, &plan.Plan{Steps: p.AllSteps()}, len(p.Steps)+i, detail, a)
 		}
 		if !a.OK() {
-			return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret)))
+			return pf.stepFailure(account, step, a)
 		}
 	}
 	return rollout.Result{Code: rollout.Success}
+}
+
+func (pf *preflight) stepFailure(account string, step plan.Step, a member.Result) rollout.Result {
+	return pf.skipIfDisconnected(pf.tracker.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret)))
 }
 
 // skipIfDisconnected turns the failure of a disconnected member into a skip if the group allows that.
@@ -107,7 +117,7 @@ func (pf *preflight) skipIfDisconnected(r rollout.Result) rollout.Result {
 	case disconnected && pf.Spec.SkipAbsent:
 		r.Code = rollout.Skip
 	case disconnected:
-		pf.anyMemberDisconnected.Store(true)
+		pf.tracker.anyMemberDisconnected.Store(true)
 	}
 	return r
 }
@@ -127,10 +137,10 @@ func (pf *preflight) recordBaseline(ctx context.Context, account string, step pl
 	detail *journal.MemberDetail, baseline member.ObjectResult) (_ rollout.Result, ok bool) {
 	live, a := baseline.Live, baseline.Result
 	if !a.OK() {
-		return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret))), false
+		return pf.stepFailure(account, step, a), false
 	}
 	if diff.IsOtherVersion(live, step.Manifest) {
-		return pf.stepFailure(account, step, versionCollisionProblem(step)), false
+		return pf.tracker.stepFailure(account, step, versionCollisionProblem(step)), false
 	}
 	t := journal.TrackedObject{Ref: step.Ref, FingerprintBefore: new(a.Decoder.Fingerprint(live))}
 	if live != nil {
@@ -138,8 +148,8 @@ func (pf *preflight) recordBaseline(ctx context.Context, account string, step pl
 	}
 	detail.Objects[step.Ref.Key()] = t
 	if attempt, found := pf.earlierAttempts[account]; found {
-		if err := pf.inheritChange(ctx, account, attempt, live, detail); err != nil {
-			return pf.stepFailure(account, step, rollout.ProblemOf(err)), false
+		if err := inheritChange(ctx, pf.previous, account, step, attempt, live, detail); err != nil {
+			return pf.tracker.stepFailure(account, step, rollout.ProblemOf(err)), false
 		}
 	}
 	return rollout.Result{Code: rollout.Success}, true
@@ -199,25 +209,4 @@ func (pf *preflight) validateInDefaultNamespace(ctx context.Context, account str
 		return a
 	}
 	return member.Inconclusive(account)
-}
-
-// recordDeletions records the objects that a step deletes in the rollout's DeletedObjects and ClaimedObjects. It takes
-// the names from effects, the objects that the dry run reported as deleted. A delete by label selector names no objects
-// itself.
-func (pf *preflight) recordDeletions(step plan.Step, effects []*linkv1.Effect) {
-	if step.Op.GetDelete() == nil || step.IsRecreate {
-		return
-	}
-	pf.mu.Lock()
-	defer pf.mu.Unlock()
-	refs := []plan.Ref{step.Ref}
-	for _, effect := range effects {
-		refs = append(refs, plan.Ref{Kind: step.Ref.Kind, Namespace: effect.GetNamespace(), Name: effect.GetName()})
-	}
-	for i, ref := range refs {
-		if ref.Name != "" {
-			pf.detail.DeletedObjects[ref.Key()] = pf.detail.DeletedObjects[ref.Key()] || i > 0
-			plan.AddClaim(pf.detail.ClaimedObjects, ref.Key(), "")
-		}
-	}
 }

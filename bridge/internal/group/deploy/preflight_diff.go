@@ -34,13 +34,13 @@ func (d *rolloutDiff) collect(add func(*diff.Collector)) {
 	add(d.collector)
 }
 
-// foldDiff folds the members' diffs. It must run before each Save action, and has an effect only before the first
+// fold folds the members' diffs. It must run before each Save action, and has an effect only before the first
 // one, which follows the dry runs and precedes the first change.
-func (e *execution) foldDiff(state rollout.State) {
-	e.diff.mu.Lock()
-	collector := e.diff.collector
-	e.diff.collector = nil
-	e.diff.mu.Unlock()
+func (d *rolloutDiff) fold(state rollout.State) {
+	d.mu.Lock()
+	collector := d.collector
+	d.collector = nil
+	d.mu.Unlock()
 	if collector == nil {
 		return
 	}
@@ -49,7 +49,7 @@ func (e *execution) foldDiff(state rollout.State) {
 			collector.AddNotCompared(m.Name, reasoncode.NotStarted, "no dry run was started")
 		}
 	}
-	e.diff.report = collector.Report()
+	d.report = collector.Report()
 }
 
 // memberDiff is the diff of one member while its dry run is in progress.

@@ -45,3 +45,9 @@ type rolloutRequest struct {
 	// onStageQuery and onFinishing send the fields of the same names in RolloutResponse. Both may be nil.
 	onStageQuery, onFinishing func()
 }
+
+func (r *rolloutRequest) reportProgressLine(line string) {
+	if r.onProgress != nil {
+		r.onProgress(line)
+	}
+}

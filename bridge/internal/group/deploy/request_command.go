@@ -88,7 +88,7 @@ func (d *Deployer) RunCommand(ctx context.Context, r *groupspec.Spec, members []
 		return nil, call.NotStarted(fmt.Errorf("group %s: %w; nothing was changed", r.Name, err))
 	case err != nil:
 		return nil, fmt.Errorf("group %s: %w", r.Name, err)
-	case res.errorMessage != "" && !changed && (e.anyMemberDisconnected.Load() || e.saveFailed):
+	case res.errorMessage != "" && !changed && (e.tracker.anyMemberDisconnected.Load() || e.saveFailed):
 		return nil, call.NotStarted(errors.New(res.errorMessage))
 	case res.errorMessage != "" && changed && op.GetDelete().GetIgnoreNotFound():
 		// Return call.NotStarted, because only that error fails the stage. This command may be the delete that

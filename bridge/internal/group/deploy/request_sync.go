@@ -47,5 +47,5 @@ func (d *Deployer) RunSync(ctx context.Context, s SyncRequest) (SyncOutcome, err
 	}
 	res, err := run(ctx)
 	return SyncOutcome{State: res.state, ErrorMessage: res.errorMessage,
-		FailedObjectByMember: c.failedObjectByMember}, err
+		FailedObjectByMember: c.tracker.failedObjectByMember}, err
 }

@@ -83,10 +83,10 @@ func (h *historyLookup) isSameChange(r *journal.Record, step plan.Step) bool {
 
 // inheritChange records in detail whether a live object still has the change of an earlier attempt. It returns an error
 // if that is unknown.
-func (e *execution) inheritChange(ctx context.Context, account string, attempt earlierAttempt, live plan.Object,
-	detail *journal.MemberDetail) error {
-	step, t, current := e.Plans[account].Steps[0], attempt.object, live.Fingerprint()
-	before, after, err := e.Journal.Previous.LoadSingleChange(ctx, attempt.rolloutID, account)
+func inheritChange(ctx context.Context, states *journal.PreviousStates, account string, step plan.Step,
+	attempt earlierAttempt, live plan.Object, detail *journal.MemberDetail) error {
+	t, current := attempt.object, live.Fingerprint()
+	before, after, err := states.LoadSingleChange(ctx, attempt.rolloutID, account)
 	var isPresent, isAbsent bool
 	switch {
 	case err != nil:
@@ -126,13 +126,13 @@ func (ap applier) verifyInheritedChange(ctx context.Context, account string,
 		return rollout.Result{Code: rollout.Success}
 	}
 	step := ap.Plans[account].Steps[0]
-	live, a := ap.client.GetObjectWithRetry(ctx, ap.Pool.ReconnectDeadline(), account, step.Ref)
+	live, a := ap.client.GetObjectWithRetry(ctx, ap.pool.ReconnectDeadline(), account, step.Ref)
 	if !a.OK() {
-		return ap.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret))
+		return ap.tracker.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret))
 	}
 	attempt := earlierAttempt{rolloutID: detail.EarlierAttemptID, object: detail.Objects[step.Ref.Key()]}
-	if err := ap.inheritChange(ctx, account, attempt, live, detail); err != nil {
-		return ap.stepFailure(account, step, rollout.ProblemOf(err))
+	if err := inheritChange(ctx, ap.recorder.States, account, step, attempt, live, detail); err != nil {
+		return ap.tracker.stepFailure(account, step, rollout.ProblemOf(err))
 	}
 	return rollout.Result{Code: rollout.Success}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -24,24 +25,26 @@ type podTemplate struct{ workloadKey, hash string }
 
 // revisionFinder collects the new revisions during the preflight.
 type revisionFinder struct {
-	*execution
+	*rolloutRequest
+	tracker *tracker
+	policy  readiness.PolicyFunc
 
 	// unprovenMembers has, for the key of each workload, the members in which its last rollout did not succeed.
 	unprovenMembers map[string]map[string]bool
 	// runningTemplates has each member's pod templates that have pods after the change, and newTemplates has those
-	// that are new in any member. execution.mu guards both.
+	// that are new in any member. tracker.mu guards both.
 	runningTemplates map[string][]podTemplate
 	newTemplates     map[podTemplate]bool
 }
 
-func newRevisionFinder(e *execution) *revisionFinder {
-	return &revisionFinder{execution: e, unprovenMembers: map[string]map[string]bool{},
+func newRevisionFinder(r *rolloutRequest, t *tracker, policy readiness.PolicyFunc) *revisionFinder {
+	return &revisionFinder{rolloutRequest: r, tracker: t, policy: policy, unprovenMembers: map[string]map[string]bool{},
 		runningTemplates: map[string][]podTemplate{}, newTemplates: map[podTemplate]bool{}}
 }
 
 // findUnprovenWorkloads marks the deployed workloads whose last rollout did not succeed. When a failed stage is run
 // again, the members already have its pod template, and a container may be between two crashes.
-func (f *revisionFinder) findUnprovenWorkloads(ctx context.Context) {
+func (f *revisionFinder) findUnprovenWorkloads(ctx context.Context, j *journal.Journal) {
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
 	for _, member := range f.Members {
@@ -51,7 +54,7 @@ func (f *revisionFinder) findUnprovenWorkloads(ctx context.Context) {
 		for _, step := range f.Plans[member].Steps {
 			key := step.Ref.Key()
 			if f.unprovenMembers[key] == nil && step.Op.GetScale() == nil && f.needsSoak(member, step) {
-				f.unprovenMembers[key] = f.findUnprovenMembers(ctx, key)
+				f.unprovenMembers[key] = f.findUnprovenMembers(ctx, j, key)
 			}
 		}
 	}
@@ -59,8 +62,8 @@ func (f *revisionFinder) findUnprovenWorkloads(ctx context.Context) {
 
 // findUnprovenMembers returns the set of members in which the last rollout of a workload did not succeed. If that
 // rollout is unknown, the set has all members.
-func (f *revisionFinder) findUnprovenMembers(ctx context.Context, key string) map[string]bool {
-	rows, err := f.Journal.RolloutsOfObject(ctx, f.Spec.Name, key, maxRevisionRollouts)
+func (f *revisionFinder) findUnprovenMembers(ctx context.Context, j *journal.Journal, key string) map[string]bool {
+	rows, err := j.RolloutsOfObject(ctx, f.Spec.Name, key, maxRevisionRollouts)
 	// A rejected rollout has changed nothing, and a scale can succeed between two crashes.
 	i := slices.IndexFunc(rows, func(row store.Rollout) bool {
 		return row.State != string(rollout.Rejected) &&
@@ -76,7 +79,7 @@ func (f *revisionFinder) findUnprovenMembers(ctx context.Context, key string) ma
 	if i < 0 || rows[i].Verb == store.RollbackVerb {
 		return unproven
 	}
-	if last, err := f.Journal.DecodeRecord(ctx, rows[i]); err == nil {
+	if last, err := j.DecodeRecord(ctx, rows[i]); err == nil {
 		for _, member := range provenMembers(last, key) {
 			delete(unproven, member)
 		}
@@ -141,21 +144,21 @@ func (m *memberDiff) updatesConfigurationOf(workload *objectDiff) bool {
 }
 
 func (f *revisionFinder) addTemplate(member string, t podTemplate, isNew bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.tracker.mu.Lock()
+	defer f.tracker.mu.Unlock()
 	if f.runningTemplates[member] = append(f.runningTemplates[member], t); !isNew {
 		return
 	}
-	if f.detail.NewRevisions == nil {
-		f.detail.NewRevisions = map[string]bool{}
+	if f.tracker.detail.NewRevisions == nil {
+		f.tracker.detail.NewRevisions = map[string]bool{}
 	}
-	f.newTemplates[t], f.detail.NewRevisions[t.workloadKey] = true, true
+	f.newTemplates[t], f.tracker.detail.NewRevisions[t.workloadKey] = true, true
 }
 
 // runsNewRevision reports whether a member runs a pod template that is new anywhere, so that it can be the canary.
 func (f *revisionFinder) runsNewRevision(member string) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.tracker.mu.Lock()
+	defer f.tracker.mu.Unlock()
 	return slices.ContainsFunc(f.runningTemplates[member], func(t podTemplate) bool { return f.newTemplates[t] })
 }
 
@@ -173,7 +176,7 @@ func (f *revisionFinder) runsPods(member string, step plan.Step, o *objectDiff) 
 	for _, object := range []plan.Object{o.expected, step.Manifest, o.live} {
 		if object != nil {
 			return !isScaledToZero(object) && (step.Ref.IsWorkload() ||
-				plan.HasPodTemplate(object) && f.HealthPolicy.For(member).ShouldWaitFor(object))
+				plan.HasPodTemplate(object) && f.policy.For(member).ShouldWaitFor(object))
 		}
 	}
 	return true
@@ -200,4 +203,19 @@ func startsRevision(step plan.Step, o *objectDiff) bool {
 func isScaledToZero(o plan.Object) bool {
 	spec := o.NestedObject("spec")
 	return spec["replicas"] != nil && spec.IntField("replicas") == 0
+}
+
+// needsSoak reports whether a step leaves an object running whose health is checked. The cleanup stages of a blue/green
+// deploy have no such step, so the pipeline soaks only once.
+func (f *revisionFinder) needsSoak(account string, step plan.Step) bool {
+	switch op := step.Op; {
+	case step.IsTrafficPatch, step.Ref.HasKind("job"), op.GetDelete() != nil, op.GetRolloutPause() != nil,
+		op.GetScale() != nil && op.GetScale().GetReplicas() == 0:
+		return false
+	case step.Manifest != nil:
+		return f.policy.For(account).ShouldWaitFor(step.Manifest)
+	}
+	// Only the live object shows whether a patched custom resource has opted in to health checks, so assume that it
+	// has.
+	return step.Ref.IsWorkload() || !step.Ref.IsNativeKind()
 }

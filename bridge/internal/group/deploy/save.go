@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -22,7 +23,15 @@ import (
 
 // saver runs the Save actions of a rollout. Its fields need no lock, because only one Save runs at a time.
 type saver struct {
-	*execution
+	*rolloutRequest
+	tracker         *tracker
+	diff            *rolloutDiff
+	sequencer       sequencer
+	journal         *journal.Journal
+	lease           *journal.Lease
+	desiredState    *desired.State
+	guard           *registry.Guard
+	agentProcessIDs func(account string) []string
 
 	load                    *load
 	excludedMembers         []string
@@ -39,7 +48,7 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 	start := time.Now()
 	// Repeat the admission check after the dry runs. Other rollouts must not find a rejected rollout running.
 	if !s.inJournal && a.State.Outcome == rollout.Running && !a.State.Stopping {
-		if p := s.Guard.StopReason(ctx, s.Spec.Name, a.State.Members, true); p.ReasonCode != "" {
+		if p := s.guard.StopReason(ctx, s.Spec.Name, a.State.Members, true); p.ReasonCode != "" {
 			return rollout.Signals{StopCode: p.ReasonCode, StopReason: p.Reason}, nil
 		}
 	}
@@ -48,7 +57,7 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 		return signals, err
 	}
 	defer releaseSlot()
-	signals.ProgressSaveDelay = s.load.progressSaveDelay(len(a.State.Members) * len(s.claimedObjects()))
+	signals.ProgressSaveDelay = s.load.progressSaveDelay(len(a.State.Members) * len(s.tracker.claimedObjects()))
 	if err := s.prepareRollback(ctx, a.State); err != nil {
 		return signals, err
 	}
@@ -60,9 +69,8 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 	}
 	var superseded rollout.Problem
 	if !s.olderRolloutsStopped && !a.State.Stopping {
-		order := sequencer{s.execution}
-		if superseded, err = order.checkEarlierStages(ctx); err == nil && superseded.ReasonCode == "" {
-			superseded, signals.BlockingRolloutID, err = order.checkConcurrentRollouts(ctx, a.State)
+		if superseded, err = s.sequencer.checkEarlierStages(ctx); err == nil && superseded.ReasonCode == "" {
+			superseded, signals.BlockingRolloutID, err = s.sequencer.checkConcurrentRollouts(ctx, a.State)
 		}
 		if err != nil {
 			return signals, err
@@ -72,7 +80,7 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 	// The machine counts the age of Orca's poll from the start of this action. Subtract the time since then, so that a
 	// slow database does not make the poll look older and pause the rollout.
 	elapsed := time.Since(start)
-	stored, err := s.Journal.RolloutSignals(ctx, s.id)
+	stored, err := s.journal.RolloutSignals(ctx, s.id)
 	releaseSlot() // The circuit breaker's query can be slow, and must not delay the writes of other rollouts.
 	signals.OrcaHasPolled, signals.SinceLastOrcaPoll = stored.TaskWasPolled, stored.TimeSinceLastPoll-elapsed
 	signals.PipelineIsPaused, signals.SincePauseReport = stored.PipelineIsPaused, stored.TimeSincePauseReport
@@ -83,7 +91,7 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 		stop = superseded
 	case a.State.CountMembers(rollout.Pending, rollout.Applying, rollout.Soaking, rollout.Verifying) > 0:
 		// A freeze or an open circuit breaker matters only while members still have to be changed, soaked or verified.
-		stop = s.Guard.StopReason(ctx, s.Spec.Name, a.State.Members, a.State.CountMembers(rollout.Applying) > 0)
+		stop = s.guard.StopReason(ctx, s.Spec.Name, a.State.Members, a.State.CountMembers(rollout.Applying) > 0)
 	}
 	signals.StopCode, signals.StopReason = stop.ReasonCode, stop.Reason
 	return signals, err
@@ -108,11 +116,11 @@ func (s *saver) createJournalRow(ctx context.Context, state rollout.State) (err 
 	if err := s.encodeJournalRow(state); err != nil {
 		return err
 	}
-	if s.lease.Row.EncryptedCommand, err = s.Journal.EncryptCommand(s.id, s.commandID); err != nil {
+	if s.lease.Row.EncryptedCommand, err = s.journal.EncryptCommand(s.id, s.commandID); err != nil {
 		return err
 	}
 	s.lease.Row.Age = time.Since(s.requestedAt)
-	if err := s.lease.Create(ctx, s.claimedObjects()); err != nil {
+	if err := s.lease.Create(ctx, s.tracker.claimedObjects()); err != nil {
 		return err
 	}
 	s.inJournal = true
@@ -126,13 +134,13 @@ func (s *saver) updateJournalRow(ctx context.Context, state rollout.State) (err 
 	if err := s.encodeJournalRow(state); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	outputs := s.outputs
+	s.tracker.mu.Lock()
+	outputs := s.tracker.outputs
 	if s.outputsSaved {
 		outputs = nil
 	}
-	s.mu.Unlock()
-	if s.lease.Row.EncryptedOutput, err = s.Journal.EncryptOutputs(s.id, outputs); err != nil {
+	s.tracker.mu.Unlock()
+	if s.lease.Row.EncryptedOutput, err = s.journal.EncryptOutputs(s.id, outputs); err != nil {
 		return err
 	}
 	err = s.lease.Save(ctx)
@@ -140,11 +148,11 @@ func (s *saver) updateJournalRow(ctx context.Context, state rollout.State) (err 
 	return err
 }
 
-// encodeJournalRow encodes state and s.detail into s.lease.Row.
+// encodeJournalRow encodes state and s.tracker.detail into s.lease.Row.
 func (s *saver) encodeJournalRow(state rollout.State) error {
 	summary := journal.NewSummary(s.Spec.Name, state, s.excludedMembers)
 	summary.Diff = s.diff.report
-	summary.Application, summary.AutoRollback = s.detail.Caller.Application, &s.detail.AutoRollback
+	summary.Application, summary.AutoRollback = s.tracker.detail.Caller.Application, &s.tracker.detail.AutoRollback
 	content, err := json.Marshal(summary)
 	if err != nil {
 		return err
@@ -158,14 +166,14 @@ func (s *saver) encodeJournalRow(state rollout.State) error {
 		// Record which agent processes serve the member, so that a resumed rollout can query the same process for the
 		// results of its steps. This cannot race with an action, because no action runs on the member until this write
 		// succeeds.
-		if detail := s.memberDetail(m.Name); detail.StartedAt.IsZero() {
-			detail.AgentProcessIDs, detail.StartedAt = s.Pool.AgentProcessIDs(m.Name), time.Now()
-			s.setMemberDetail(m.Name, detail)
+		if detail := s.tracker.memberDetail(m.Name); detail.StartedAt.IsZero() {
+			detail.AgentProcessIDs, detail.StartedAt = s.agentProcessIDs(m.Name), time.Now()
+			s.tracker.setMemberDetail(m.Name, detail)
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.lease.Row.EncryptedDetail, err = s.Journal.EncryptDetail(s.id, s.detail)
+	s.tracker.mu.Lock()
+	defer s.tracker.mu.Unlock()
+	s.lease.Row.EncryptedDetail, err = s.journal.EncryptDetail(s.id, s.tracker.detail)
 	return err
 }
 
@@ -185,21 +193,21 @@ func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) err
 	if i >= 0 {
 		steps = s.Plans[state.Members[i].Name].Steps
 	}
-	s.mu.Lock()
-	outdated := s.detail.ObjectsMarkedOutdated
-	s.mu.Unlock()
-	update := s.DesiredState.NewUpdate(s.Set, s.lease.Row.User)
+	s.tracker.mu.Lock()
+	outdated := s.tracker.detail.ObjectsMarkedOutdated
+	s.tracker.mu.Unlock()
+	update := s.desiredState.NewUpdate(s.Set, s.lease.Row.User)
 	// A scale, restart, pause or resume leaves the stored manifest valid.
 	keepsManifest := !s.HasStep(func(_ string, step plan.Step) bool {
 		return !step.IsRoutine() && step.Op.GetRolloutPause() == nil && step.Op.GetRolloutResume() == nil
 	})
 	if !outdated && !keepsManifest {
-		if err := update.MarkOutdated(ctx, s.claimedObjects()); err != nil {
+		if err := update.MarkOutdated(ctx, s.tracker.claimedObjects()); err != nil {
 			return err
 		}
-		s.mu.Lock()
-		s.detail.ObjectsMarkedOutdated = true
-		s.mu.Unlock()
+		s.tracker.mu.Lock()
+		s.tracker.detail.ObjectsMarkedOutdated = true
+		s.tracker.mu.Unlock()
 	}
 	if err := update.RecordVerificationStage(ctx, s.id, state); err != nil || !state.Outcome.Succeeded() {
 		return err
@@ -209,13 +217,13 @@ func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) err
 	if err := s.writeJournal(ctx, rollout.Save{}); err != nil {
 		return err
 	}
-	if signals, err := s.Journal.RolloutSignals(ctx, s.id); err != nil || signals.StopReason != "" {
+	if signals, err := s.journal.RolloutSignals(ctx, s.id); err != nil || signals.StopReason != "" {
 		return err
 	}
-	s.mu.Lock()
-	deleted := maps.Clone(s.detail.DeletedObjects)
-	s.mu.Unlock()
-	if err := update.Commit(ctx, s.id, state, steps, s.claimedObjects(),
+	s.tracker.mu.Lock()
+	deleted := maps.Clone(s.tracker.detail.DeletedObjects)
+	s.tracker.mu.Unlock()
+	if err := update.Commit(ctx, s.id, state, steps, s.tracker.claimedObjects(),
 		slices.Sorted(maps.Keys(deleted))); err != nil {
 		return err
 	}
@@ -225,28 +233,29 @@ func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) err
 // prepareRollback stores the previous desired state when the first wave starts. It must run before the rollout changes
 // the desired state. The row also tells every bridge that the rollout must be rolled back if it stops.
 func (s *saver) prepareRollback(ctx context.Context, state rollout.State) error {
-	s.mu.Lock()
-	prepared, automatic, outdated := s.detail.RollbackPrepared, s.detail.AutoRollback, s.detail.ObjectsMarkedOutdated
-	s.mu.Unlock()
+	s.tracker.mu.Lock()
+	detail := &s.tracker.detail
+	prepared, automatic, outdated := detail.RollbackPrepared, detail.AutoRollback, detail.ObjectsMarkedOutdated
+	s.tracker.mu.Unlock()
 	if prepared || state.StartedWaveCount == 0 {
 		return nil
 	}
 	var keys []string
 	if !s.isSync && !outdated {
-		keys = slices.Sorted(maps.Keys(desired.Keys(s.claimedObjects())))
+		keys = slices.Sorted(maps.Keys(desired.Keys(s.tracker.claimedObjects())))
 	}
-	previous, err := s.DesiredState.NewUpdate(s.Set, s.lease.Row.User).Begin(ctx, keys)
+	previous, err := s.desiredState.NewUpdate(s.Set, s.lease.Row.User).Begin(ctx, keys)
 	if err != nil {
 		return err
 	}
 	// Use a new writer for each attempt, so that the first row that was committed is kept.
 	row := store.PreviousState{RolloutID: s.id, Group: s.Spec.Name, Writer: rand.Text(), RollbackPending: automatic}
-	if err = s.Journal.Previous.Store(ctx, row, previous); errors.Is(err, rollback.ErrTooLarge) {
+	if err = s.journal.Previous.Store(ctx, row, previous); errors.Is(err, rollback.ErrTooLarge) {
 		// A rollback then only marks the desired state as outdated.
-		err = s.Journal.Previous.Store(ctx, row, desired.Snapshot{})
+		err = s.journal.Previous.Store(ctx, row, desired.Snapshot{})
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.detail.RollbackPrepared = err == nil
+	s.tracker.mu.Lock()
+	defer s.tracker.mu.Unlock()
+	s.tracker.detail.RollbackPrepared = err == nil
 	return err
 }

@@ -35,12 +35,12 @@ func (d *actionDriver) notifyPlugin() {
 
 // awaitStageReport reports whether the journal has received news of the stage since the given time. It polls, because
 // the plugin's report can reach another bridge.
-func (e *execution) awaitStageReport(ctx context.Context, since time.Time) bool {
+func (d *actionDriver) awaitStageReport(ctx context.Context, since time.Time) bool {
 	ctx, cancel := context.WithTimeout(ctx, rollout.StageCheckDelay)
 	defer cancel()
 	for delay := minReportInterval; delay < maxReportInterval && backoff.Sleep(ctx, delay) == nil; delay += delay / 2 {
 		waited := time.Since(since)
-		signals, err := e.Journal.RolloutSignals(ctx, e.id)
+		signals, err := d.Journal.RolloutSignals(ctx, d.id)
 		if err != nil || signals.StopReason != "" || signals.TimeSinceLastPoll <= waited {
 			return err == nil
 		}

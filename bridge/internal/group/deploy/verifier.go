@@ -2,9 +2,11 @@ package deploy
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/verify"
 )
@@ -21,7 +23,9 @@ const (
 // verifier runs the Verify actions of a rollout, and deletes their Jobs. Only the goroutine of the coordinator calls
 // its methods.
 type verifier struct {
-	*execution
+	*rolloutRequest
+	client member.Client
+	log    *slog.Logger
 
 	// actionEnded has a channel for each member, which is closed when the member's latest action has ended.
 	actionEnded map[string]chan struct{}
@@ -29,19 +33,20 @@ type verifier struct {
 	goroutines  sync.WaitGroup
 }
 
-func newVerifier(e *execution) *verifier {
-	return &verifier{execution: e, actionEnded: map[string]chan struct{}{}, isCleanedUp: map[string]bool{}}
+func newVerifier(r *rolloutRequest, client member.Client, log *slog.Logger) *verifier {
+	return &verifier{rolloutRequest: r, client: client, log: log,
+		actionEnded: map[string]chan struct{}{}, isCleanedUp: map[string]bool{}}
 }
 
 // start runs an action in the background, and reports to the driver's machine.
 func (v *verifier) start(d *actionDriver, a rollout.Verify) {
 	runner := verify.Runner{
-		Client: v.Pool.Client(v.Spec.Name), Action: a, Plan: v.Plans[a.Member].Plan, Policy: v.HealthPolicy,
+		Client: v.client, Action: a, Plan: v.Plans[a.Member].Plan, Policy: d.HealthPolicy,
 		Admit: func() rollout.Result {
 			if !d.mayChange() {
 				return rollout.Result{Code: rollout.Deferred}
 			}
-			return v.admitMember(d.workCtx, a.Member)
+			return d.admitMember(d.workCtx, a.Member)
 		},
 		OnProgress: func(createdJobCount int, problem rollout.Problem) {
 			d.sendEvent(func() { d.machine.RecordVerifyProgress(a.Member, createdJobCount, problem) })
@@ -77,9 +82,9 @@ func (v *verifier) cleanUp(ctx context.Context, saved rollout.State) {
 			if ended != nil {
 				<-ended
 			}
-			if err := verify.DeleteJobs(context.WithoutCancel(ctx), v.Pool.Client(v.Spec.Name), m.Name,
+			if err := verify.DeleteJobs(context.WithoutCancel(ctx), v.client, m.Name,
 				v.Plans[m.Name].Verifications); err != nil {
-				v.Log.Warn("cannot delete a verification Job; Kubernetes deletes it an hour after it ends",
+				v.log.Warn("cannot delete a verification Job; Kubernetes deletes it an hour after it ends",
 					"group", v.Spec.Name, "rollout", v.id, "account", m.Name, "error", err.Error())
 			}
 		})

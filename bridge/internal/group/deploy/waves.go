@@ -39,14 +39,14 @@ func (c *coordinator) newMachine(ctx context.Context, members []rollout.Member) 
 		runsNewRevision: c.preflight.revisions.runsNewRevision}
 	onlyVerifies := c.HasVerification() && !c.HasStep(func(string, plan.Step) bool { return true })
 	if planner.isUndo || onlyVerifies { // Rolling back an undo would reinstall the version that it removes.
-		c.detail.AutoRollback = false
+		c.tracker.detail.AutoRollback = false
 	}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 		planner.timeout = time.Until(deadline)
 	}
-	planner.soaks = !planner.isUndo && c.verb != journal.DisableVerb && c.HasStep(c.needsSoak)
+	planner.soaks = !planner.isUndo && c.verb != journal.DisableVerb && c.HasStep(c.preflight.revisions.needsSoak)
 	if planner.soaks && c.Spec.Settle > 0 {
-		c.preflight.revisions.findUnprovenWorkloads(ctx)
+		c.preflight.revisions.findUnprovenWorkloads(ctx, c.Journal)
 	}
 	if !planner.soaks && c.Spec.TotalSoak() > 0 {
 		c.reportProgressLine("group " + c.Spec.Name + ": no soak, because this stage does not start or update " +
