@@ -93,11 +93,11 @@ func (c UndoableChange) HasVersion(live plan.Fingerprint) bool {
 func (r *Record) CreatedRevision(key string) bool {
 	return slices.ContainsFunc(r.State.Members, func(m rollout.Member) bool {
 		t, _ := r.Detail.Members[m.Name].FindObject(key)
-		return m.Changed && t.mayHaveNewTemplate()
+		return m.Changed && mayHaveNewTemplate(t)
 	})
 }
 
-func (t TrackedObject) mayHaveNewTemplate() bool {
+func mayHaveNewTemplate(t TrackedObject) bool {
 	return t.FingerprintBefore != nil &&
 		(t.FingerprintAfter == nil || t.FingerprintAfter.PodTemplateHash != t.FingerprintBefore.PodTemplateHash)
 }
@@ -143,7 +143,7 @@ func UndoableChanges(history []*Record, members []string, ref plan.Ref) (changes
 				changes[m.Name] = append(changes[m.Name], UndoableChange{
 					TrackedObject: TrackedObject{Ref: ref, FingerprintAfter: undone[m.Name]},
 					IsUncertain:   m.Phase == rollout.Applying || m.Phase == rollout.Failed})
-			case t.mayHaveNewTemplate():
+			case mayHaveNewTemplate(t):
 				changes[m.Name] = append(changes[m.Name], UndoableChange{TrackedObject: t})
 			}
 		}
