@@ -269,10 +269,10 @@ func (r *Recorder) RecordSuccess(ctx context.Context, step plan.Step, result mem
 		live, result := r.Client.InVersionOf(before.Object).GetObject(ctx, r.Member, member.NewGet(step.Ref))
 		after = ObjectRead{Object: live, Content: result.Output}
 	}
-	switch version := rollback.ResourceVersion(after.Object); {
+	switch version := after.Object.ResourceVersion(); {
 	case after.Object == nil:
 		delete(r.outcomes, key)
-	case wasRead && !r.IsResumed && version != "" && version == rollback.ResourceVersion(before.Object):
+	case wasRead && !r.IsResumed && version != "" && version == before.Object.ResourceVersion():
 		r.outcomes[key] = rollback.Outcome{Ref: step.Ref, IsUnchanged: true}
 	default:
 		r.outcomes[key] = rollback.Outcome{Ref: step.Ref, After: after.Content,

@@ -190,7 +190,7 @@ func (c *memberComparison) checkObject(spec *groupspec.Spec, o *DeployedObject) 
 		d.Result = c.recordFailure(a, step.MayTouchSecret)
 	case live == nil:
 		d.Action = diff.Missing
-	case live.NestedObject("metadata")["deletionTimestamp"] != nil:
+	case live.IsTerminating():
 		d.Action, d.Note, d.IsTerminating = diff.Missing, "being deleted", true
 	default:
 		d.Result = c.checkFields(&d, live)
@@ -265,11 +265,9 @@ func (c *memberComparison) dryRunManifest(step plan.Step, manifest plan.Object) 
 // withUnusedName returns a copy of a manifest with another name, so that its dry run creates an object.
 func withUnusedName(manifest plan.Object) plan.Object {
 	const suffix, maxLength = "-drift-check", 52 // A CronJob has the lowest limit of the built-in kinds.
-	renamed, name := diff.Clone(manifest), manifest.Ref().Name
-	if metadata := renamed.NestedObject("metadata"); metadata != nil {
-		metadata["name"] = strings.TrimRight(name[:min(len(name), maxLength-len(suffix))], ".") + suffix
-	}
-	return renamed
+	name := manifest.Ref().Name
+	name = strings.TrimRight(name[:min(len(name), maxLength-len(suffix))], ".")
+	return manifest.With(name+suffix, "metadata", "name")
 }
 
 // resolveReplicas returns the manifest with the replicas that the object should have: the live replicas if they are

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/proto"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
@@ -74,7 +75,7 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 			return c.recordFailure(result, step.MayTouchSecret), ""
 		}
 	}
-	step.Manifest = diff.Clone(step.Manifest)
+	step.Manifest = runtime.DeepCopyJSON(step.Manifest)
 	diff.BindVersions(step.Manifest, live, func(kind, name string) string {
 		return deployedNames[plan.Ref{Kind: kind, Namespace: step.Ref.Namespace, Name: name}.Key()]
 	})

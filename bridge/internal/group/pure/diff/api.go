@@ -46,7 +46,7 @@ func FromProto(m *adminv1.Diff) *Report {
 	}
 	for _, resource := range m.GetResources() {
 		r.Resources = append(r.Resources, Resource{
-			Ref:      plan.Ref{Kind: resource.GetKind(), Namespace: resource.GetNamespace(), Name: resource.GetName()},
+			Ref:      plan.RefOf(resource),
 			Variants: convertAll(resource.GetVariants(), variantFromProto),
 		})
 	}

@@ -167,10 +167,9 @@ func (w *walker) compareScalarLists(p path, before, after []any) {
 			return !slices.ContainsFunc(after, func(other any) bool { return equalValues(p, item, other) })
 		})
 	}
-	if slices.EqualFunc(before, after, func(a, b any) bool { return equalValues(p, a, b) }) {
-		return
+	if !slices.EqualFunc(before, after, func(a, b any) bool { return equalValues(p, a, b) }) {
+		w.add(p, orNil(before), orNil(after))
 	}
-	w.add(p, orNil(before), orNil(after))
 }
 
 func orNil(list []any) any {
@@ -279,12 +278,10 @@ func withEncodedStringData(manifest plan.Object) plan.Object {
 	if plain == nil || !manifest.Ref().HasKind("secret") {
 		return manifest
 	}
-	encoded, data := maps.Clone(manifest), map[string]any{}
+	data := map[string]any{}
 	maps.Copy(data, manifest.NestedObject("data"))
 	for name := range plain {
 		data[name] = base64.StdEncoding.EncodeToString([]byte(plain.StringField(name)))
 	}
-	encoded["data"] = data
-	delete(encoded, "stringData")
-	return encoded
+	return manifest.With(data, "data").With(nil, "stringData")
 }

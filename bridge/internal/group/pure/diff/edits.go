@@ -52,10 +52,7 @@ func (c Comparison) Summary() string {
 	c.fields = c.fields[:min(count, maxNamedItems)]
 	var names []string
 	for _, change := range c.Changes(Public) {
-		if change.Manager != "" {
-			change.Field += " by " + change.Manager
-		}
-		names = append(names, change.Field)
+		names = append(names, change.withManager(change.Field))
 	}
 	return formatList(names, count)
 }

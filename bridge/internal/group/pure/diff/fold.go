@@ -50,13 +50,13 @@ type Collector struct {
 // variantSet maps the signature of each result to the accounts that have it.
 type variantSet map[string]*Variant
 
-// add adds accounts to the variant for a result, and returns the size of the result if it is new.
-func (s variantSet) add(r Result, accounts ...string) (addedBytes int) {
+// add adds an account to the variant for a result, and returns the size of the result if it is new.
+func (s variantSet) add(r Result, account string) (addedBytes int) {
 	signature := r.signature()
 	if s[signature] == nil {
 		s[signature], addedBytes = &Variant{Result: r}, len(signature)
 	}
-	s[signature].Accounts = append(s[signature].Accounts, accounts...)
+	s[signature].Accounts = append(s[signature].Accounts, account)
 	return addedBytes
 }
 
@@ -275,8 +275,8 @@ func limitVariants(variants []Variant, limits reportLimits) []Variant {
 	if len(variants) > limits.variants {
 		other := Variant{Result: Result{Action: Other}}
 		for _, v := range variants[limits.variants-1:] {
-			other.Accounts, other.AccountCount = append(other.Accounts, v.Accounts...), other.AccountCount+
-				v.AccountCount
+			other.Accounts = append(other.Accounts, v.Accounts...)
+			other.AccountCount += v.AccountCount
 		}
 		slices.Sort(other.Accounts)
 		variants = append(variants[:limits.variants-1], other)

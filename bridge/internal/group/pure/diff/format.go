@@ -118,10 +118,14 @@ func (c Change) String() string {
 		}
 		text = c.withExample(before + " → " + after)
 	}
-	if c.Manager != "" {
-		text += " by " + c.Manager
+	return c.withManager(text)
+}
+
+func (c Change) withManager(text string) string {
+	if c.Manager == "" {
+		return text
 	}
-	return text
+	return text + " by " + c.Manager
 }
 
 func (c Change) withExample(values string) string {

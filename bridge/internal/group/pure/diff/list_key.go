@@ -13,8 +13,8 @@ import (
 // key in the managed fields, which comes from the kind's schema. Atomic lists and the reads of old agents have none.
 func (m managedFields) listKey(p path, versions ...[]any) string {
 	for _, key := range append([]string{m.declaredKey(p)}, conventionalKeys(p.fieldFromEnd(0))...) {
-		if key != "" && !slices.ContainsFunc(versions,
-			func(list []any) bool { return len(indexByKey(list, key)) < len(list) }) {
+		isAmbiguous := func(list []any) bool { return len(indexByKey(list, key)) < len(list) }
+		if key != "" && !slices.ContainsFunc(versions, isAmbiguous) {
 			return key
 		}
 	}

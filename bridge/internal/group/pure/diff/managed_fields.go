@@ -9,14 +9,8 @@ import (
 // managedFields holds the entries of an object's metadata.managedFields.
 type managedFields []plan.Object
 
-func parseManagedFields(o plan.Object) (entries managedFields) {
-	list, _ := o.NestedObject("metadata")["managedFields"].([]any)
-	for _, item := range list {
-		if entry, isMap := item.(map[string]any); isMap {
-			entries = append(entries, entry)
-		}
-	}
-	return entries
+func parseManagedFields(o plan.Object) managedFields {
+	return o.NestedObject("metadata").ListField("managedFields")
 }
 
 // fieldOwner identifies an entry of managedFields. The manager's name is not enough: a server-side apply,

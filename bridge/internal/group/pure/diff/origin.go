@@ -131,11 +131,8 @@ func (o Origins) Writes(drift Comparison) []Write {
 	writes := make([]Write, len(drift.fields))
 	for i, change := range drift.Changes(Public) {
 		f := drift.fields[i]
-		w := Write{Field: change.Field, IsReplicas: f.path.is("spec", "replicas"),
+		w := Write{Field: change.withManager(change.Field), IsReplicas: f.path.is("spec", "replicas"),
 			IsMetadata: f.path.hasPrefix("metadata"), IsRestart: f.path.hasField("template") && isRoutine(f.path)}
-		if change.Manager != "" {
-			w.Field += " by " + change.Manager
-		}
 		switch owners := o.all.entriesFor(f.path); {
 		case f.changeType() == FieldRemoved && f.path.valueIn(o.applied) != nil:
 			w.IsEdit = true

@@ -15,16 +15,12 @@ import (
 // Predict returns a live object as a scale, a patch, a pause or a resume would leave it. The dry runs of these
 // operations return no object. Predict returns nil if it cannot compute the result.
 func Predict(live plan.Object, op *linkv1.Operation) plan.Object {
-	patch := op.GetPatch()
+	patch := plan.AsPatch(op)
 	switch {
 	case live == nil:
 		return nil
 	case op.GetScale() != nil && live.NestedObject("spec")["replicas"] != nil:
 		return live.WithReplicas(int64(op.GetScale().GetReplicas()))
-	case op.GetRolloutPause() != nil:
-		patch = &linkv1.Patch{Type: "merge", Patch: []byte(`{"spec":{"paused":true}}`)}
-	case op.GetRolloutResume() != nil:
-		patch = &linkv1.Patch{Type: "merge", Patch: []byte(`{"spec":{"paused":null}}`)}
 	case patch == nil:
 		return nil
 	}

@@ -1,6 +1,7 @@
 package diff
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 
@@ -63,68 +64,69 @@ var versionSuffixPattern = regexp.MustCompile(`-v\d{3,}$`)
 // those, the manifest gets the version that the live object refers to, because an earlier stage may have supplied it.
 func BindVersions(manifest, live plan.Object, deployedName func(kind, name string) string) {
 	liveNames := map[[2]string]string{}
-	visitReferences(live, func(kind, name string, _ plan.Object) string {
-		if key := [2]string{kind, versionSuffixPattern.ReplaceAllString(name, "")}; liveNames[key] != key[1] {
-			liveNames[key] = name
+	for _, r := range findReferences(live) {
+		if key := [2]string{r.Kind, versionSuffixPattern.ReplaceAllString(r.Name, "")}; liveNames[key] != key[1] {
+			liveNames[key] = r.Name
 		}
-		return name
-	})
-	isFromPipeline := live.Annotation("artifact.spinnaker.io/type") != ""
-	visitReferences(manifest, func(kind, name string, _ plan.Object) string {
-		if deployed := deployedName(kind, name); deployed != "" {
-			return deployed
-		}
-		if bound := liveNames[[2]string{kind, name}]; bound != "" && isFromPipeline {
-			return bound
-		}
-		return name
-	})
+	}
+	if live.Annotation("artifact.spinnaker.io/type") == "" { // No pipeline deployed the object.
+		clear(liveNames)
+	}
+	for _, r := range findReferences(manifest) {
+		r.parent[r.field] = cmp.Or(deployedName(r.Kind, r.Name), liveNames[[2]string{r.Kind, r.Name}], r.Name)
+	}
 }
 
 // RequiredConfiguration returns the ConfigMaps and Secrets that the pods of a workload need, without their namespace.
 func RequiredConfiguration(workload plan.Object) (refs []plan.Ref) {
-	visitReferences(Clone(workload), func(kind, name string, reference plan.Object) string {
-		ref := plan.Ref{Kind: kind, Name: name}
-		if ref.HasKind("configMap", "secret") && reference["optional"] != true && !slices.Contains(refs, ref) {
-			refs = append(refs, ref)
+	for _, r := range findReferences(workload) {
+		if r.HasKind("configMap", "secret") && r.parent["optional"] != true && !slices.Contains(refs, r.Ref) {
+			refs = append(refs, r.Ref)
 		}
-		return name
-	})
+	}
 	return refs
 }
 
-// visitReferences replaces each name that Clouddriver can bind to a versioned object with the result of visit.
-func visitReferences(o plan.Object, visit func(kind, name string, reference plan.Object) string) {
-	replace := func(kind string, parent plan.Object, field string) {
+// reference is a field that names another object.
+type reference struct {
+	plan.Ref
+	parent plan.Object
+	field  string
+}
+
+// findReferences returns the names that Clouddriver can bind to a versioned object.
+func findReferences(o plan.Object) (references []reference) {
+	add := func(kind string, parent plan.Object, field string) {
 		if name := parent.StringField(field); name != "" {
-			parent[field] = visit(kind, name, parent)
+			references = append(references, reference{plan.Ref{Kind: kind, Name: name}, parent, field})
 		}
 	}
 	if target := o.NestedObject("spec", "scaleTargetRef"); o.Ref().HasKind("horizontalpodautoscaler") {
-		replace(plan.NormalizeKind(target.StringField("kind")), target, "name")
+		add(plan.NormalizeKind(target.StringField("kind")), target, "name")
 	}
 	pod := o.NestedObject("spec", "template", "spec")
 	if ref := o.Ref(); ref.HasKind("cronJob") {
 		pod = o.NestedObject("spec", "jobTemplate", "spec", "template", "spec")
 	} else if !ref.IsController() && !ref.HasKind("job") {
-		return
+		return references
 	}
 	for _, volume := range pod.ListField("volumes") {
-		replace("configMap", volume.NestedObject("configMap"), "name")
-		replace("secret", volume.NestedObject("secret"), "secretName")
+		add("configMap", volume.NestedObject("configMap"), "name")
+		add("secret", volume.NestedObject("secret"), "secretName")
 		for _, source := range volume.NestedObject("projected").ListField("sources") {
-			replace("configMap", source.NestedObject("configMap"), "name")
-			replace("secret", source.NestedObject("secret"), "name")
+			add("configMap", source.NestedObject("configMap"), "name")
+			add("secret", source.NestedObject("secret"), "name")
 		}
 	}
 	for _, container := range append(pod.ListField("containers"), pod.ListField("initContainers")...) {
 		for _, variable := range container.ListField("env") {
-			replace("configMap", variable.NestedObject("valueFrom", "configMapKeyRef"), "name")
-			replace("secret", variable.NestedObject("valueFrom", "secretKeyRef"), "name")
+			add("configMap", variable.NestedObject("valueFrom", "configMapKeyRef"), "name")
+			add("secret", variable.NestedObject("valueFrom", "secretKeyRef"), "name")
 		}
 		for _, source := range container.ListField("envFrom") {
-			replace("configMap", source.NestedObject("configMapRef"), "name")
-			replace("secret", source.NestedObject("secretRef"), "name")
+			add("configMap", source.NestedObject("configMapRef"), "name")
+			add("secret", source.NestedObject("secretRef"), "name")
 		}
 	}
+	return references
 }

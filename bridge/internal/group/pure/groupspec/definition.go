@@ -31,26 +31,7 @@ type Definition struct {
 }
 
 // Fields returns a pointer to each field, by key.
-func (d *Definition) Fields() map[string]any {
-	return map[string]any{
-		"name":            &d.Name,
-		"accounts":        &d.AccountPatterns,
-		"except":          &d.ExcludePatterns,
-		"zones":           &d.Zones,
-		"labels":          &d.Labels,
-		"waves":           &d.Waves,
-		"maximumFailures": &d.MaximumFailures,
-		"skipAbsent":      &d.SkipDisconnected,
-		"awaitAbsent":     &d.ReconnectTimeout,
-		"settle":          &d.HealthTimeout,
-		"maxConcurrent":   &d.MaxConcurrent,
-		"autoRollback":    &d.AutoRollback,
-		"syncOnConnect":   &d.SyncOnConnect,
-		"substitute":      &d.Substitute,
-		"values":          &d.Values,
-		"overrides":       &d.Overrides,
-	}
-}
+func (d *Definition) Fields() map[string]any { return fieldsByTag(d, "json") }
 
 // Definition returns a definition that parses to the spec. It omits the settings that have their default value.
 func (s *Spec) Definition() Definition {

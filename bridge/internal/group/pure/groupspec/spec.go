@@ -4,7 +4,7 @@
 // stored unchanged. Spec is the parsed form with defaults applied. Package config parses both accounts.groups and
 // stored definitions into a Spec, so both accept the same values. Files also accept the names in FileKeys.
 //
-// To add an option, add a field to both types and to both Fields methods. The configuration decoder and the console's
+// To add an option, add a field to both types, with its key as the tag. The configuration decoder and the console's
 // form handler find it there. Then copy it in Spec.Definition, and add a flag to "fairlead group set" and an input to
 // the console's groupSections.
 //
@@ -13,7 +13,9 @@ package groupspec
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/internal/accountname"
@@ -29,26 +31,27 @@ const (
 
 // Spec describes a group: a Clouddriver account that deploys to many member accounts.
 type Spec struct {
-	Name string
+	Name string `key:"name"`
 	// Accounts and Except are patterns that include and exclude members by name.
-	Accounts, Except []string
+	Accounts []string `key:"accounts"`
+	Except   []string `key:"except"`
 	// Zones has patterns for the zone of a member's agent. If it is empty, any zone matches.
-	Zones []string
+	Zones []string `key:"zones"`
 	// Labels has a pattern for the value of each label that a member must have.
-	Labels map[string]string
+	Labels map[string]string `key:"labels"`
 	// Waves lists the waves in order. An implicit last wave updates the remaining members.
-	Waves []Wave
+	Waves []Wave `key:"waves"`
 	// MaxConcurrent limits the members that are changed but not yet healthy, in the waves that set no limit. Zero means
 	// no limit.
-	MaxConcurrent int
+	MaxConcurrent int `key:"maxConcurrent"`
 	// MaximumFailures is how many members outside the canary may fail without stopping the rollout.
-	MaximumFailures int
+	MaximumFailures int `key:"maximumFailures"`
 	// SkipAbsent skips members whose agent is disconnected. Otherwise, such a member blocks the whole change.
-	SkipAbsent bool
+	SkipAbsent bool `key:"skipAbsent"`
 	// AwaitAbsent is how long a change first waits for disconnected agents.
-	AwaitAbsent time.Duration
+	AwaitAbsent time.Duration `key:"awaitAbsent"`
 	// Settle is the readiness timeout: how long the workloads of a wave may take to become ready.
-	Settle time.Duration
+	Settle time.Duration `key:"settle"`
 	// LastWaveSettle is the longer readiness timeout of the last wave. Users cannot set it. It is zero if the user sets
 	// the "settle" key, so that Settle applies to all waves.
 	LastWaveSettle time.Duration
@@ -56,37 +59,29 @@ type Spec struct {
 	// cannot set it.
 	CanarySoak time.Duration
 	// AutoRollback restores every changed member when a rollout stops.
-	AutoRollback bool
+	AutoRollback bool `key:"autoRollback"`
 	// SyncOnConnect syncs a member if it is behind when it joins or reconnects.
-	SyncOnConnect bool
+	SyncOnConnect bool `key:"syncOnConnect"`
 
 	// Substitute enables placeholders in manifests. Values has the defaults for all members, and Overrides has the
 	// values of particular members.
-	Substitute bool
-	Values     Values
-	Overrides  []Override
+	Substitute bool       `key:"substitute"`
+	Values     Values     `key:"values"`
+	Overrides  []Override `key:"overrides"`
 }
 
 // Fields returns a pointer to each field that a user can set, by key.
-func (s *Spec) Fields() map[string]any {
-	return map[string]any{
-		"name":            &s.Name,
-		"accounts":        &s.Accounts,
-		"except":          &s.Except,
-		"zones":           &s.Zones,
-		"labels":          &s.Labels,
-		"waves":           &s.Waves,
-		"maximumFailures": &s.MaximumFailures,
-		"skipAbsent":      &s.SkipAbsent,
-		"awaitAbsent":     &s.AwaitAbsent,
-		"settle":          &s.Settle,
-		"maxConcurrent":   &s.MaxConcurrent,
-		"autoRollback":    &s.AutoRollback,
-		"syncOnConnect":   &s.SyncOnConnect,
-		"substitute":      &s.Substitute,
-		"values":          &s.Values,
-		"overrides":       &s.Overrides,
+func (s *Spec) Fields() map[string]any { return fieldsByTag(s, "key") }
+
+// fieldsByTag returns a pointer to each field of a struct that has the tag, by the name in that tag.
+func fieldsByTag(structPointer any, tag string) map[string]any {
+	fields := map[string]any{}
+	for field, value := range reflect.ValueOf(structPointer).Elem().Fields() {
+		if name, _, _ := strings.Cut(field.Tag.Get(tag), ","); name != "" {
+			fields[name] = value.Addr().Interface()
+		}
 	}
+	return fields
 }
 
 // FileKeys maps each stored key that differs from its flag to the name that files and messages use.

@@ -118,10 +118,7 @@ func (s *Spec) UnmatchedOverrides(labelsByMember map[string]map[string]string) (
 
 // Matches reports whether the override applies to a member.
 func (o *Override) Matches(account string, accountLabels map[string]string) bool {
-	if len(o.Accounts) > 0 && !glob.MatchAny(o.Accounts, account) {
-		return false
-	}
-	return matchLabels(o.Labels, accountLabels)
+	return (len(o.Accounts) == 0 || glob.MatchAny(o.Accounts, account)) && matchLabels(o.Labels, accountLabels)
 }
 
 func (o *Override) matchesAny(labelsByMember map[string]map[string]string) bool {

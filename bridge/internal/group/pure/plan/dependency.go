@@ -26,16 +26,17 @@ func (p *Plan) MissingDependency(i int, message string) (Step, bool) {
 // FindCRDStep returns the earlier step that applies the CustomResourceDefinition for the object of step i.
 func (p *Plan) FindCRDStep(i int) (Step, bool) {
 	for _, earlier := range p.Steps[:i] {
-		if earlier.Manifest == nil || !earlier.Ref.HasKind("customResourceDefinition") {
-			continue
-		}
-		spec := earlier.Manifest.NestedObject("spec")
-		if strings.EqualFold(spec.NestedObject("names").StringField("kind")+"."+spec.StringField("group"),
-			p.Steps[i].Ref.Kind) {
+		if earlier.Ref.HasKind("customResourceDefinition") && earlier.Manifest.Defines(p.Steps[i].Ref) {
 			return earlier, true
 		}
 	}
 	return Step{}, false
+}
+
+// Defines reports whether a CustomResourceDefinition defines the kind of another object.
+func (o Object) Defines(other Ref) bool {
+	spec := o.NestedObject("spec")
+	return strings.EqualFold(spec.NestedObject("names").StringField("kind")+"."+spec.StringField("group"), other.Kind)
 }
 
 // IndependentSteps returns the index first, and the indexes of the following steps that may run at the same time. Only

@@ -39,7 +39,7 @@ func (s *SharedDecoder) Fingerprint(o Object) Fingerprint {
 	if o == nil {
 		return Fingerprint{}
 	}
-	f := Fingerprint{Exists: true, UID: o.NestedObject("metadata").StringField("uid")}
+	f := Fingerprint{Exists: true, UID: o.UID()}
 	content := o.ComparableContent()
 	switch ref, spec := o.Ref(), o.NestedObject("spec"); {
 	case ref.IsController():
@@ -85,8 +85,7 @@ func (s *SharedDecoder) ContentFingerprint(o Object) Fingerprint {
 	if spec = withoutReplicas(spec); spec["template"] != nil {
 		spec["template"] = s.encodedOrSelf(spec["template"])
 	}
-	f := Fingerprint{Exists: true, UID: o.NestedObject("metadata").StringField("uid"), ContentHash: hashJSON(spec),
-		VersionHash: versionHash(o)}
+	f := Fingerprint{Exists: true, UID: o.UID(), ContentHash: hashJSON(spec), VersionHash: versionHash(o)}
 	f.Replicas, _ = replicas.Int64() // A DaemonSet has no replicas.
 	return f
 }
@@ -95,7 +94,7 @@ func (s *SharedDecoder) ContentFingerprint(o Object) Fingerprint {
 func (s *SharedDecoder) fullHash(o Object, content map[string]any) string {
 	metadata := o.NestedObject("metadata")
 	var annotations any
-	if shared, found := s.findObject(metadata["annotations"]); found {
+	if shared := s.findObject(metadata["annotations"]); shared != nil {
 		annotations = shared.encodedAnnotations()
 	} else {
 		annotations = withoutControllerAnnotations(metadata.NestedObject("annotations"))

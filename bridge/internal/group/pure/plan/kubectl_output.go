@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 )
 
+// EncodeList encodes objects as a List, as kubectl prints it.
 func EncodeList(items []json.RawMessage) ([]byte, error) {
 	return EncodeJSON(map[string]any{"apiVersion": "v1", "kind": "List", "items": items,
 		"metadata": map[string]any{"resourceVersion": ""}})

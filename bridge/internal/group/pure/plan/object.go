@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -80,8 +81,7 @@ func appendFlattened(objects []Object, o Object, apiVersion, kind string) (_ []O
 	for _, item := range items {
 		fields, _ := item.(map[string]any)
 		objects, err = appendFlattened(objects, fields, o.StringField("apiVersion"),
-			strings.TrimSuffix(o.StringField("kind"),
-				"List"))
+			strings.TrimSuffix(o.StringField("kind"), "List"))
 		if err != nil {
 			return nil, err
 		}
@@ -101,6 +101,14 @@ func (o Object) NestedObject(path ...string) Object {
 func (o Object) StringField(field string) string {
 	value, _ := o[field].(string)
 	return value
+}
+
+func (o Object) stringFields() map[string]string {
+	fields := map[string]string{}
+	for name := range o {
+		fields[name] = o.StringField(name)
+	}
+	return fields
 }
 
 // LookupInt returns an integer field, and reports whether the object has it. It also accepts a number such as 2.0,
@@ -131,11 +139,7 @@ func (o Object) ListField(field string) (objects []Object) {
 // PodSelector returns the label selector for the pods of a workload. It ignores matchExpressions, so it may match more
 // pods than the workload has.
 func (o Object) PodSelector() string {
-	set, matchLabels := labels.Set{}, o.NestedObject("spec", "selector", "matchLabels")
-	for name := range matchLabels {
-		set[name] = matchLabels.StringField(name)
-	}
-	return set.String()
+	return labels.Set(o.NestedObject("spec", "selector", "matchLabels").stringFields()).String()
 }
 
 // Annotation returns the value of an annotation, or "".
@@ -151,11 +155,28 @@ func (o Object) Application() string {
 
 // Labels returns a copy of the object's metadata.labels.
 func (o Object) Labels() map[string]string {
-	labels, fields := map[string]string{}, o.NestedObject("metadata", "labels")
-	for name := range fields {
-		labels[name] = fields.StringField(name)
-	}
-	return labels
+	return o.NestedObject("metadata", "labels").stringFields()
+}
+
+// UID returns metadata.uid, or "".
+func (o Object) UID() string { return o.NestedObject("metadata").StringField("uid") }
+
+// ResourceVersion returns metadata.resourceVersion, or "".
+func (o Object) ResourceVersion() string {
+	return o.NestedObject("metadata").StringField("resourceVersion")
+}
+
+// Owners returns metadata.ownerReferences.
+func (o Object) Owners() []Object { return o.NestedObject("metadata").ListField("ownerReferences") }
+
+// IsTerminating reports whether the object is being deleted.
+func (o Object) IsTerminating() bool { return o.NestedObject("metadata")["deletionTimestamp"] != nil }
+
+// HasCondition reports whether the status has a condition of the given type that is true.
+func (o Object) HasCondition(conditionType string) bool {
+	return slices.ContainsFunc(o.NestedObject("status").ListField("conditions"), func(condition Object) bool {
+		return condition.StringField("type") == conditionType && condition.StringField("status") == "True"
+	})
 }
 
 // Ref returns the reference to the object.
@@ -202,12 +223,23 @@ func (o Object) Version() (name string, version int, versioned bool) {
 	return name, version, err == nil && o.Ref().Name == name+"-"+suffix
 }
 
+// With returns a copy of the object in which the field at path has a value. A nil value removes the field. The copy
+// shares all values that are not on the path.
+func (o Object) With(value any, path ...string) Object {
+	changed := Object{}
+	maps.Copy(changed, o)
+	if len(path) > 1 {
+		value = map[string]any(o.NestedObject(path[0]).With(value, path[1:]...))
+	}
+	if changed[path[0]] = value; value == nil {
+		delete(changed, path[0])
+	}
+	return changed
+}
+
 // WithReplicas returns a copy of a manifest with another number of replicas.
 func (o Object) WithReplicas(replicas int64) Object {
-	changed, spec := maps.Clone(o), map[string]any{}
-	maps.Copy(spec, o.NestedObject("spec"))
-	spec["replicas"], changed["spec"] = json.Number(strconv.FormatInt(replicas, 10)), spec
-	return changed
+	return o.With(json.Number(strconv.FormatInt(replicas, 10)), "spec", "replicas")
 }
 
 // generateName sets metadata.name if the manifest has only metadata.generateName, and reports whether it did. The name
@@ -232,21 +264,16 @@ func (o Object) generateName(seed string) bool {
 }
 
 // Generation returns metadata.generation, or 0 if the object has none.
-func (o Object) Generation() int64 {
-	number, _ := o.NestedObject("metadata")["generation"].(json.Number)
-	generation, _ := number.Int64()
-	return generation
-}
+func (o Object) Generation() int64 { return o.NestedObject("metadata").IntField("generation") }
 
 // UnobservedVersion returns the resourceVersion of a controller whose status describes an earlier generation. It
 // returns "" for every other object.
 func (o Object) UnobservedVersion() string {
-	metadata := o.NestedObject("metadata")
-	generation, hasGeneration := metadata["generation"].(json.Number)
+	generation, hasGeneration := o.NestedObject("metadata")["generation"].(json.Number)
 	if !hasGeneration || !o.Ref().IsController() || o.NestedObject("status")["observedGeneration"] == generation {
 		return ""
 	}
-	return metadata.StringField("resourceVersion")
+	return o.ResourceVersion()
 }
 
 // CountPods returns the number of ready pods and the number of desired pods of a controller.

@@ -83,6 +83,17 @@ func AsCreate(op *linkv1.Operation) *linkv1.Operation {
 	}
 }
 
+// AsPatch returns the patch that a patch, a pause or a resume sends, and nil for other operations.
+func AsPatch(op *linkv1.Operation) *linkv1.Patch {
+	switch {
+	case op.GetRolloutPause() != nil:
+		return &linkv1.Patch{Type: "merge", Patch: []byte(`{"spec":{"paused":true}}`)}
+	case op.GetRolloutResume() != nil:
+		return &linkv1.Patch{Type: "merge", Patch: []byte(`{"spec":{"paused":null}}`)}
+	}
+	return op.GetPatch()
+}
+
 // AsDryRun returns the server-side dry run of an operation.
 func AsDryRun(op *linkv1.Operation) *linkv1.Operation {
 	return &linkv1.Operation{

@@ -164,30 +164,23 @@ func isSingleJSONObject(manifests []byte) bool {
 // targetRef returns the object that an operation without manifests changes. It returns an error for an unknown
 // operation, so that a new operation cannot bypass the checks of a rollout.
 func targetRef(op *linkv1.Operation) (Ref, error) {
-	var named interface {
-		GetKind() string
-		GetNamespace() string
-		GetName() string
-	}
 	switch o := op.GetOperation().(type) {
 	case *linkv1.Operation_Delete:
-		named = o.Delete
+		return RefOf(o.Delete), nil
 	case *linkv1.Operation_Scale:
-		named = o.Scale
+		return RefOf(o.Scale), nil
 	case *linkv1.Operation_Patch:
-		named = o.Patch
+		return RefOf(o.Patch), nil
 	case *linkv1.Operation_RolloutUndo:
-		named = o.RolloutUndo
+		return RefOf(o.RolloutUndo), nil
 	case *linkv1.Operation_RolloutPause:
-		named = o.RolloutPause
+		return RefOf(o.RolloutPause), nil
 	case *linkv1.Operation_RolloutResume:
-		named = o.RolloutResume
+		return RefOf(o.RolloutResume), nil
 	case *linkv1.Operation_RolloutRestart:
-		named = o.RolloutRestart
-	default:
-		return Ref{}, errors.New("this operation is not supported for a group")
+		return RefOf(o.RolloutRestart), nil
 	}
-	return Ref{Kind: named.GetKind(), Namespace: named.GetNamespace(), Name: named.GetName()}, nil
+	return Ref{}, errors.New("this operation is not supported for a group")
 }
 
 // IsIdempotent reports whether running the step twice has the same effect as running it once.

@@ -15,6 +15,18 @@ type Ref struct {
 	Name      string `json:"name"`
 }
 
+// Target is a message that names one object, such as a Get or a Scale.
+type Target interface {
+	GetKind() string
+	GetNamespace() string
+	GetName() string
+}
+
+// RefOf returns the object that a message names.
+func RefOf(t Target) Ref {
+	return Ref{Kind: t.GetKind(), Namespace: t.GetNamespace(), Name: t.GetName()}
+}
+
 // Key returns an identifier of the object that is the same for all spellings of its kind, such as "deployment/shop/web"
 // or "service.serving.knative.dev/shop/web".
 func (r Ref) Key() string {

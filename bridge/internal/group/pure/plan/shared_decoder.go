@@ -3,6 +3,7 @@ package plan
 import (
 	"bytes"
 	"reflect"
+	"slices"
 	"sync"
 )
 
@@ -21,7 +22,7 @@ const (
 type SharedDecoder struct {
 	mu sync.RWMutex
 	// values only grows, and its elements never change.
-	values []sharedValue
+	values []*sharedValue
 }
 
 // sharedValue is a JSON object together with the text from which it was decoded.
@@ -42,25 +43,28 @@ func (s *SharedDecoder) Decode(content []byte) (Object, error) {
 	return o, err
 }
 
-// findObject returns the shared value whose object is value itself, and not only equal to value.
-func (s *SharedDecoder) findObject(value any) (_ sharedValue, found bool) {
-	if _, isObject := value.(map[string]any); s == nil || !isObject {
-		return sharedValue{}, false
-	}
-	address := reflect.ValueOf(value).UnsafePointer()
+// find returns the first shared value that matches, or nil.
+func (s *SharedDecoder) find(matches func(*sharedValue) bool) *sharedValue {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for _, v := range s.values {
-		if reflect.ValueOf(v.object).UnsafePointer() == address {
-			return v, true
-		}
+	if i := slices.IndexFunc(s.values, matches); i >= 0 {
+		return s.values[i]
 	}
-	return sharedValue{}, false
+	return nil
+}
+
+// findObject returns the shared value whose object is value itself, and not only equal to value, or nil.
+func (s *SharedDecoder) findObject(value any) *sharedValue {
+	if _, isObject := value.(map[string]any); s == nil || !isObject {
+		return nil
+	}
+	address := reflect.ValueOf(value).UnsafePointer()
+	return s.find(func(v *sharedValue) bool { return reflect.ValueOf(v.object).UnsafePointer() == address })
 }
 
 // encodedOrSelf returns the encoding of a shared value, and any other value unchanged.
 func (s *SharedDecoder) encodedOrSelf(value any) any {
-	if shared, found := s.findObject(value); found {
+	if shared := s.findObject(value); shared != nil {
 		return shared.encoded()
 	}
 	return value
@@ -73,7 +77,7 @@ func isSharedField(name string) bool { return name == "template" || name == "ann
 func (s *SharedDecoder) readObject(d valueDecoder) (any, error) {
 	text := d.content[d.tokens.InputOffset():]
 	text = text[bytes.IndexByte(text, '{'):]
-	if known, found := s.find(text); found {
+	if known := s.find(func(v *sharedValue) bool { return bytes.HasPrefix(text, v.text) }); known != nil {
 		_, err := d.tokens.ReadValue()
 		return known.object, err
 	}
@@ -85,30 +89,15 @@ func (s *SharedDecoder) readObject(d valueDecoder) (any, error) {
 	return value, err
 }
 
-// find returns the known value with which text begins.
-func (s *SharedDecoder) find(text []byte) (_ sharedValue, found bool) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.findLocked(text)
-}
-
-func (s *SharedDecoder) findLocked(text []byte) (_ sharedValue, found bool) {
-	for _, v := range s.values {
-		if bytes.HasPrefix(text, v.text) {
-			return v, true
-		}
-	}
-	return sharedValue{}, false
-}
-
 // add stores a valid JSON object, unless it is known or the limit is reached.
 func (s *SharedDecoder) add(text []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, found := s.findLocked(text); found || len(s.values) == maxSharedValues {
+	isKnown := slices.ContainsFunc(s.values, func(v *sharedValue) bool { return bytes.Equal(text, v.text) })
+	if isKnown || len(s.values) == maxSharedValues {
 		return
 	}
-	v := sharedValue{text: bytes.Clone(text)}
+	v := &sharedValue{text: bytes.Clone(text)}
 	v.object, _ = Decode(text) // Decode the text again, so that the object contains no other shared value.
 	v.encoded = sync.OnceValue(func() encodedJSON { return appendJSON(nil, v.object) })
 	v.encodedAnnotations = sync.OnceValue(func() encodedJSON {

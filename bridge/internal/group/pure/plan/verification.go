@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -92,9 +91,7 @@ func (s Step) VerificationRef() Ref {
 
 // VerificationCommand returns the command from which another rollout can run the same verification Job.
 func (s Step) VerificationCommand() (*linkv1.Operation, error) {
-	manifest, metadata := maps.Clone(s.Manifest), maps.Clone(s.Manifest.NestedObject("metadata"))
-	metadata["name"], manifest["metadata"] = s.VerificationRef().Name, map[string]any(metadata)
-	op, err := WithManifest(s.Op, manifest)
+	op, err := WithManifest(s.Op, s.Manifest.With(s.VerificationRef().Name, "metadata", "name"))
 	if err == nil {
 		op.Caller = nil
 	}

@@ -71,7 +71,7 @@ func (m MemberResult) needsDeploy() bool {
 // hasNewerChange reports whether the first problem of any member is a skip. Later skips may follow from a failure.
 func (r *Report) hasNewerChange() bool {
 	return slices.ContainsFunc(r.Members, func(m MemberResult) bool {
-		i := slices.IndexFunc(m.Objects, func(o ObjectResult) bool { return o.IsProblem() })
+		i := slices.IndexFunc(m.Objects, ObjectResult.IsProblem)
 		return i >= 0 && m.Objects[i].State == Skipped || m.IsObsolete && m.ReasonCode == reasoncode.Superseded
 	})
 }

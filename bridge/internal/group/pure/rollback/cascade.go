@@ -80,31 +80,31 @@ type Cascade struct {
 // rollout left it, or else its manifest.
 func (c Change) NewCascade(live plan.Object) *Cascade {
 	root := live
-	if c.after != nil && uidOf(c.after) != uidOf(live) {
+	if c.after != nil && c.after.UID() != live.UID() {
 		root = c.after
 	}
 	if root == nil {
 		root = decode(c.Intent.Manifest)
 	}
-	return &Cascade{Root: root, adoptable: c.adoptable, owners: map[string]bool{uidOf(root): true},
+	return &Cascade{Root: root, adoptable: c.adoptable, owners: map[string]bool{root.UID(): true},
 		unrelated: map[string]bool{}}
 }
 
 // Add reports whether an object is a dependent that is not being deleted yet. Call it for the results of
 // DependentQueries in order. isRootDeleted is true once the owner references may have been removed.
 func (c *Cascade) Add(o plan.Object, isRootDeleted bool) (Dependent, bool) {
-	isOrphan := isRootDeleted && len(ownersOf(o)) == 0 && !c.unrelated[uidOf(o)] && c.hasGeneratedName(o) &&
+	isOrphan := isRootDeleted && len(o.Owners()) == 0 && !c.unrelated[o.UID()] && c.hasGeneratedName(o) &&
 		!c.isOlder(o)
-	isKnownJob := o.Ref().HasKind("job") && c.owners[uidOf(o)] // A manually created Job can have any name.
-	if !isOrphan && !isKnownJob && !slices.ContainsFunc(ownersOf(o), c.isOwner) && !c.isImplicitDependent(o) {
-		c.unrelated[uidOf(o)] = c.unrelated[uidOf(o)] || !isRootDeleted
+	isKnownJob := o.Ref().HasKind("job") && c.owners[o.UID()] // A manually created Job can have any name.
+	if !isOrphan && !isKnownJob && !slices.ContainsFunc(o.Owners(), c.isOwner) && !c.isImplicitDependent(o) {
+		c.unrelated[o.UID()] = c.unrelated[o.UID()] || !isRootDeleted
 		return Dependent{}, false
 	}
-	c.owners[uidOf(o)] = true
+	c.owners[o.UID()] = true
 	d := Dependent{Identity: IdentityOf(o), Objection: c.findObjection(o)}
 	d.RunsRelease = d.Ref.HasKind("replicaSet", "pod") && !c.isOlder(o)
 	d.KeepsRoot = d.Objection != "" && !d.Ref.HasKind("job")
-	return d, !isTerminating(o)
+	return d, !o.IsTerminating()
 }
 
 // Exclude records that a dependent stays, so that its own dependents stay too.
@@ -129,7 +129,7 @@ func (c *Cascade) findObjection(o plan.Object) string {
 		return "was not created by the rollout"
 	case rootTime.IsZero() || c.Root.Ref().IsController() && c.adoptable == nil && creationTime(o).Equal(rootTime):
 		return "may have existed before the rollout"
-	case slices.ContainsFunc(ownersOf(o), func(owner plan.Object) bool { return !c.isOwner(owner) }):
+	case slices.ContainsFunc(o.Owners(), func(owner plan.Object) bool { return !c.isOwner(owner) }):
 		return "has another owner"
 	case hasUnknownFinalizers(o):
 		return "has finalizers that may delete data"
@@ -141,7 +141,7 @@ func (c *Cascade) findObjection(o plan.Object) string {
 
 func (c *Cascade) isOlder(o plan.Object) bool {
 	return creationTime(o).Before(creationTime(c.Root)) ||
-		c.adoptable != nil && slices.Contains(c.adoptable.UIDs, uidOf(o))
+		c.adoptable != nil && slices.Contains(c.adoptable.UIDs, o.UID())
 }
 
 // hasGeneratedName reports whether an object has the name that the built-in controllers derive from the root's name.

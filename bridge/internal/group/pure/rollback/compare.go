@@ -33,22 +33,9 @@ func withoutRebuiltAnnotation(o plan.Object) plan.Object {
 	return o
 }
 
-// withField returns a copy of o in which the field at path has a value. A nil value removes the field.
-func withField(o plan.Object, value any, path ...string) plan.Object {
-	changed := plan.Object{}
-	maps.Copy(changed, o)
-	if len(path) > 1 {
-		value = map[string]any(withField(o.NestedObject(path[0]), value, path[1:]...))
-	}
-	if changed[path[0]] = value; value == nil {
-		delete(changed, path[0])
-	}
-	return changed
-}
-
 // withAnnotationOf returns a copy of o whose annotation has the same value as in source, which may be nil.
 func withAnnotationOf(o, source plan.Object, name string) plan.Object {
-	return withField(o, source.NestedObject("metadata", "annotations")[name], "metadata", "annotations", name)
+	return o.With(source.NestedObject("metadata", "annotations")[name], "metadata", "annotations", name)
 }
 
 func withLastApplied(o, source plan.Object) plan.Object {
@@ -73,9 +60,9 @@ func restorableFields(o plan.Object) plan.Object {
 		}
 	}
 	if diff.HasAggregatedRules(o) {
-		o = withField(o, nil, "rules")
+		o = o.With(nil, "rules")
 	}
-	return withField(o.Content(), metadata, "metadata")
+	return o.Content().With(metadata, "metadata")
 }
 
 func equal(a, b any) bool { return reflect.DeepEqual(a, b) }
@@ -103,7 +90,7 @@ func (c Change) findEdits(live plan.Object) string {
 	if manifest == nil {
 		manifest = c.after.LastApplied()
 	}
-	if manifest == nil && uidOf(c.before) != uidOf(c.after) { // The rollout wrote every field of a new object.
+	if manifest == nil && c.before.UID() != c.after.UID() { // The rollout wrote every field of a new object.
 		manifest = c.after
 	}
 	switch edits := diff.Edits(manifest, c.before, c.after, live); {
@@ -120,7 +107,7 @@ func isSameObject(a, b plan.Object) bool {
 	if a == nil || b == nil {
 		return a == nil && b == nil
 	}
-	return uidOf(a) == uidOf(b) && equal(restorableFields(a), restorableFields(b))
+	return a.UID() == b.UID() && equal(restorableFields(a), restorableFields(b))
 }
 
 // mergePatch returns the JSON merge patch (RFC 7386) that turns from into to.

@@ -168,10 +168,13 @@ type Decision struct {
 	KeepsRelease bool
 }
 
-// Keep returns the decision not to delete an object.
-func Keep(reason string) Decision {
-	return Decision{State: Kept, ReasonCode: reasoncode.InUse, Reason: reason}
+// leave returns the decision not to write to an object.
+func leave(state ObjectState, code reasoncode.Code, reason string) Decision {
+	return Decision{State: state, ReasonCode: code, Reason: reason}
 }
+
+// Keep returns the decision not to delete an object.
+func Keep(reason string) Decision { return leave(Kept, reasoncode.InUse, reason) }
 
 // KeepUnverified returns the decision not to delete an object because a check could not run.
 func KeepUnverified(reason string) Decision {
@@ -180,7 +183,7 @@ func KeepUnverified(reason string) Decision {
 
 // MayHaveOrphans reports whether an object that the rollout created is already gone, and may have left dependents.
 func (c Change) MayHaveOrphans(d Decision, live plan.Object, interrupted bool) bool {
-	isReplaced := c.after != nil && uidOf(c.after) != uidOf(c.before) && uidOf(c.after) != uidOf(live)
+	isReplaced := c.after != nil && c.after.UID() != c.before.UID() && c.after.UID() != live.UID()
 	return d.Action == NoAction && d.State == Removed ||
 		interrupted && (isReplaced && d.State == Restored || live == nil && c.IsCreation() && !c.outcomeKnown)
 }
@@ -199,30 +202,28 @@ func (c Change) Decide(live plan.Object, interrupted bool) Decision {
 	live = withoutRebuiltAnnotation(live)
 	switch {
 	case c.isUncertain:
-		return Decision{State: Failed, ReasonCode: reasoncode.PreviousStateMissing,
-			Reason: "its previous state was not stored"}
-	case c.Intent.IsTrafficPatch && (uidOf(live) != uidOf(c.before) || live == nil || isTerminating(live)):
+		return leave(Failed, reasoncode.PreviousStateMissing, "its previous state was not stored")
+	case c.Intent.IsTrafficPatch && (live.UID() != c.before.UID() || live == nil || live.IsTerminating()):
 		return Decision{State: Unchanged} // The pod has terminated.
-	case !c.outcomeKnown && isSameObject(c.before, live) && !isTerminating(live):
+	case !c.outcomeKnown && isSameObject(c.before, live) && !live.IsTerminating():
 		return Decision{State: Unchanged}
 	case !c.outcomeKnown:
 		var inferred bool
 		if c.after, inferred = c.inferAfter(live); !inferred {
-			return Decision{State: Skipped,
-				ReasonCode: reasoncode.OutcomeUnknown, Reason: "the rollout's result is unknown, and the resource may have a newer change"}
+			return leave(Skipped, reasoncode.OutcomeUnknown,
+				"the rollout's result is unknown, and the resource may have a newer change")
 		}
 	}
 	switch {
 	case c.before == nil:
 		return c.decideCreated(live)
-	case uidOf(c.before) != uidOf(c.after):
+	case c.before.UID() != c.after.UID():
 		return c.decideDeleted(live, interrupted)
-	case live == nil || isTerminating(live):
-		return Decision{State: Skipped, ReasonCode: reasoncode.ConcurrentChange,
-			Reason: "it was deleted after the rollout"}
+	case live == nil || live.IsTerminating():
+		return leave(Skipped, reasoncode.ConcurrentChange, "it was deleted after the rollout")
 	case live.VersionedKind() != c.before.VersionedKind() || live.VersionedKind() != c.after.VersionedKind():
-		return Decision{State: Failed, ReasonCode: reasoncode.NotRestorable,
-			Reason: "its previous state is in " + c.before.StringField("apiVersion") + ", and cannot be converted"}
+		return leave(Failed, reasoncode.NotRestorable,
+			"its previous state is in "+c.before.StringField("apiVersion")+", and cannot be converted")
 	}
 	// The UID does not decide, because the rollback of a later rollout may have created the object again.
 	return c.decideUpdated(live)
@@ -230,8 +231,7 @@ func (c Change) Decide(live plan.Object, interrupted bool) Decision {
 
 // skipEdited returns the decision for an edited object. edits is empty if someone has replaced the whole object.
 func skipEdited(edits string) Decision {
-	return Decision{State: Skipped, ReasonCode: reasoncode.ConcurrentChange,
-		Reason: reasonChanged + ": " + cmp.Or(edits, "it was created again")}
+	return leave(Skipped, reasoncode.ConcurrentChange, reasonChanged+": "+cmp.Or(edits, "it was created again"))
 }
 
 // decideCreated decides about an object that the rollout created.
@@ -240,17 +240,17 @@ func (c Change) decideCreated(live plan.Object) Decision {
 	case c.after == nil:
 		return Decision{State: Unchanged}
 	case c.Ref.HasKind("job"):
-		return Decision{State: Kept, ReasonCode: reasoncode.RunsOnce, Reason: reasonJob}
+		return leave(Kept, reasoncode.RunsOnce, reasonJob)
 	case live == nil:
 		return Decision{State: Removed}
-	case isTerminating(live) && uidOf(live) == uidOf(c.after):
-		return Decision{State: Removed, ReasonCode: reasoncode.Terminating, Reason: "it is still terminating"}
+	case live.IsTerminating() && live.UID() == c.after.UID():
+		return leave(Removed, reasoncode.Terminating, "it is still terminating")
 	case holdsData(c.Ref):
-		return Decision{State: Kept, ReasonCode: reasoncode.HoldsData, Reason: "it can hold data"}
-	case uidOf(live) != uidOf(c.after) || c.findEdits(live) != "":
+		return leave(Kept, reasoncode.HoldsData, "it can hold data")
+	case live.UID() != c.after.UID() || c.findEdits(live) != "":
 		return skipEdited(c.findEdits(live))
 	case c.wasCreated != nil && !*c.wasCreated:
-		return Decision{State: Failed, ReasonCode: reasoncode.ConcurrentChange, Reason: reasonForeign}
+		return leave(Failed, reasoncode.ConcurrentChange, reasonForeign)
 	}
 	if reason := c.reasonNotToDelete(live); reason != "" {
 		// Without evidence of the creation, the rollout may have overwritten someone else's object.
@@ -263,24 +263,22 @@ func (c Change) decideCreated(live plan.Object) Decision {
 
 // decideDeleted decides about an object that the rollout deleted, and may have created again.
 func (c Change) decideDeleted(live plan.Object, interrupted bool) Decision {
-	isRolloutsObject := live != nil && uidOf(live) == uidOf(c.after)
+	isRolloutsObject := live != nil && live.UID() == c.after.UID()
 	switch {
-	case isTerminating(c.before):
+	case c.before.IsTerminating():
 		return Decision{State: Unchanged}
 	case c.Ref.HasKind("job"):
-		return Decision{State: Kept, ReasonCode: reasoncode.RunsOnce,
-			Reason: reasonJob + ", and the previous Job is not run again"}
+		return leave(Kept, reasoncode.RunsOnce, reasonJob+", and the previous Job is not run again")
 	case c.after == nil && hasController(c.before):
-		return Decision{State: Kept, ReasonCode: reasoncode.Dependent, Reason: "its controller is responsible for creating it again"}
+		return leave(Kept, reasoncode.Dependent, "its controller is responsible for creating it again")
 	case holdsData(c.Ref):
-		return Decision{State: Failed, ReasonCode: reasoncode.HoldsData, Reason: "the rollout deleted it, and its data cannot be restored"}
+		return leave(Failed, reasoncode.HoldsData, "the rollout deleted it, and its data cannot be restored")
 	case c.Ref.HasKind("pod") && c.before.NestedObject("spec").StringField("restartPolicy") != "Always":
-		return Decision{State: Kept, ReasonCode: reasoncode.RunsOnce, Reason: "the previous Pod runs to completion, and is not run again"}
-	case isTerminating(live):
-		return Decision{State: Failed, ReasonCode: reasoncode.Terminating, Reason: "it is still being deleted"}
+		return leave(Kept, reasoncode.RunsOnce, "the previous Pod runs to completion, and is not run again")
+	case live.IsTerminating():
+		return leave(Failed, reasoncode.Terminating, "it is still being deleted")
 	case live == nil && c.after != nil && !interrupted:
-		return Decision{State: Skipped, ReasonCode: reasoncode.ConcurrentChange,
-			Reason: "it was deleted after the rollout"}
+		return leave(Skipped, reasoncode.ConcurrentChange, "it was deleted after the rollout")
 	case live == nil:
 		return c.decideCreation(Create)
 	case !isRolloutsObject && hasSameContent(c.before, live):
@@ -293,10 +291,10 @@ func (c Change) decideDeleted(live plan.Object, interrupted bool) Decision {
 	case c.findEdits(live) != "":
 		return skipEdited(c.findEdits(live))
 	case c.wasCreated != nil && !*c.wasCreated:
-		return Decision{State: Failed, ReasonCode: reasoncode.ConcurrentChange, Reason: reasonForeign}
+		return leave(Failed, reasoncode.ConcurrentChange, reasonForeign)
 	}
 	if reason := c.reasonNotToDelete(live); reason != "" {
-		return Decision{State: Failed, ReasonCode: reasoncode.InUse, Reason: reason}
+		return leave(Failed, reasoncode.InUse, reason)
 	}
 	return c.decideCreation(Recreate)
 }

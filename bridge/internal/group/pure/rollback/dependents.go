@@ -22,14 +22,14 @@ func (c Change) UserKinds() []string {
 
 // Uses reports whether a workload needs a ConfigMap, a Secret or a ServiceAccount.
 func Uses(workload plan.Object, ref plan.Ref) bool {
-	return !isTerminating(workload) && canStartPods(workload) && refersTo(workload["spec"], "", ref)
+	return !workload.IsTerminating() && canStartPods(workload) && refersTo(workload["spec"], "", ref)
 }
 
 // canStartPods reports whether a workload may still start pods or containers. It is false for an object that follows
 // the template of a built-in controller, because that controller is checked instead. The pods and the ReplicaSets of a
 // custom resource stand in for that resource, whose kind is not known.
 func canStartPods(o plan.Object) bool {
-	hasBuiltInController := slices.ContainsFunc(ownersOf(o), func(owner plan.Object) bool {
+	hasBuiltInController := slices.ContainsFunc(o.Owners(), func(owner plan.Object) bool {
 		group, _, _ := strings.Cut(owner.StringField("apiVersion"), "/")
 		return owner["controller"] == true && slices.Contains([]string{"", "apps", "batch"}, group) &&
 			plan.Ref{Kind: owner.StringField("kind")}.IsWorkload()
@@ -40,7 +40,7 @@ func canStartPods(o plan.Object) bool {
 	case ref.HasKind("replicaSet"):
 		return !hasBuiltInController && (!hasController(o) || replicasOf(o) != 0)
 	case ref.HasKind("job"):
-		return !hasCondition(o, "Complete") && !hasCondition(o, "Failed")
+		return !o.HasCondition("Complete") && !o.HasCondition("Failed")
 	}
 	return true
 }

@@ -10,15 +10,6 @@ import (
 
 // This file reads single fields of objects.
 
-func uidOf(o plan.Object) string { return o.NestedObject("metadata").StringField("uid") }
-
-// ResourceVersion returns the resourceVersion of an object, or "" if the object is nil.
-func ResourceVersion(o plan.Object) string {
-	return o.NestedObject("metadata").StringField("resourceVersion")
-}
-
-func isTerminating(o plan.Object) bool { return o.NestedObject("metadata")["deletionTimestamp"] != nil }
-
 // replicasOf returns spec.replicas, or -1 if the object has no such field.
 func replicasOf(o plan.Object) int64 {
 	if replicas, found := o.NestedObject("spec").LookupInt("replicas"); found {
@@ -27,24 +18,12 @@ func replicasOf(o plan.Object) int64 {
 	return -1
 }
 
-func ownersOf(o plan.Object) []plan.Object {
-	return o.NestedObject("metadata").ListField("ownerReferences")
-}
-
 func hasController(o plan.Object) bool {
-	return slices.ContainsFunc(ownersOf(o), func(owner plan.Object) bool { return owner["controller"] == true })
+	return slices.ContainsFunc(o.Owners(), func(owner plan.Object) bool { return owner["controller"] == true })
 }
 
 func isOwnedBy(o, owner plan.Object) bool {
-	return slices.ContainsFunc(ownersOf(o), func(ref plan.Object) bool {
-		return ref.StringField("uid") == uidOf(owner)
-	})
-}
-
-func hasCondition(o plan.Object, name string) bool {
-	return slices.ContainsFunc(o.NestedObject("status").ListField("conditions"), func(condition plan.Object) bool {
-		return condition.StringField("type") == name && condition.StringField("status") == "True"
-	})
+	return slices.ContainsFunc(o.Owners(), func(ref plan.Object) bool { return ref.StringField("uid") == owner.UID() })
 }
 
 // creationTime returns the zero time if an object has no valid timestamp, so that the object counts as old.

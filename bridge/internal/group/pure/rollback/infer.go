@@ -23,9 +23,9 @@ const (
 func (c Change) inferAfter(live plan.Object) (after plan.Object, ok bool) {
 	in := c.Intent
 	switch {
-	case in.Deletes && (live == nil || isTerminating(live) || in.Manifest == nil):
+	case in.Deletes && (live == nil || live.IsTerminating() || in.Manifest == nil):
 		return nil, true
-	case live == nil || c.before != nil && !in.Deletes && uidOf(live) != uidOf(c.before):
+	case live == nil || c.before != nil && !in.Deletes && live.UID() != c.before.UID():
 		return nil, false
 	case in.Manifest != nil:
 		after, ok = c.inferApplied(live)
@@ -34,7 +34,7 @@ func (c Change) inferAfter(live plan.Object) (after plan.Object, ok bool) {
 		after, ok = c.before, true
 	case in.Restarts:
 		path := []string{"spec", "template", "metadata", "annotations", restartedAtAnnotation}
-		after, ok = withField(c.before, live.NestedObject(path[:4]...)[restartedAtAnnotation], path...), true
+		after, ok = c.before.With(live.NestedObject(path[:4]...)[restartedAtAnnotation], path...), true
 	case in.Patch != "":
 		after, ok = c.inferPatched(live)
 	}
@@ -55,7 +55,7 @@ func (c Change) inferApplied(live plan.Object) (plan.Object, bool) {
 	}
 	for name, value := range manifest.NestedObject("stringData") { // The API server moves these values to data.
 		text, _ := value.(string)
-		manifest = withField(withField(manifest, nil, "stringData"), base64.StdEncoding.EncodeToString([]byte(text)),
+		manifest = manifest.With(nil, "stringData").With(base64.StdEncoding.EncodeToString([]byte(text)),
 			"data", name)
 	}
 	// The dry run's hash is exact for a controller, whose manifest may spell quantities differently than the cluster.
@@ -64,12 +64,12 @@ func (c Change) inferApplied(live plan.Object) (plan.Object, bool) {
 		!exact && !diff.CompareWithManifest(live, manifest.ComparableContent()).IsEmpty() {
 		return nil, false
 	}
-	if uidOf(c.before) != uidOf(live) {
+	if c.before.UID() != live.UID() {
 		return live, true
 	}
 	after := withLastApplied(takeFields(c.before, live, manifest), live)
 	if exact {
-		after = withField(after, live["spec"], "spec")
+		after = after.With(live["spec"], "spec")
 	}
 	// Take the replicas from the manifest, because an autoscaler may have changed them since.
 	for _, source := range []plan.Object{c.before, manifest} {

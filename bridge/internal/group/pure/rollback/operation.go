@@ -19,7 +19,7 @@ const clientSideManager = "kubectl-client-side-apply"
 // would make another manager the owner of the restored fields, and the next deploy would conflict with that manager.
 func (c Change) UpdateOperation(live, target plan.Object) *linkv1.Operation {
 	wasServerSide := c.Intent.IsServerSide || c.Intent.Applies && c.after != nil && c.after.LastApplied() == nil
-	if !wasServerSide || uidOf(live) != uidOf(c.before) {
+	if !wasServerSide || live.UID() != c.before.UID() {
 		return c.PatchOperation(live, target)
 	}
 	// Apply the previous values of the fields that the rollout set or removed. The manager then owns no other field.
@@ -63,7 +63,7 @@ func (c Change) PatchOperation(live, target plan.Object) *linkv1.Operation {
 // CreateOperation returns the operation that creates the previous object. The object lacks its last-applied annotation,
 // because kubectl's create would overwrite it. Restore the annotation with the result of FollowUpTarget.
 func (c Change) CreateOperation() *linkv1.Operation {
-	manifest := withField(withLastApplied(restorableFields(c.before), nil), nil, "metadata", "finalizers")
+	manifest := withLastApplied(restorableFields(c.before), nil).With(nil, "metadata", "finalizers")
 	return &linkv1.Operation{Operation: &linkv1.Operation_Create{Create: &linkv1.Create{
 		Manifests: encode(withIdentity(manifest, c.before)), FieldManager: c.fieldManager(),
 	}}}
@@ -78,7 +78,7 @@ func (d Decision) FollowUpTarget(written, current plan.Object) (plan.Object, boo
 	}
 	target, conflicts := diff.Revert(nil, restorableFields(wanted), restorableFields(written),
 		withoutRebuiltAnnotation(current))
-	return target, conflicts.IsEmpty() && uidOf(written) == uidOf(current)
+	return target, conflicts.IsEmpty() && written.UID() == current.UID()
 }
 
 // Identity identifies one version of an object.
@@ -89,12 +89,12 @@ type Identity struct {
 
 // IdentityOf returns the identity of a live object.
 func IdentityOf(live plan.Object) Identity {
-	return Identity{Ref: live.Ref(), UID: uidOf(live), ResourceVersion: ResourceVersion(live)}
+	return Identity{Ref: live.Ref(), UID: live.UID(), ResourceVersion: live.ResourceVersion()}
 }
 
 // IsAlive reports whether live, which may be nil, is the same object and is not being deleted.
 func (id Identity) IsAlive(live plan.Object) bool {
-	return uidOf(live) == id.UID && !isTerminating(live)
+	return live.UID() == id.UID && !live.IsTerminating()
 }
 
 // DeleteOperation returns the operation that deletes the object, unless it changes first. Whatever it owns stays.
@@ -118,16 +118,16 @@ func (c Change) fieldManager() string {
 
 // withIdentity returns a copy of a manifest with the API version, kind, namespace and name of an object.
 func withIdentity(manifest, o plan.Object) plan.Object {
-	manifest = withField(withField(manifest, o["apiVersion"], "apiVersion"), o["kind"], "kind")
+	manifest = manifest.With(o["apiVersion"], "apiVersion").With(o["kind"], "kind")
 	for _, name := range []string{"namespace", "name"} {
-		manifest = withField(manifest, o.NestedObject("metadata")[name], "metadata", name)
+		manifest = manifest.With(o.NestedObject("metadata")[name], "metadata", name)
 	}
 	return manifest
 }
 
 // withPreconditions returns a copy of a manifest or a patch that the API server rejects once live has changed.
 func withPreconditions(o, live plan.Object) plan.Object {
-	return withField(withField(o, uidOf(live), "metadata", "uid"), ResourceVersion(live), "metadata", "resourceVersion")
+	return o.With(live.UID(), "metadata", "uid").With(live.ResourceVersion(), "metadata", "resourceVersion")
 }
 
 func encode(o plan.Object) []byte {

@@ -2,7 +2,6 @@ package rollback
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 )
@@ -38,10 +37,7 @@ func (c Change) IsEssential() bool {
 }
 
 // Defines reports whether the object is the CRD of another object.
-func (c Change) Defines(other plan.Ref) bool {
-	spec := c.before.NestedObject("spec")
-	return strings.EqualFold(spec.NestedObject("names").StringField("kind")+"."+spec.StringField("group"), other.Kind)
-}
+func (c Change) Defines(other plan.Ref) bool { return c.before.Defines(other) }
 
 // findCreatedAutoscalers returns the autoscalers that a rollout created, by the key of their target.
 func findCreatedAutoscalers(entries []Entry) map[string]plan.Ref {

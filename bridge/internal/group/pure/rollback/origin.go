@@ -79,8 +79,8 @@ func hasEphemeralClaims(o plan.Object) bool {
 // AddedOwners returns the owners that a decision gives back to an object. If they no longer exist, the garbage
 // collector deletes the object as soon as it is restored.
 func (c Change) AddedOwners(d Decision, live plan.Object) (owners []Identity) {
-	for _, owner := range ownersOf(d.Target) {
-		if !slices.ContainsFunc(ownersOf(live), func(o plan.Object) bool { return o["uid"] == owner["uid"] }) {
+	for _, owner := range d.Target.Owners() {
+		if !slices.ContainsFunc(live.Owners(), func(o plan.Object) bool { return o["uid"] == owner["uid"] }) {
 			owners = append(owners, Identity{UID: owner.StringField("uid"),
 				Ref: plan.Ref{Kind: owner.Ref().Kind, Namespace: c.Ref.Namespace, Name: owner.StringField("name")}})
 		}

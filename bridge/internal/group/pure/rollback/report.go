@@ -194,13 +194,8 @@ func (r *Report) MarkEarlierResults(earlier *Report) {
 }
 
 // CountMembers returns the number of members that are in any of the states.
-func (r *Report) CountMembers(states ...MemberState) (n int) {
-	for _, m := range r.Members {
-		if slices.Contains(states, m.State) {
-			n++
-		}
-	}
-	return n
+func (r *Report) CountMembers(states ...MemberState) int {
+	return countFunc(r.Members, func(m MemberResult) bool { return slices.Contains(states, m.State) })
 }
 
 // Finish sets the final state from the results of the members.
@@ -232,11 +227,8 @@ func (r *Report) Summary() string {
 	if n := r.CountMembers(MemberUnhealthy); n > 0 {
 		summary += fmt.Sprintf(", %d not healthy", n)
 	}
-	switch n := r.countKept(); {
-	case n == 1:
-		summary += ", 1 resource kept"
-	case n > 1:
-		summary += fmt.Sprintf(", %d resources kept", n)
+	if n := r.countKept(); n > 0 {
+		summary += ", " + english.Pluralize(n, "resource") + " kept"
 	}
 	if n := r.CountWaiting(); n > 0 {
 		summary += fmt.Sprintf(", %d waiting", n)
@@ -252,9 +244,12 @@ func (r *Report) countKept() (n int) {
 }
 
 func (m MemberResult) countKept() int {
-	n := m.OmittedKeptCount
-	for _, o := range m.Objects {
-		if o.State == Kept {
+	return m.OmittedKeptCount + countFunc(m.Objects, func(o ObjectResult) bool { return o.State == Kept })
+}
+
+func countFunc[T any](items []T, matches func(T) bool) (n int) {
+	for _, item := range items {
+		if matches(item) {
 			n++
 		}
 	}

@@ -71,7 +71,7 @@ type Intent struct {
 // AddStep records a step that changes the object.
 func (in *Intent) AddStep(step plan.Step) {
 	in.MayTouchSecret = in.MayTouchSecret || step.MayTouchSecret
-	switch op := step.Op; {
+	switch op, patch := step.Op, plan.AsPatch(step.Op); {
 	case step.Manifest != nil:
 		in.Manifest, in.Applies = plan.Manifests(op), op.GetApply() != nil
 		in.IsServerSide, in.FieldManager = op.GetApply().GetServerSide(), op.GetApply().GetFieldManager()
@@ -81,13 +81,9 @@ func (in *Intent) AddStep(step plan.Step) {
 		in.Replicas = new(op.GetScale().GetReplicas())
 	case op.GetRolloutRestart() != nil:
 		in.Restarts = true
-	case op.GetRolloutPause() != nil:
-		in.PatchType, in.Patch = "merge", `{"spec":{"paused":true}}`
-	case op.GetRolloutResume() != nil:
-		in.PatchType, in.Patch = "merge", `{"spec":{"paused":null}}`
-	case op.GetPatch() != nil:
-		patch, _ := yaml.ToJSON(op.GetPatch().GetPatch()) // The dry run has rejected an invalid patch.
-		in.PatchType, in.Patch, in.IsTrafficPatch = op.GetPatch().GetType(), string(patch), step.IsTrafficPatch
+	case patch != nil:
+		content, _ := yaml.ToJSON(patch.GetPatch()) // The dry run has rejected an invalid patch.
+		in.PatchType, in.Patch, in.IsTrafficPatch = patch.GetType(), string(content), step.IsTrafficPatch
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 func (c Change) BlockingPods(set plan.Object, pods []plan.Object) []Dependent {
 	spec, status := set.NestedObject("spec"), set.NestedObject("status")
 	if spec.NestedObject("updateStrategy").StringField("type") == "OnDelete" ||
-		status.IntField("observedGeneration") < set.NestedObject("metadata").IntField("generation") ||
+		status.IntField("observedGeneration") < set.Generation() ||
 		!equal(spec["template"], c.before.NestedObject("spec")["template"]) {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (c Change) PredictBlockingPods(set plan.Object, pods []plan.Object) []Depen
 	if c.before.NestedObject("spec", "updateStrategy").StringField("type") == "OnDelete" {
 		return nil
 	}
-	return c.findBrokenPods(withField(set, c.before["spec"], "spec"), pods, "")
+	return c.findBrokenPods(set.With(c.before["spec"], "spec"), pods, "")
 }
 
 func (c Change) findBrokenPods(set plan.Object, pods []plan.Object, restoredRevision string) (broken []Dependent) {
@@ -38,8 +38,8 @@ func (c Change) findBrokenPods(set plan.Object, pods []plan.Object, restoredRevi
 	partition := set.NestedObject("spec", "updateStrategy", "rollingUpdate").IntField("partition")
 	for _, pod := range pods {
 		ordinal, err := strconv.ParseInt(strings.TrimPrefix(pod.Ref().Name, c.Ref.Name+"-"), 10, 64)
-		if err == nil && ordinal >= partition && isOwnedBy(pod, set) && !isTerminating(pod) &&
-			!hasCondition(pod, "Ready") && !slices.Contains(goodRevisions, pod.Labels()["controller-revision-hash"]) {
+		if err == nil && ordinal >= partition && isOwnedBy(pod, set) && !pod.IsTerminating() &&
+			!pod.HasCondition("Ready") && !slices.Contains(goodRevisions, pod.Labels()["controller-revision-hash"]) {
 			broken = append(broken, Dependent{Identity: IdentityOf(pod), Objection: c.findPodObjection(pod)})
 		}
 	}

@@ -70,13 +70,8 @@ func (m *MemberResult) EndWait(code reasoncode.Code, reason string) {
 }
 
 // CountWaiting returns the number of members that will be restored automatically.
-func (r *Report) CountWaiting() (n int) {
-	for _, m := range r.Members {
-		if m.IsWaiting {
-			n++
-		}
-	}
-	return n
+func (r *Report) CountWaiting() int {
+	return countFunc(r.Members, func(m MemberResult) bool { return m.IsWaiting })
 }
 
 // Abort ends all waits, and accepts the members as they are.

@@ -40,8 +40,7 @@ func FoldRollback(r *adminv1.Rollback, isPrediction, perMember bool) (results []
 			add(m.GetAccount(), "", m.GetState(), m.GetReason(), m.GetFromEarlierRun())
 		}
 		for _, o := range m.GetResources() {
-			name := diff.FormatRef(plan.Ref{Kind: o.GetKind(), Namespace: o.GetNamespace(), Name: o.GetName()})
-			add(m.GetAccount(), name, o.GetState(), o.GetReason(), o.GetFromEarlierRun())
+			add(m.GetAccount(), diff.FormatRef(plan.RefOf(o)), o.GetState(), o.GetReason(), o.GetFromEarlierRun())
 		}
 	}
 	return results

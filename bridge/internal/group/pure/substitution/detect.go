@@ -12,7 +12,7 @@ func MayHaveTemplate(content []byte) bool {
 	return bytes.Contains(content, []byte(PositionsAnnotation)) || HasPlaceholder(content)
 }
 
+// StepHasPlaceholder is like HasPlaceholder for the manifest or the patch of a step.
 func StepHasPlaceholder(step plan.Step) bool {
-	return HasPlaceholder(plan.Manifests(step.Op)) ||
-		HasPlaceholder(step.Op.GetPatch().GetPatch())
+	return HasPlaceholder(plan.Manifests(step.Op)) || HasPlaceholder(step.Op.GetPatch().GetPatch())
 }
