@@ -53,7 +53,6 @@ type adminHandlers struct {
 	*operationsapi.FreezeHandler
 	*operationsapi.ReceiptsHandler
 	*groupapi.GroupsHandler
-	*groupapi.ProblemsHandler
 }
 
 var _ adminv1connect.AdminServiceHandler = adminHandlers{}
@@ -95,7 +94,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		CloseAgentSessions:    agentsAPI.Disconnect,
 		Audit:                 audit,
 	}
-	groups := &groupapi.GroupsHandler{Groups: b.groups, Breaker: b.circuitBreaker, Registry: b.groupRegistry}
+	groups := &groupapi.GroupsHandler{Groups: b.groups, Registry: b.groupRegistry, Store: b.store}
 	freezeAPI := &operationsapi.FreezeHandler{
 		Freezes:            b.freezes,
 		RegisteredAccounts: catalog.RegistryWithGroups{Registry: b.accountRegistry, Groups: b.groups}.List,
@@ -123,9 +122,8 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 	singleAccounts := namespaces.Guard{Next: b.countingRunner, Accounts: b.groups.Directory.Accounts}
 	b.statusAPI = b.newStatusAPI(accountsAPI)
 	handlers := adminHandlers{
-		ProblemsHandler: &groupapi.ProblemsHandler{Groups: b.groups, Breaker: b.circuitBreaker, History: b.store},
-		Auditor:         audit,
-		StatusHandler:   b.statusAPI,
+		Auditor:       audit,
+		StatusHandler: b.statusAPI,
 		ActivityHandler: &statusapi.ActivityHandler{OperationCounts: b.store.CountOperationsPerMinute,
 			CommitLatencies: b.agentMetrics.CommitLatencies},
 		ApplicationsHandler: b.newViewsAPI(),

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -33,7 +32,7 @@ func TestGroupAccount_IntersectsPermissions(t *testing.T) {
 			w.accounts[i].Declaration.Permissions = p
 		}
 		list, _ := w.groups().Directory.List()
-		problems := strings.Join(w.groups().Inspector.Problems(), "")
+		problems := strings.Join(w.groups().Directory.Problems(), "")
 		if c.problem != "" {
 			if len(list) != len(c.members) || !strings.Contains(problems, c.problem) {
 				t.Errorf("%s: Clouddriver has %d accounts; %s", name, len(list), problems)
@@ -61,7 +60,7 @@ func TestGroupAccount_HiddenOnNameCollision(t *testing.T) {
 	if len(list) != 3 || !complete || list[2].Declaration.GetName() != "shops" {
 		t.Errorf("%v", list)
 	}
-	problems := strings.Join(w.groups().Inspector.Problems(), "\n")
+	problems := strings.Join(w.groups().Directory.Problems(), "\n")
 	for _, want := range []string{`group "shop-00": an account has the same name`, `group "empty": no account matches x-*`} {
 		if !strings.Contains(problems, want) {
 			t.Errorf("%s is not in\n%s", want, problems)
@@ -93,8 +92,12 @@ func TestGroups_SelectMembersByZoneAndLabels(t *testing.T) {
 		{zones: []string{"asia"}, labels: map[string]string{"env": "prod"}},
 	} {
 		w.specs[0].Zones, w.specs[0].Labels, w.specs[0].Waves = c.zones, c.labels, nil
-		state := w.groups().Inspector.States()[0]
-		if got := strings.Join(slices.Concat(state.Waves...), " "); got != c.members {
+		state := w.groups().Directory.States()[0]
+		var members []string
+		for _, wave := range state.Waves {
+			members = append(members, wave.GetAccounts()...)
+		}
+		if got := strings.Join(members, " "); got != c.members {
 			t.Errorf("zones %v and labels %v: %s", c.zones, c.labels, got)
 		}
 		if c.members == "" && state.HiddenProblem.Reason != "no account matches shop-* in zone asia with env=prod" {

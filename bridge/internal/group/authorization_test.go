@@ -193,9 +193,10 @@ func TestStates_ReportMissingCommonRole(t *testing.T) {
 		w := newFixture(3)
 		w.setPermissions(0, "ops", "eu")
 		w.setPermissions(1, c.read, c.write)
-		preview, err := w.groups().Inspector.PreviewDefinition(allVisible, &w.specs[0])
+		preview, err := w.groups().Directory.Preview(allVisible, &w.specs[0])
 		must.NoError(t, err)
-		for _, got := range []string{w.groups().Inspector.States()[0].WaveProblem.Reason, preview.WaveProblem.Reason} {
+		state := w.groups().Directory.States()[0]
+		for _, got := range []string{state.WaveProblem.Reason, preview.GetGroup().GetWaveProblem()} {
 			if !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 				t.Errorf("got the problem %q, want %q", got, c.want)
 			}

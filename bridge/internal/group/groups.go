@@ -54,7 +54,6 @@ type Options struct {
 // Groups holds the components that serve groups, and passes the plugin's requests to them.
 type Groups struct {
 	Directory  *registry.Directory
-	Inspector  registry.Inspector
 	Guard      *registry.Guard
 	Supervisor *supervise.Supervisor
 	Statuses   *rolloutstatus.Reader
@@ -73,7 +72,7 @@ type Groups struct {
 
 // New creates each component after its dependencies.
 func New(opts Options) *Groups {
-	g := &Groups{Directory: opts.Directory, Inspector: registry.Inspector{Directory: opts.Directory},
+	g := &Groups{Directory: opts.Directory,
 		pool:    member.NewPool(opts.Members, opts.Metrics),
 		journal: journal.New(opts.Journal, opts.Encrypter, opts.BridgeName, opts.Metrics)}
 	g.Guard = &registry.Guard{Directory: g.Directory, Breaker: opts.Breaker, DescribeFreeze: opts.DescribeFreeze}

@@ -123,7 +123,7 @@ func TestGroupDefinition_HiddenWhenNothingIsAllowed(t *testing.T) {
 			t.Errorf("%v and %v: the group is not hidden", c.first, c.second)
 		}
 		want := fmt.Sprintf(`group "shops": account "shop-01" has no %s in common with the other members`, c.noun)
-		if got := strings.Join(g.Inspector.Problems(), "\n"); !strings.Contains(got, want) {
+		if got := strings.Join(g.Directory.Problems(), "\n"); !strings.Contains(got, want) {
 			t.Errorf("problems = %q, want %q", got, want)
 		}
 	}

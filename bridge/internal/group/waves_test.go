@@ -72,7 +72,7 @@ func TestRollout_RejectsInvalidSelectors(t *testing.T) {
 	} {
 		runWithFixture(t, want, func(t *testing.T, w *fixture) {
 			w.accounts[1].Labels, w.specs[0].Waves = map[string]string{"region": "eu"}, waves
-			expectText(t, w.groups().Inspector.States()[0].WaveProblem.Reason, want)
+			expectText(t, w.groups().Directory.States()[0].WaveProblem.Reason, want)
 			expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), want, "nothing was changed")
 			w.expectChanged(t, "")
 		})
@@ -230,7 +230,7 @@ func TestRollout_UnmatchedSelectorBlocksAllButRecovery(t *testing.T) {
 				w.mustRollOut(t, deployStage(applyWeb(image)))
 			}
 			breakSpec(&w.specs[0])
-			expectText(t, w.groups().Inspector.States()[0].WaveProblem.Reason, want, "matches no member")
+			expectText(t, w.groups().Directory.States()[0].WaveProblem.Reason, want, "matches no member")
 			w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
 			expectText(t, w.rollOut(t, deployStage(applyWeb("4"))), want, "matches no member", "nothing was changed")
 			w.expect(t, webKey, "2 2 2", imageField)

@@ -105,6 +105,6 @@ func (m *Monitor) PluginStatus() plugin.Status {
 		status.Problems = append(status.Problems,
 			fmt.Sprintf(`the check %s reports %s; for details, run "fairlead status"`, f.Check, f.Code))
 	}
-	status.Problems = append(slices.Compact(status.Problems), m.opts.Groups.Inspector.Problems()...)
+	status.Problems = append(slices.Compact(status.Problems), m.opts.Groups.Directory.Problems()...)
 	return status
 }

@@ -104,12 +104,12 @@ func (v *Views) getGroup(r *request) *response {
 	if spec == nil || !v.Groups.IsGroup(spec.Name) {
 		return newProblem(reasoncode.GroupNotFound, registry.ErrNoGroup.Error())
 	}
-	state, canRead := registry.Inspector{Directory: v.Groups}.State(spec), v.newReadCheck(r.GetAccess())
+	state, canRead := v.Groups.State(spec), v.newReadCheck(r.GetAccess())
 	if slices.ContainsFunc(state.Members, func(name string) bool { return !canRead(name) }) {
 		return newProblem(reasoncode.Forbidden, "you need the READ permission on every cluster of the group")
 	}
 	return &response{View: &clouddriverv1.GetDeckViewResponse_Group{Group: &clouddriverv1.GroupView{
-		Waves: groupapi.StateToProto(state).GetWaves(), AutoRollback: spec.AutoRollback,
+		Waves: state.Waves, AutoRollback: spec.AutoRollback,
 		Problem: state.WaveProblem.Reason,
 	}}}
 }

@@ -21,11 +21,11 @@ func (g *GroupsHandler) Authorize(ctx context.Context, name string) error {
 	if caller.IsOperator() {
 		return nil
 	}
-	spec, found := g.Registry.Find(name)
-	if !found || !g.Groups.Directory.IsVisible(admin.VisibilityFromContext(ctx), &spec) {
+	spec := g.Groups.Directory.FindSpec(name)
+	if spec == nil || !g.Groups.Directory.IsVisible(admin.VisibilityFromContext(ctx), spec) {
 		return apierror.NotFound(reasoncode.GroupNotFound, fmt.Errorf("group %q not found", name))
 	}
-	return newGroupAuthorizer(ctx)(spec)
+	return newGroupAuthorizer(ctx)(*spec)
 }
 
 // AuthorizeCommand reports whether name is a group. If it is, the error explains why the caller cannot run a kubectl
@@ -50,7 +50,7 @@ func (g *GroupsHandler) AuthorizeCommand(ctx context.Context, name string) (isGr
 // AuthorizeFreeze returns an error if pattern is the name of a group that the caller may not manage. A pattern that
 // names an account or has a wildcard needs only the usual permission on the pattern.
 func (g *GroupsHandler) AuthorizeFreeze(ctx context.Context, pattern string) error {
-	if _, isGroup := g.Registry.Find(pattern); !isGroup {
+	if g.Groups.Directory.FindSpec(pattern) == nil {
 		return nil
 	}
 	if _, isAccount := g.Groups.Directory.Accounts.Find(ctx, pattern); isAccount {

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -33,7 +35,7 @@ func listBehind(ctx context.Context, groups *group.Groups) ([]*adminv1.BehindMem
 
 // listBehindProblems is like listBehind, but omits the members that are unknown while their group has a running
 // rollout. A rollout records who received its manifests only after it has stored them.
-func listBehindProblems(ctx context.Context, groups *group.Groups, history History) ([]*adminv1.BehindMembers, error) {
+func listBehindProblems(ctx context.Context, groups *group.Groups, db *store.Store) ([]*adminv1.BehindMembers, error) {
 	isUnrecorded := func(b *adminv1.BehindMembers) bool {
 		return b.GetUnknown() && b.GetReasonCode() != string(reasoncode.DatabaseRestored)
 	}
@@ -41,7 +43,7 @@ func listBehindProblems(ctx context.Context, groups *group.Groups, history Histo
 	if err != nil || !slices.ContainsFunc(list, isUnrecorded) {
 		return list, err
 	}
-	busyGroups, err := history.GroupsWithRunningRollouts(ctx)
+	busyGroups, err := db.GroupsWithRunningRollouts(ctx)
 	if err != nil {
 		return list, err
 	}
@@ -71,14 +73,14 @@ func (g *GroupsHandler) addBehind(ctx context.Context, groups []*adminv1.Group) 
 }
 
 // BehindWarnings returns the warnings about the members of the visible groups that are or may be behind.
-func BehindWarnings(ctx context.Context, groups *group.Groups, history History) (warnings []Warning, err error) {
-	list, err := listBehindProblems(ctx, groups, history)
+func BehindWarnings(ctx context.Context, groups *group.Groups, db *store.Store) (warnings []doctor.Finding, err error) {
+	list, err := listBehindProblems(ctx, groups, db)
 	for _, b := range list[:min(len(list), maxWarnings)] {
-		warnings = append(warnings, Warning{Code: behindCode(b), Fix: b.GetFix(),
+		warnings = append(warnings, doctor.Finding{Code: behindCode(b), Fix: b.GetFix(),
 			Text: fmt.Sprintf("group %q: %s", b.GetGroup(), rolloutview.DescribeBehind(b))})
 	}
 	if len(list) > maxWarnings {
-		warnings = append(warnings, Warning{Code: behindCode(list[maxWarnings]),
+		warnings = append(warnings, doctor.Finding{Code: behindCode(list[maxWarnings]),
 			Fix:  `run "fairlead group list", and then "fairlead group status GROUP"`,
 			Text: fmt.Sprintf("more clusters are or may be behind (%d entries are not listed)", len(list)-maxWarnings)})
 	}

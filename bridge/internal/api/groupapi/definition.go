@@ -27,14 +27,12 @@ func (g *GroupsHandler) PreviewGroup(ctx context.Context,
 	if err != nil {
 		return nil, toConnectError(err)
 	}
-	preview, err := g.Groups.Inspector.PreviewDefinition(admin.VisibilityFromContext(ctx), &change.Spec)
+	preview, err := g.Groups.Directory.Preview(admin.VisibilityFromContext(ctx), &change.Spec)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
-	return connect.NewResponse(&adminv1.PreviewGroupResponse{
-		Group: StateToProto(preview.State), Exists: change.Exists, Added: preview.Added, Removed: preview.Removed,
-		Warnings: preview.Warnings,
-	}), nil
+	preview.Exists = change.Exists
+	return connect.NewResponse(preview), nil
 }
 
 // GetGroupDefinition returns the settings of a group in canonical form. A stored definition can use any syntax that

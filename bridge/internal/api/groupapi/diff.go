@@ -10,8 +10,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/apierror"
-	"github.com/fairlead/fairlead/bridge/internal/group/compare"
-	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -40,7 +38,7 @@ func (g *GroupsHandler) DiffManifests(ctx context.Context,
 	}
 	report, err := compare(withCaller(ctx), name, r.Msg.GetManifests(), r.Msg.GetNamespace())
 	if err != nil {
-		return nil, comparisonError(err)
+		return nil, toConnectError(err)
 	}
 	return connect.NewResponse(&adminv1.DiffManifestsResponse{Diff: report.ToProto()}), nil
 }
@@ -54,7 +52,7 @@ func (g *GroupsHandler) GetGroupDrift(ctx context.Context,
 	report, err := g.Groups.Comparer.Drift(withCaller(ctx), admin.VisibilityFromContext(ctx), r.Msg.GetGroup(),
 		r.Msg.GetAccounts())
 	if err != nil {
-		return nil, comparisonError(err)
+		return nil, toConnectError(err)
 	}
 	return connect.NewResponse(&adminv1.GetGroupDriftResponse{Diff: report.ToProto()}), nil
 }
@@ -64,16 +62,4 @@ func withCaller(ctx context.Context) context.Context {
 	caller := admin.CallerFromContext(ctx)
 	return call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName,
 		IsTeam: caller.ActsForTeam()})
-}
-
-func comparisonError(err error) error {
-	switch {
-	case errors.Is(err, registry.ErrNoGroup), errors.Is(err, registry.ErrNoMember):
-		return notFoundError(err)
-	case errors.Is(err, compare.ErrInvalidManifests):
-		return connect.NewError(connect.CodeInvalidArgument, err)
-	case errors.Is(err, compare.ErrNothingDeployed), errors.Is(err, compare.ErrEmptyGroup):
-		return connect.NewError(connect.CodeFailedPrecondition, err)
-	}
-	return respond.Unavailable(err)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"connectrpc.com/connect"
 
@@ -13,9 +14,11 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -26,17 +29,19 @@ import (
 // GroupsHandler serves the admin API procedures for groups.
 type GroupsHandler struct {
 	Groups   *group.Groups
-	Breaker  *registry.CircuitBreaker
 	Registry *registry.Registry
+	Store    *store.Store
+
+	unresolved atomic.Pointer[unresolvedSnapshot]
 }
 
 // ListGroups returns the visible groups with their waves and their last rollout.
 func (g *GroupsHandler) ListGroups(ctx context.Context,
 	_ *connect.Request[adminv1.ListGroupsRequest]) (*connect.Response[adminv1.ListGroupsResponse], error) {
-	response := &adminv1.ListGroupsResponse{Stopped: BreakerReason(ctx, g.Breaker)}
+	response := &adminv1.ListGroupsResponse{Stopped: BreakerReason(ctx, g.Groups.Guard.Breaker)}
 	databaseAvailable := true
 	for _, s := range VisibleStates(ctx, g.Groups) {
-		msg := StateToProto(s)
+		msg := s.ToProto()
 		if err := g.addSettings(ctx, msg); err != nil {
 			return nil, err
 		}
@@ -59,33 +64,20 @@ func (g *GroupsHandler) ListGroups(ctx context.Context,
 
 // addSettings adds the definition that is in effect, the freeze and the caller's permission to a group.
 func (g *GroupsHandler) addSettings(ctx context.Context, msg *adminv1.Group) error {
-	spec, found := g.Registry.Find(msg.GetName())
-	if !found { // The group was just deleted.
+	spec := g.Groups.Directory.FindSpec(msg.GetName())
+	if spec == nil { // The group was just deleted.
 		return nil
 	}
 	definition, err := json.Marshal(spec.Definition())
 	msg.EffectiveDefinition, msg.Freeze = string(definition), g.Groups.Guard.DescribeFreeze(spec.Name)
-	msg.CanManage = newGroupAuthorizer(ctx)(spec) == nil
+	msg.CanManage = newGroupAuthorizer(ctx)(*spec) == nil
 	return err
-}
-
-// StateToProto returns the waves and problems of a group in the API's form.
-func StateToProto(s registry.State) *adminv1.Group {
-	msg := &adminv1.Group{Name: s.Name, Problem: s.HiddenProblem.Reason,
-		ProblemCode: string(s.HiddenProblem.ReasonCode),
-		WaveProblem: s.WaveProblem.Reason, WaveProblemCode: string(s.WaveProblem.ReasonCode)}
-	for i, wave := range s.Waves {
-		msg.Waves = append(msg.Waves, &adminv1.Group_Wave{Accounts: wave,
-			SoakMs:        uint32(s.WaveSettings[i].Soak.Milliseconds()),
-			MaxConcurrent: uint32(s.WaveSettings[i].MaxConcurrent)})
-	}
-	return msg
 }
 
 // ReleaseGroups resets the circuit breaker that stopped changes to groups.
 func (g *GroupsHandler) ReleaseGroups(ctx context.Context,
 	_ *connect.Request[adminv1.ReleaseGroupsRequest]) (*connect.Response[adminv1.ReleaseGroupsResponse], error) {
-	if err := g.Breaker.Reset(ctx, truncate.Text(admin.CallerFromContext(ctx).Actor(), 255)); err != nil {
+	if err := g.Groups.Guard.Breaker.Reset(ctx, truncate.Text(admin.CallerFromContext(ctx).Actor(), 255)); err != nil {
 		return nil, respond.Unavailable(err)
 	}
 	return connect.NewResponse(&adminv1.ReleaseGroupsResponse{}), nil
@@ -114,11 +106,8 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	default:
 		result, err = g.Groups.Syncer.Sync(ctx, admin.VisibilityFromContext(ctx), request)
 	}
-	switch {
-	case errors.Is(err, registry.ErrNoGroup), errors.Is(err, registry.ErrNoMember):
-		return nil, notFoundError(err)
-	case err != nil:
-		return nil, respond.Unavailable(err)
+	if err != nil {
+		return nil, toConnectError(err)
 	}
 	response := &adminv1.SyncGroupResponse{
 		Objects: uint32(result.ObjectCount), Outdated: result.OutdatedKeys, Error: result.Error,
@@ -147,11 +136,10 @@ func (g *GroupsHandler) SetGroup(ctx context.Context,
 	if err != nil {
 		return nil, toConnectError(err)
 	}
-	response := &adminv1.SetGroupResponse{Warnings: g.Groups.Inspector.DefinitionWarnings(name)}
-	for _, s := range g.Groups.Inspector.States() {
-		if s.Name == name {
-			response.WaveProblem = s.WaveProblem.Reason
-		}
+	response := &adminv1.SetGroupResponse{}
+	if spec := g.Groups.Directory.FindSpec(name); spec != nil {
+		response.Warnings = g.Groups.Directory.DefinitionWarnings(spec)
+		response.WaveProblem = g.Groups.Directory.State(spec).WaveProblem.Reason
 	}
 	return connect.NewResponse(response), nil
 }
@@ -159,28 +147,15 @@ func (g *GroupsHandler) SetGroup(ctx context.Context,
 // DeleteGroup deletes a dynamic group.
 func (g *GroupsHandler) DeleteGroup(ctx context.Context,
 	r *connect.Request[adminv1.DeleteGroupRequest]) (*connect.Response[adminv1.DeleteGroupResponse], error) {
-	if err := toConnectError(g.Registry.Delete(ctx, r.Msg.GetName(), newGroupAuthorizer(ctx))); err != nil {
-		return nil, err
+	if err := g.Registry.Delete(ctx, r.Msg.GetName(), newGroupAuthorizer(ctx)); err != nil {
+		return nil, toConnectError(err)
 	}
 	return connect.NewResponse(&adminv1.DeleteGroupResponse{}), nil
 }
 
-// notFoundError returns the Connect error for an unknown group, member or rollout.
-func notFoundError(err error) error {
-	switch {
-	case errors.Is(err, journal.ErrNoRollout):
-		return apierror.NotFound(reasoncode.RolloutNotFound, err)
-	case errors.Is(err, registry.ErrNoMember):
-		return apierror.NotFound(reasoncode.MemberNotFound, err)
-	}
-	return apierror.NotFound(reasoncode.GroupNotFound, err)
-}
-
-// toConnectError maps the error from a group change to a Connect error. It returns nil for nil.
+// toConnectError maps the errors of the group packages to Connect errors.
 func toConnectError(err error) error {
 	switch {
-	case err == nil:
-		return nil
 	case connect.CodeOf(err) == connect.CodePermissionDenied:
 		return err
 	case errors.Is(err, registry.ErrGroupExists):
@@ -193,13 +168,21 @@ func toConnectError(err error) error {
 				ReasonCode: string(reasoncode.InvalidField), Field: invalid.Field, Description: invalid.Description})
 		}
 		return connect.NewError(connect.CodeInvalidArgument, err)
-	case errors.Is(err, registry.ErrDefinedInConfig), errors.Is(err, registry.ErrUnreadableDefinition):
+	case errors.Is(err, compare.ErrInvalidManifests):
+		return connect.NewError(connect.CodeInvalidArgument, err)
+	case errors.Is(err, registry.ErrDefinedInConfig), errors.Is(err, registry.ErrUnreadableDefinition),
+		errors.Is(err, compare.ErrNothingDeployed), errors.Is(err, compare.ErrEmptyGroup),
+		errors.Is(err, restore.ErrCannotRollBack):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	case errors.Is(err, store.ErrRolloutRunning), errors.Is(err, store.ErrRollbackWaiting):
 		return connect.NewError(connect.CodeFailedPrecondition,
 			fmt.Errorf(`%w; wait for it to finish, or stop it with "fairlead group abort"`, err))
-	case errors.Is(err, registry.ErrNoDynamicGroup):
-		return notFoundError(err)
+	case errors.Is(err, journal.ErrNoRollout):
+		return apierror.NotFound(reasoncode.RolloutNotFound, err)
+	case errors.Is(err, registry.ErrNoMember):
+		return apierror.NotFound(reasoncode.MemberNotFound, err)
+	case errors.Is(err, registry.ErrNoGroup), errors.Is(err, registry.ErrNoDynamicGroup):
+		return apierror.NotFound(reasoncode.GroupNotFound, err)
 	}
 	return respond.Unavailable(err)
 }

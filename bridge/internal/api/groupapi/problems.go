@@ -3,9 +3,7 @@ package groupapi
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -13,10 +11,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
-	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -33,14 +29,6 @@ const (
 	problemQueryTimeout = 10 * time.Second
 )
 
-// ProblemsHandler serves the groups and rollouts that need attention.
-type ProblemsHandler struct {
-	Groups  *group.Groups
-	Breaker *registry.CircuitBreaker
-	History History
-	cached  atomic.Pointer[unresolvedSnapshot]
-}
-
 // unresolvedSnapshot holds the decoded rollouts that no later rollout has resolved.
 type unresolvedSnapshot struct {
 	readAt      time.Time
@@ -49,14 +37,14 @@ type unresolvedSnapshot struct {
 }
 
 // ListGroupProblems returns the groups that reject rollouts, and the rollouts that need attention.
-func (h *ProblemsHandler) ListGroupProblems(ctx context.Context, r *connect.Request[adminv1.ListGroupProblemsRequest],
+func (g *GroupsHandler) ListGroupProblems(ctx context.Context, r *connect.Request[adminv1.ListGroupProblemsRequest],
 ) (*connect.Response[adminv1.ListGroupProblemsResponse], error) {
-	snapshot, err := h.readUnresolved(ctx)
+	snapshot, err := g.readUnresolved(ctx)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
 	response := &adminv1.ListGroupProblemsResponse{
-		CircuitBreaker: BreakerReason(ctx, h.Breaker), Truncated: snapshot.isTruncated,
+		CircuitBreaker: BreakerReason(ctx, g.Groups.Guard.Breaker), Truncated: snapshot.isTruncated,
 	}
 	for _, status := range snapshot.rollouts {
 		if problem := rolloutProblem(status, r.Msg.GetAccount(), time.Now()); problem != nil {
@@ -64,10 +52,10 @@ func (h *ProblemsHandler) ListGroupProblems(ctx context.Context, r *connect.Requ
 		}
 	}
 	if r.Msg.GetAccount() == "" {
-		if response.Behind, err = listBehindProblems(ctx, h.Groups, h.History); err != nil {
+		if response.Behind, err = listBehindProblems(ctx, g.Groups, g.Store); err != nil {
 			return nil, respond.Unavailable(err)
 		}
-		for _, s := range VisibleStates(ctx, h.Groups) {
+		for _, s := range VisibleStates(ctx, g.Groups) {
 			if p := cmp.Or(s.HiddenProblem, s.WaveProblem); p.ReasonCode != "" {
 				response.Groups = append(response.Groups,
 					&adminv1.GroupProblem{Group: s.Name, Reason: p.Reason, ReasonCode: string(p.ReasonCode)})
@@ -77,35 +65,27 @@ func (h *ProblemsHandler) ListGroupProblems(ctx context.Context, r *connect.Requ
 	return connect.NewResponse(response), nil
 }
 
-func (h *ProblemsHandler) readUnresolved(ctx context.Context) (*unresolvedSnapshot, error) {
+func (g *GroupsHandler) readUnresolved(ctx context.Context) (*unresolvedSnapshot, error) {
 	usesCache := !admin.VisibilityFromContext(ctx).IsLimited()
-	if last := h.cached.Load(); usesCache && last != nil && time.Since(last.readAt) < problemCacheTTL {
+	if last := g.unresolved.Load(); usesCache && last != nil && time.Since(last.readAt) < problemCacheTTL {
 		return last, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, problemQueryTimeout)
 	defer cancel()
-	halted, err := findUnresolvedRollouts(ctx, h.Groups, h.History, problemTTL, h.History.HaltedOrFailedRollouts,
-		h.History.RolloutsWithoutFailures)
+	halted, err := findUnresolvedRollouts(ctx, g.Groups, g.Store, problemTTL, g.Store.HaltedOrFailedRollouts,
+		g.Store.RolloutsWithoutFailures)
 	if err != nil {
 		return nil, err
 	}
 	snapshot := &unresolvedSnapshot{readAt: time.Now(), isTruncated: len(halted) > maxProblemRollouts}
-	for _, r := range halted[:min(len(halted), maxProblemRollouts)] {
-		list, err := h.Groups.Statuses.Rollouts(ctx, r.Group, r.ID, 1)
-		if err != nil && !errors.Is(err, registry.ErrNoGroup) {
-			return nil, err
-		}
-		for _, status := range list {
-			// A rollout and its incomplete rollback are two rows with the same status.
-			if !slices.ContainsFunc(snapshot.rollouts, func(s rolloutstatus.Status) bool { return s.ID == status.ID }) {
-				snapshot.rollouts = append(snapshot.rollouts, status)
-			}
-		}
+	snapshot.rollouts, err = loadStatuses(ctx, g.Groups, halted[:min(len(halted), maxProblemRollouts)])
+	if err != nil {
+		return nil, err
 	}
 	if usesCache && len(halted) > maxWarnings {
-		h.cached.Store(snapshot)
+		g.unresolved.Store(snapshot)
 	} else if usesCache {
-		h.cached.Store(nil)
+		g.unresolved.Store(nil)
 	}
 	return snapshot, nil
 }

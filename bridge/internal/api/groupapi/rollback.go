@@ -27,7 +27,7 @@ func (g *GroupsHandler) RollBackRollout(ctx context.Context,
 		restore.RollbackOptions{RolloutID: m.GetId(), DryRun: m.GetDryRun(), AllowPartial: m.GetAllowPartial(),
 			NoWait: m.GetNoWait(), CanManage: admin.CallerFromContext(ctx).CanManage})
 	if err != nil {
-		return nil, rolloutError(err)
+		return nil, toConnectError(err)
 	}
 	result := RolloutToProto(ctx, status)
 	if report := result.GetRollback(); m.GetId() == "" && journal.IsRoutineVerb(status.Verb) &&

@@ -12,12 +12,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
-	"github.com/fairlead/fairlead/bridge/internal/api/respond"
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -39,13 +36,13 @@ func (g *GroupsHandler) ListRollouts(ctx context.Context,
 		Limit: int(min(cmp.Or(m.GetLimit(), defaultRolloutLimit), maxRollouts)),
 	})
 	if err != nil {
-		return nil, rolloutError(err)
+		return nil, toConnectError(err)
 	}
 	response := &adminv1.ListRolloutsResponse{HasMore: hasMore}
 	for _, status := range list {
 		message := RolloutToProto(ctx, status)
-		spec, found := g.Registry.Find(status.Group)
-		message.CanManage, message.GroupDeleted = found && newGroupAuthorizer(ctx)(spec) == nil, !found
+		spec := g.Groups.Directory.FindSpec(status.Group)
+		message.CanManage, message.GroupDeleted = spec != nil && newGroupAuthorizer(ctx)(*spec) == nil, spec == nil
 		response.Rollouts = append(response.Rollouts, message)
 	}
 	return connect.NewResponse(response), nil
@@ -104,23 +101,13 @@ func (g *GroupsHandler) AbortRollouts(ctx context.Context,
 	}
 	result, err := g.Groups.Supervisor.Abort(ctx, r.Msg.GetGroup(), r.Msg.GetId(), admin.CallerFromContext(ctx).Actor())
 	if err != nil {
-		return nil, rolloutError(err)
+		return nil, toConnectError(err)
 	}
 	response := &adminv1.AbortRolloutsResponse{Ids: result.IDs, Effects: map[string]string{}}
 	for id, effect := range result.Effects {
 		response.Effects[id] = string(effect)
 	}
 	return connect.NewResponse(response), nil
-}
-
-func rolloutError(err error) error {
-	switch {
-	case errors.Is(err, registry.ErrNoGroup), errors.Is(err, journal.ErrNoRollout):
-		return notFoundError(err)
-	case errors.Is(err, restore.ErrCannotRollBack):
-		return connect.NewError(connect.CodeFailedPrecondition, err)
-	}
-	return respond.Unavailable(err)
 }
 
 // lastRollout returns the newest visible rollout of a group, or nil if there is none.

@@ -13,18 +13,12 @@ import (
 // ListGroupValues returns the values that the members of a group get.
 func (g *GroupsHandler) ListGroupValues(ctx context.Context,
 	r *connect.Request[adminv1.ListGroupValuesRequest]) (*connect.Response[adminv1.ListGroupValuesResponse], error) {
-	list, err := g.Groups.Inspector.ListValues(r.Msg.GetGroup())
+	list, err := g.Groups.Directory.ListValues(r.Msg.GetGroup())
 	if !visibleGroups(ctx, g.Groups)[r.Msg.GetGroup()] {
 		err = fmt.Errorf("group %q: %w", r.Msg.GetGroup(), registry.ErrNoGroup)
 	}
 	if err != nil {
-		return nil, rolloutError(err)
+		return nil, toConnectError(err)
 	}
-	response := &adminv1.ListGroupValuesResponse{Substitute: list.Substitute, Warnings: list.Warnings}
-	for _, a := range list.Assignments {
-		response.Values = append(response.Values, &adminv1.ListGroupValuesResponse_Value{
-			Name: a.Name, Value: a.Text, Type: string(a.Type), Source: a.Source, Accounts: a.Members,
-		})
-	}
-	return connect.NewResponse(response), nil
+	return connect.NewResponse(list), nil
 }

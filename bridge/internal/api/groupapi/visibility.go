@@ -17,7 +17,7 @@ func visibleGroups(ctx context.Context, groups *group.Groups) map[string]bool {
 // VisibleStates returns the state of each group that the caller can see.
 func VisibleStates(ctx context.Context, groups *group.Groups) []registry.State {
 	// Read the states first, so that they cannot have a hidden member that joined after the check.
-	states := groups.Inspector.States()
+	states := groups.Directory.States()
 	isVisible := visibleGroups(ctx, groups)
 	return slices.DeleteFunc(states, func(s registry.State) bool { return !isVisible[s.Name] })
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
@@ -32,50 +33,47 @@ const (
 	maxHaltedRollouts, maxWarnings = 1000, 10
 )
 
-// History finds rollouts across all groups.
-type History interface {
-	HaltedRollouts(ctx context.Context, within time.Duration, limit int) ([]store.RolloutSummary, error)
-	SucceededRollouts(ctx context.Context, beganAfter int64) ([]store.RolloutSummary, error)
-	HaltedOrFailedRollouts(ctx context.Context, within time.Duration, limit int) ([]store.RolloutSummary, error)
-	RolloutsWithoutFailures(ctx context.Context, beganAfter int64) ([]store.RolloutSummary, error)
-	GroupsWithRunningRollouts(ctx context.Context) ([]string, error)
-	UnresolvedRollbacks(ctx context.Context) ([]store.Rollout, error)
-}
-
-// Warning describes a rollout that needs attention, and the command to run next.
-type Warning struct {
-	Text, Fix string
-	Code      reasoncode.Code
-}
-
 // RolloutWarnings returns the stopped, interrupted and paused rollouts that no later rollout has resolved, newest
 // first. The number of queries does not depend on the number of groups. A partial rollout counts as a success.
-func RolloutWarnings(ctx context.Context, groups *group.Groups, history History) (warnings []Warning, err error) {
-	halted, err := findUnresolvedRollouts(ctx, groups, history, warningTTL, history.HaltedRollouts,
-		history.SucceededRollouts)
+func RolloutWarnings(ctx context.Context, groups *group.Groups, db *store.Store) ([]doctor.Finding, error) {
+	halted, err := findUnresolvedRollouts(ctx, groups, db, warningTTL, db.HaltedRollouts,
+		db.SucceededRollouts)
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range halted[:min(len(halted), maxWarnings)] {
-		list, err := groups.Statuses.Rollouts(ctx, r.Group, r.ID, 1)
-		if err != nil && !errors.Is(err, registry.ErrNoGroup) {
-			return warnings, err
-		}
-		for _, status := range list {
-			if warning, found := rolloutWarning(status); found && !slices.Contains(warnings, warning) {
-				warnings = append(warnings, warning)
-			}
+	var warnings []doctor.Finding
+	statuses, err := loadStatuses(ctx, groups, halted[:min(len(halted), maxWarnings)])
+	for _, status := range statuses {
+		if warning, found := rolloutWarning(status); found {
+			warnings = append(warnings, warning)
 		}
 	}
-	if len(halted) > maxWarnings {
+	if err == nil && len(halted) > maxWarnings {
 		warnings = append(warnings, overflowWarning(halted[maxWarnings:]))
 	}
-	return warnings, nil
+	return warnings, err
+}
+
+// loadStatuses returns the status of each rollout whose group exists. With an error, it returns the statuses so far.
+func loadStatuses(ctx context.Context, groups *group.Groups,
+	rows []store.RolloutSummary) (statuses []rolloutstatus.Status, _ error) {
+	for _, r := range rows {
+		list, err := groups.Statuses.Rollouts(ctx, r.Group, r.ID, 1)
+		if err != nil && !errors.Is(err, registry.ErrNoGroup) {
+			return statuses, err
+		}
+		// A rollout and its incomplete rollback are two rows with the same status.
+		isSame := func(s rolloutstatus.Status) bool { return s.ID == list[0].ID }
+		if len(list) > 0 && !slices.ContainsFunc(statuses, isSame) {
+			statuses = append(statuses, list[0])
+		}
+	}
+	return statuses, nil
 }
 
 // findUnresolvedRollouts returns the visible rollouts of existing groups that findHalted finds within window, and that
 // no later rollout from findSucceeded has resolved. The rollbacks that raise an alert come first, regardless of both.
-func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, history History, window time.Duration,
+func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, db *store.Store, window time.Duration,
 	findHalted func(context.Context, time.Duration, int) ([]store.RolloutSummary, error),
 	findSucceeded func(context.Context, int64) ([]store.RolloutSummary, error),
 ) ([]store.RolloutSummary, error) {
@@ -90,7 +88,7 @@ func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, history H
 		}
 		halted = unresolvedRollouts(halted, succeeded)
 	}
-	if halted, err = prependAlertingRollbacks(ctx, history, halted); err != nil || len(halted) == 0 {
+	if halted, err = prependAlertingRollbacks(ctx, db, halted); err != nil || len(halted) == 0 {
 		return nil, err
 	}
 	isVisible := visibleGroups(ctx, groups)
@@ -112,9 +110,9 @@ func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, history H
 }
 
 // prependAlertingRollbacks moves the rollbacks that need attention to the front, and adds those that halted lacks.
-func prependAlertingRollbacks(ctx context.Context, history History,
+func prependAlertingRollbacks(ctx context.Context, db *store.Store,
 	halted []store.RolloutSummary) (list []store.RolloutSummary, err error) {
-	rows, err := history.UnresolvedRollbacks(ctx)
+	rows, err := db.UnresolvedRollbacks(ctx)
 	isListed := map[string]bool{}
 	for _, row := range rows {
 		if report := journal.DecodeRollback(row); report != nil && report.NeedsAttention() {
@@ -125,7 +123,7 @@ func prependAlertingRollbacks(ctx context.Context, history History,
 	return append(list, slices.DeleteFunc(halted, func(r store.RolloutSummary) bool { return isListed[r.ID] })...), err
 }
 
-func rolloutWarning(s rolloutstatus.Status) (_ Warning, found bool) {
+func rolloutWarning(s rolloutstatus.Status) (_ doctor.Finding, found bool) {
 	subject := fmt.Sprintf("group %q: rollout %s (%s %s)", s.Group, s.ID, s.Verb, s.Target)
 	arguments, code := rolloutArguments(s), s.ReasonCode
 	if s.Rollback != nil && s.Rollback.State == rollback.Incomplete {
@@ -133,14 +131,15 @@ func rolloutWarning(s rolloutstatus.Status) (_ Warning, found bool) {
 	}
 	switch outcome := rollout.Outcome(s.State); {
 	case s.Rollback != nil && outcome.Succeeded() && s.Rollback.State == rollback.Incomplete:
-		return Warning{Text: subject + ": " + s.Rollback.Summary(), Fix: rollbackFix(s, arguments), Code: code}, true
+		text := subject + ": " + s.Rollback.Summary()
+		return doctor.Finding{Text: text, Fix: rollbackFix(s, arguments), Code: code}, true
 	case s.ReasonCode == reasoncode.Paused:
-		return Warning{
+		return doctor.Finding{
 			Text: subject + " is " + s.Reason, Code: code,
 			Fix: `if the pipeline has ended, run "fairlead group abort ` + arguments + `"`,
 		}, true
 	case outcome == rollout.Running || outcome == rollout.Rejected || outcome.Succeeded():
-		return Warning{}, false
+		return doctor.Finding{}, false
 	}
 	text := fmt.Sprintf("%s was %s %s", subject, s.State, humantime.FormatAgo(s.UpdatedAt, time.Now()))
 	if s.StopDetail != "" {
@@ -152,9 +151,10 @@ func rolloutWarning(s rolloutstatus.Status) (_ Warning, found bool) {
 		text += "; " + s.Members[i].Name + ": " + s.Members[i].Reason
 	}
 	if s.Rollback != nil {
-		return Warning{Text: text + "; " + s.Rollback.Summary(), Fix: rollbackFix(s, arguments), Code: code}, true
+		text += "; " + s.Rollback.Summary()
+		return doctor.Finding{Text: text, Fix: rollbackFix(s, arguments), Code: code}, true
 	}
-	return Warning{
+	return doctor.Finding{
 		Text: text, Code: code,
 		Fix: `run "fairlead group show ` + arguments + `" to see what changed, then roll back or deploy again`,
 	}, true
@@ -174,7 +174,7 @@ func rollbackFix(s rolloutstatus.Status, arguments string) string {
 	return show + " to see why it stopped, then deploy a fix"
 }
 
-func overflowWarning(rest []store.RolloutSummary) Warning {
+func overflowWarning(rest []store.RolloutSummary) doctor.Finding {
 	var names []string
 	for _, r := range rest {
 		if !slices.Contains(names, r.Group) {
@@ -182,7 +182,7 @@ func overflowWarning(rest []store.RolloutSummary) Warning {
 		}
 	}
 	listed := english.List(names, maxWarnings)
-	return Warning{
+	return doctor.Finding{
 		Code: reasoncode.Degraded,
 		Text: fmt.Sprintf("older rollouts are also stopped, interrupted or paused (%d in %s)", len(rest), listed),
 		Fix:  `run "fairlead group show GROUP" for each group`,

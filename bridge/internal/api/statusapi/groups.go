@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/groupapi"
@@ -55,9 +56,7 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 	}
 	warnings, err := groupapi.RolloutWarnings(ctx, s.Groups, s.Store)
 	behind, behindErr := groupapi.BehindWarnings(ctx, s.Groups, s.Store)
-	for _, w := range append(warnings, behind...) {
-		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{Code: w.Code, Text: w.Text, Fix: w.Fix})
-	}
+	groups.RolloutFindings = slices.Concat(groups.RolloutFindings, warnings, behind)
 	if err = cmp.Or(err, behindErr); err != nil {
 		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{Code: reasoncode.RequestFailed,
 			Text: "cannot check rollouts: " + err.Error(), Fix: "if this persists, check the database's load and locks"})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
@@ -42,17 +43,17 @@ type Options struct {
 type Comparer struct {
 	Options
 
-	comparisons comparisonCounter
+	comparisons *prometheus.CounterVec
 	// comparisonSlots, listBytes and comparisonListSlot limit the memory of previews and drift checks. A list that does
 	// not fit in listBytes takes comparisonListSlot.
-	comparisonSlots, comparisonListSlot chan struct{}
+	comparisonSlots, comparisonListSlot *semaphore.Weighted
 	listBytes                           atomic.Int64
 }
 
 // New returns a Comparer.
 func New(opts Options, metrics prometheus.Registerer) *Comparer {
 	return &Comparer{Options: opts, comparisons: newComparisonCounter(metrics),
-		comparisonSlots: make(chan struct{}, maxConcurrentComparisons), comparisonListSlot: make(chan struct{}, 1)}
+		comparisonSlots: semaphore.NewWeighted(maxConcurrentComparisons), comparisonListSlot: semaphore.NewWeighted(1)}
 }
 
 // comparison is one preview or drift check.
@@ -87,11 +88,9 @@ type resourceResult struct {
 func (cr *Comparer) startComparison(ctx context.Context, group string,
 	members []string) (_ *comparison, done func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, comparisonTimeout)
-	select {
-	case cr.comparisonSlots <- struct{}{}:
-	case <-ctx.Done():
+	if err := cr.comparisonSlots.Acquire(ctx, 1); err != nil {
 		cancel()
-		return nil, nil, fmt.Errorf("the bridge is busy with other diffs and drift checks: %w", ctx.Err())
+		return nil, nil, fmt.Errorf("the bridge is busy with other diffs and drift checks: %w", err)
 	}
 	run := &comparison{comparer: cr, members: members}
 	for _, account := range members {
@@ -101,13 +100,8 @@ func (cr *Comparer) startComparison(ctx context.Context, group string,
 	}
 	return run, func() {
 		cancel()
-		<-cr.comparisonSlots
+		cr.comparisonSlots.Release(1)
 	}, nil
-}
-
-// prepare calls fn for each member, for work that must finish in all members before any member is compared.
-func (run *comparison) prepare(fn func(*memberComparison)) {
-	member.ForEach(run.members, func(i int, _ string) { fn(run.states[i]) })
 }
 
 // compare calls fn for each member that has no problem yet, and folds the results. ctx is the caller's context, and
@@ -134,7 +128,7 @@ func (run *comparison) compare(ctx context.Context, command string, fn func(*mem
 		return nil, err
 	}
 	report := collector.Report()
-	run.comparer.comparisons.record(command, report)
+	run.comparer.comparisons.WithLabelValues(command, resultLabel(report)).Inc()
 	return report, nil
 }
 

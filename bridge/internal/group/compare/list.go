@@ -20,13 +20,11 @@ func (c *memberComparison) forEachObject(kind, namespace string, visit func(plan
 	if !result.Truncated {
 		return result
 	}
-	select {
-	case shared.comparisonListSlot <- struct{}{}:
-		defer func() { <-shared.comparisonListSlot }()
-		return c.visitList(op, member.NewObjectBuffer(), visit)
-	case <-c.ctx.Done():
-		return member.Result{Member: c.member, Err: c.ctx.Err()}
+	if err := shared.comparisonListSlot.Acquire(c.ctx, 1); err != nil {
+		return member.Result{Member: c.member, Err: err}
 	}
+	defer shared.comparisonListSlot.Release(1)
+	return c.visitList(op, member.NewObjectBuffer(), visit)
 }
 
 // visitList runs a list and decodes one object at a time. The result has no output, because its memory is released.

@@ -12,10 +12,8 @@ const (
 	resultEqual, resultDifferent, resultIncomplete = "equal", "different", "incomplete"
 )
 
-// comparisonCounter counts previews and drift checks.
-type comparisonCounter struct{ byResult *prometheus.CounterVec }
-
-func newComparisonCounter(registry prometheus.Registerer) comparisonCounter {
+// newComparisonCounter returns the counter of previews and drift checks.
+func newComparisonCounter(metrics prometheus.Registerer) *prometheus.CounterVec {
 	counter := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "fairlead",
 		Subsystem: "bridge",
@@ -27,17 +25,16 @@ func newComparisonCounter(registry prometheus.Registerer) comparisonCounter {
 			counter.WithLabelValues(command, result) // Initialize to 0, so that the first increase is visible.
 		}
 	}
-	registry.MustRegister(counter)
-	return comparisonCounter{counter}
+	metrics.MustRegister(counter)
+	return counter
 }
 
-func (c comparisonCounter) record(command string, report *diff.Report) {
-	result := resultEqual
+func resultLabel(report *diff.Report) string {
 	switch {
 	case report.Incomplete:
-		result = resultIncomplete
+		return resultIncomplete
 	case report.HasChanges:
-		result = resultDifferent
+		return resultDifferent
 	}
-	c.byResult.WithLabelValues(command, result).Inc()
+	return resultEqual
 }

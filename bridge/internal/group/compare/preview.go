@@ -74,7 +74,9 @@ func (cr *Comparer) preview(ctx context.Context, spec *groupspec.Spec, members [
 		return nil, fmt.Errorf("%w: %w", ErrInvalidManifests, err)
 	}
 	survey := &versionSurvey{spec: spec, isReusable: map[string]map[string]bool{}}
-	run.prepare(func(c *memberComparison) {
+	// The survey must finish in all members before any member is compared.
+	member.ForEach(members, func(i int, _ string) {
+		c := run.states[i]
 		if p := set.Plans[c.member]; p.PlanningFailed() {
 			c.problem = p.Problem
 		} else if err := cr.Directory.ValidateScope(c.ctx, c.member, p.Plan); err != nil {

@@ -51,8 +51,7 @@ func (c *memberComparison) surveyVersions(survey *versionSurvey, p *plan.Plan) {
 			continue
 		}
 		for _, step := range steps {
-			failure := c.recordFailure(result, step.MayTouchSecret)
-			c.versions[step.Ref.Key()].failure = &failure
+			c.versions[step.Ref.Key()].failure = new(c.recordFailure(result, step.MayTouchSecret))
 		}
 		if c.problem.ReasonCode != "" {
 			return

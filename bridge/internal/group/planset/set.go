@@ -13,7 +13,7 @@ import (
 // Set holds the plans of a change for all members of a group.
 type Set struct {
 	Spec *groupspec.Spec
-	// Members lists the accounts that may take part, in rollout order. plans has an entry for each member.
+	// Members lists the accounts that may take part, in rollout order. Plans has an entry for each member.
 	Members []string
 	Plans   map[string]MemberPlan
 	// Values holds the values that were substituted in plans. It is nil if the rollout does not substitute.

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -39,7 +41,7 @@ func (s *Set) Substitute(ctx context.Context, directory *registry.Directory, exi
 		}
 	}
 	members := slices.Sorted(maps.Keys(s.Plans))
-	templates, references := map[*plan.Plan]*substitution.Template{}, map[string]bool{}
+	templates, references := map[*plan.Plan]*substitution.Template{}, sets.New[string]()
 	for _, member := range members {
 		p := s.Plans[member].Plan
 		if _, parsed := templates[p]; p == nil || parsed {
@@ -50,14 +52,12 @@ func (s *Set) Substitute(ctx context.Context, directory *registry.Directory, exi
 			return err
 		}
 		if templates[p] = t; t != nil {
-			for _, reference := range t.References() {
-				references[reference] = true
-			}
+			references.Insert(t.References()...)
 		}
 	}
 	current := func(member string) substitution.Lookup { return directory.LookupFor(ctx, s.Spec, member) }
 	if s.Values == nil {
-		s.Values = substitution.NewSnapshot(slices.Collect(maps.Keys(references)), members, current)
+		s.Values = substitution.NewSnapshot(sets.List(references), members, current)
 		if encoded, err := json.Marshal(s.Values); err != nil {
 			return err
 		} else if len(encoded) > maxSnapshotBytes {
@@ -74,7 +74,9 @@ func (s *Set) Substitute(ctx context.Context, directory *registry.Directory, exi
 		before := t.RenderedBytes()
 		p, err := t.Render(s.Values.Lookup(member, current(member)))
 		if s.Plans[member] = (MemberPlan{Plan: p}); err != nil {
-			s.Plans[member] = MemberPlan{Problem: foldableProblem(err)}
+			problem := rollout.Problemf(reasoncode.SubstitutionFailed, "%s", err)
+			problem.Summary = problem.Reason // Equal problems of several members share one line.
+			s.Plans[member] = MemberPlan{Problem: problem}
 		}
 		if size += t.RenderedBytes() - before; size > maxSubstitutedBytes {
 			return fmt.Errorf("the substituted manifests of all members exceed %d MiB; "+
@@ -82,9 +84,4 @@ func (s *Set) Substitute(ctx context.Context, directory *registry.Directory, exi
 		}
 	}
 	return nil
-}
-
-// foldableProblem returns a problem that shares one line with the equal problems of other members.
-func foldableProblem(err error) rollout.Problem {
-	return rollout.Problem{ReasonCode: reasoncode.SubstitutionFailed, Reason: err.Error(), Summary: err.Error()}
 }

@@ -36,16 +36,17 @@ func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, 
 	}
 	return call.Account{
 		Declaration: &linkv1.Account{
-			Name:            r.Name,
-			Environment:     commonSetting(members, (*linkv1.Account).GetEnvironment),
-			AccountType:     commonSetting(members, (*linkv1.Account).GetAccountType),
-			NamingStrategy:  commonSetting(members, (*linkv1.Account).GetNamingStrategy),
-			Permissions:     permissions,
-			Namespaces:      allowed.namespaces,
-			OmitNamespaces:  allowed.omitNamespaces,
-			Kinds:           allowed.kinds,
-			OmitKinds:       allowed.omitKinds,
-			CustomResources: declaredCustomResources(members),
+			Name:           r.Name,
+			Environment:    commonSetting(members, (*linkv1.Account).GetEnvironment),
+			AccountType:    commonSetting(members, (*linkv1.Account).GetAccountType),
+			NamingStrategy: commonSetting(members, (*linkv1.Account).GetNamingStrategy),
+			Permissions:    permissions,
+			Namespaces:     allowed.namespaces,
+			OmitNamespaces: allowed.omitNamespaces,
+			Kinds:          allowed.kinds,
+			OmitKinds:      allowed.omitKinds,
+			CustomResources: mergeCustomResources(members,
+				func(a call.Account) []*linkv1.CustomResource { return a.Declaration.GetCustomResources() }),
 		},
 		ClusterInfo: mergeClusterInfo(members, allowed),
 		IsGroup:     true,
@@ -60,14 +61,6 @@ func commonSetting(members []call.Account, setting func(*linkv1.Account) string)
 		return ""
 	}
 	return value
-}
-
-// declaredCustomResources returns the custom resources that the members declare. For each kind, the first declaration
-// wins.
-func declaredCustomResources(members []call.Account) []*linkv1.CustomResource {
-	return mergeCustomResources(members, func(a call.Account) []*linkv1.CustomResource {
-		return a.Declaration.GetCustomResources()
-	})
 }
 
 // mergeClusterInfo returns the cluster information of a group. It contains every allowed namespace and every custom
@@ -87,6 +80,7 @@ func mergeClusterInfo(members []call.Account, allowed scope) *linkv1.Facts {
 	}
 }
 
+// mergeCustomResources returns the custom resources of all members. For each kind, the first member wins.
 func mergeCustomResources(members []call.Account,
 	resourcesOf func(call.Account) []*linkv1.CustomResource) (all []*linkv1.CustomResource) {
 	seen := map[string]bool{}

@@ -62,7 +62,7 @@ func (d *Directory) Authorize(ctx context.Context, a Action, members ...string) 
 		user, a.permission(), target)
 }
 
-// AuthorizeRead is like authorize, but lets anyone list the custom kinds. Clouddriver refreshes that list on any
+// AuthorizeRead is like Authorize, but lets anyone list the custom kinds. Clouddriver refreshes that list on any
 // thread, and shares it among all users.
 func (d *Directory) AuthorizeRead(ctx context.Context, a Action, op *linkv1.Operation,
 	members ...string) error {

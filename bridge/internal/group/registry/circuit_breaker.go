@@ -4,10 +4,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/fairlead/fairlead/internal/wake"
 )
@@ -23,6 +24,7 @@ const (
 	BreakerPollInterval, FailureCountTTL = 10 * time.Second, time.Second
 	// failureCountTTLFactor is the age that a count may reach, as a multiple of the time that its query took.
 	failureCountTTLFactor = 20
+	failureCountTimeout   = BreakerPollInterval / 2
 )
 
 // CircuitBreakerStore counts the accounts whose latest change failed. It is implemented by store.Store.
@@ -41,21 +43,20 @@ type CircuitBreaker struct {
 	log               *slog.Logger
 
 	// refreshSlot lets only one refresh run at a time, so that many rollouts share one query.
-	refreshSlot chan struct{}
+	refreshSlot *semaphore.Weighted
+	// queryDuration is how long the last count took. refreshSlot guards both fields.
+	queryDuration time.Duration
+	refreshedAt   time.Time
 
-	mu sync.Mutex
-	// queryDuration is how long the last count took.
-	queryDuration                            time.Duration
-	refreshedAt                              time.Time
-	changedAccountCount, failingAccountCount int
-	isOpen                                   bool
+	openReason atomic.Pointer[string]
 }
 
 // NewCircuitBreaker returns a closed breaker. Call Run to keep it up to date.
 func NewCircuitBreaker(store CircuitBreakerStore, maxFailurePercent func() int, metrics prometheus.Registerer,
 	log *slog.Logger) *CircuitBreaker {
 	b := &CircuitBreaker{store: store, maxFailurePercent: maxFailurePercent, log: log,
-		refreshSlot: make(chan struct{}, 1)}
+		refreshSlot: semaphore.NewWeighted(1)}
+	b.openReason.Store(new(""))
 	metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "fairlead",
 		Subsystem: "bridge",
@@ -73,83 +74,64 @@ func NewCircuitBreaker(store CircuitBreakerStore, maxFailurePercent func() int, 
 // Run polls the failure counts until ctx is done.
 func (b *CircuitBreaker) Run(ctx context.Context) error {
 	for range wake.NowAndEvery(ctx, BreakerPollInterval) {
-		b.refresh(ctx, FailureCountTTL)
+		b.refreshIfStale(ctx)
 	}
 	return nil
 }
 
 // OpenReason returns why the breaker is open, or "" if it is closed.
-func (b *CircuitBreaker) OpenReason() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !b.isOpen {
-		return ""
-	}
-	return fmt.Sprintf("the circuit breaker for groups is open because the latest change failed in %d of the %d accounts changed within %s (run \"fairlead group reset\" to reset it)", b.failingAccountCount, b.changedAccountCount, failureWindow)
-}
-
-// refreshOpenReason refreshes the failure counts and then returns OpenReason.
-func (b *CircuitBreaker) refreshOpenReason(ctx context.Context) string {
-	b.refresh(ctx, FailureCountTTL)
-	return b.OpenReason()
-}
+func (b *CircuitBreaker) OpenReason() string { return *b.openReason.Load() }
 
 // Reset closes the breaker by discarding all failures so far.
 func (b *CircuitBreaker) Reset(ctx context.Context, actor string) error {
 	if err := b.store.ResetCircuitBreaker(ctx, actor); err != nil {
 		return err
 	}
-	b.refresh(ctx, 0)
+	ctx, cancel := context.WithTimeout(ctx, failureCountTimeout)
+	defer cancel()
+	if b.refreshSlot.Acquire(ctx, 1) == nil {
+		defer b.refreshSlot.Release(1)
+		b.refresh(ctx)
+	}
 	return nil
 }
 
-// refresh reloads the failure counts if they are older than maxAge. If maxAge is not zero, the counts of a slow query
-// are kept for longer, because the query reads the recent history and is slowest when the bridge is busy.
-func (b *CircuitBreaker) refresh(ctx context.Context, maxAge time.Duration) {
-	if maxAge > 0 && len(b.refreshSlot) > 0 {
+// refreshIfStale reloads the failure counts if they are older than FailureCountTTL. The counts of a slow query are kept
+// for longer, because the query reads the recent history and is slowest when the bridge is busy.
+func (b *CircuitBreaker) refreshIfStale(ctx context.Context) {
+	if !b.refreshSlot.TryAcquire(1) {
 		return // Keep the last counts during another refresh, because a rollout that waits for it could lose its lease.
 	}
-	ctx, cancel := context.WithTimeout(ctx, BreakerPollInterval/2)
+	defer b.refreshSlot.Release(1)
+	maxAge := max(FailureCountTTL, min(failureCountTTLFactor*b.queryDuration, BreakerPollInterval/2))
+	if time.Since(b.refreshedAt) >= maxAge {
+		b.refresh(ctx)
+	}
+}
+
+// refresh reloads the failure counts. The caller must hold refreshSlot.
+func (b *CircuitBreaker) refresh(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, failureCountTimeout)
 	defer cancel()
-	select {
-	case b.refreshSlot <- struct{}{}:
-		defer func() { <-b.refreshSlot }()
-	case <-ctx.Done():
-		return
-	}
-	start := time.Now()
-	maxPercent := b.maxFailurePercent()
-	b.mu.Lock()
-	if maxAge > 0 {
-		maxAge = max(maxAge, min(failureCountTTLFactor*b.queryDuration, BreakerPollInterval/2))
-	}
-	recent := time.Since(b.refreshedAt) < maxAge
-	b.mu.Unlock()
-	if recent {
-		return
-	}
-	changed, failing := 0, 0
+	start, maxPercent := time.Now(), b.maxFailurePercent()
+	var changed, failing int
+	var err error
 	if maxPercent > 0 {
-		var err error
-		if changed, failing, err = b.store.CountFailingAccounts(ctx, failureWindow); err != nil {
-			// Delay the next attempt too, so that a query that times out does not run continuously.
-			b.mu.Lock()
-			defer b.mu.Unlock()
-			b.refreshedAt, b.queryDuration = time.Now(), time.Since(start)
-			return
-		}
+		changed, failing, err = b.store.CountFailingAccounts(ctx, failureWindow)
 	}
-	b.mu.Lock()
-	wasOpen := b.isOpen
-	b.queryDuration = time.Since(start)
-	b.refreshedAt, b.changedAccountCount, b.failingAccountCount = time.Now(), changed, failing
-	b.isOpen = failing >= minFailingAccounts && failing*100 > changed*maxPercent
-	isOpen := b.isOpen
-	b.mu.Unlock()
-	switch {
+	// An error delays the next attempt too, so that a query that times out does not run continuously.
+	b.refreshedAt, b.queryDuration = time.Now(), time.Since(start)
+	if err != nil {
+		return
+	}
+	reason := ""
+	if failing >= minFailingAccounts && failing*100 > changed*maxPercent {
+		reason = fmt.Sprintf("the circuit breaker for groups is open because the latest change failed in %d of the %d accounts changed within %s (run \"fairlead group reset\" to reset it)", failing, changed, failureWindow)
+	}
+	switch wasOpen, isOpen := *b.openReason.Swap(&reason) != "", reason != ""; {
 	case isOpen && !wasOpen:
-		b.log.Warn("circuit breaker opened; group changes are blocked because too many accounts are failing", "failing", failing, "changed", changed,
-			"within", failureWindow.String())
+		b.log.Warn("circuit breaker opened; group changes are blocked because too many accounts are failing",
+			"failing", failing, "changed", changed, "within", failureWindow.String())
 	case wasOpen && !isOpen:
 		b.log.Info("circuit breaker closed; group changes are allowed again", "failing", failing, "changed", changed)
 	}

@@ -6,28 +6,17 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/internal/glob"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// DefinitionPreview describes a group as it would be with another definition.
-type DefinitionPreview struct {
-	State
-
-	// Added and Removed list the accounts that would join and leave the group, sorted by name.
-	Added, Removed []string
-	// Warnings lists likely mistakes in the definition.
-	Warnings []string
-}
-
-// PreviewDefinition compares a spec with the current group of the same name, if there is one.
-func (in Inspector) PreviewDefinition(visible Visibility, spec *groupspec.Spec) (DefinitionPreview, error) {
-	all, complete := in.Directory.Accounts.List()
+// Preview compares a spec with the current group of the same name, if there is one.
+func (d *Directory) Preview(visible Visibility, spec *groupspec.Spec) (*adminv1.PreviewGroupResponse, error) {
+	all, complete := d.Accounts.List()
 	if !complete {
-		return DefinitionPreview{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", spec.Name)
+		return nil, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", spec.Name)
 	}
-	p := DefinitionPreview{State: State{Name: spec.Name}}
-	_, p.HiddenProblem = in.Directory.visibleAccount(spec, all)
-	p.setWaves(spec, MembersOf(spec, all), true)
-	current := in.Directory.FindSpec(spec.Name)
+	p := &adminv1.PreviewGroupResponse{Group: d.newState(spec, all, complete).ToProto()}
+	current := d.FindSpec(spec.Name)
 	for i := range all {
 		name := all[i].Declaration.GetName()
 		switch was, is := current != nil && IsMember(current, &all[i]), IsMember(spec, &all[i]); {
@@ -41,17 +30,20 @@ func (in Inspector) PreviewDefinition(visible Visibility, spec *groupspec.Spec) 
 	slices.Sort(p.Removed)
 	names := slices.DeleteFunc(AccountNames(all), func(name string) bool { return !visible.Includes(name) })
 	p.Warnings = slices.Concat(unmatchedPatterns("pattern", spec.Accounts, names),
-		unmatchedPatterns("excluded pattern", spec.Except, names), spec.WaveWarnings(), in.valueWarnings(spec))
+		unmatchedPatterns("excluded pattern", spec.Except, names), d.DefinitionWarnings(spec))
 	return p, nil
 }
 
-// DefinitionWarnings returns the likely mistakes in the waves and values of a group.
-func (in Inspector) DefinitionWarnings(name string) []string {
-	spec := in.Directory.FindSpec(name)
-	if spec == nil {
-		return nil
+// DefinitionWarnings returns the likely mistakes in the waves and values of a group that do not fail every rollout.
+func (d *Directory) DefinitionWarnings(spec *groupspec.Spec) []string {
+	warnings, hasValues := spec.WaveWarnings(), len(spec.ValueNames()) > 0
+	if hasValues && !spec.Substitute {
+		warnings = append(warnings, `the values are not used, because the group does not set "substitute: true"`)
 	}
-	return append(spec.WaveWarnings(), in.valueWarnings(spec)...)
+	if hasValues && d.IsComplete() {
+		warnings = append(warnings, spec.ValuesWithoutDefault(labelsOf(d.Members(spec)))...)
+	}
+	return warnings
 }
 
 // unmatchedPatterns returns warnings about the patterns that match no account. noun describes one pattern.

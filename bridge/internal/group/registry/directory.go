@@ -109,6 +109,12 @@ func (d *Directory) RequireMembers(name string, accounts []string) (*groupspec.S
 	return spec, members, nil
 }
 
+// Members returns the members of a group among the accounts that are loaded.
+func (d *Directory) Members(spec *groupspec.Spec) []call.Account {
+	all, _ := d.Accounts.List()
+	return MembersOf(spec, all)
+}
+
 // MembersOf returns the accounts that a group selects.
 func MembersOf(r *groupspec.Spec, all []call.Account) (members []call.Account) {
 	for i := range all {
@@ -128,8 +134,8 @@ func IsMember(r *groupspec.Spec, a *call.Account) bool {
 func (d *Directory) visibleAccount(r *groupspec.Spec,
 	all []call.Account) (account call.Account, problem rollout.Problem) {
 	if d.IsBuiltInName != nil && d.IsBuiltInName(r.Name) {
-		return account, rollout.Problem{ReasonCode: reasoncode.NameConflict,
-			Reason: "a built-in account has the same name; rename the group"}
+		return account, rollout.Problemf(reasoncode.NameConflict,
+			"a built-in account has the same name; rename the group")
 	}
 	return groupAccount(r, all)
 }
@@ -163,11 +169,10 @@ func (d *Directory) LookupFor(ctx context.Context, spec *groupspec.Spec, member 
 	return substitution.ForMember(spec, member, account.Labels)
 }
 
-// memberLabels returns the labels of each member of a group.
-func (d *Directory) memberLabels(spec *groupspec.Spec) map[string]map[string]string {
-	all, _ := d.Accounts.List()
-	labels := map[string]map[string]string{}
-	for _, m := range MembersOf(spec, all) {
+// labelsOf returns the labels of each account, by name.
+func labelsOf(members []call.Account) map[string]map[string]string {
+	labels := make(map[string]map[string]string, len(members))
+	for _, m := range members {
 		labels[m.Declaration.GetName()] = m.Labels
 	}
 	return labels

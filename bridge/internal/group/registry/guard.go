@@ -36,7 +36,8 @@ func (g *Guard) StopReason(ctx context.Context, group string, members []rollout.
 		}
 	}
 	if checkBreaker {
-		if reason := g.Breaker.refreshOpenReason(ctx); reason != "" {
+		g.Breaker.refreshIfStale(ctx)
+		if reason := g.Breaker.OpenReason(); reason != "" {
 			return rollout.Problemf(reasoncode.CircuitBreakerOpen, "%s", reason)
 		}
 	}

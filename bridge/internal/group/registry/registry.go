@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -56,40 +57,33 @@ type Registry struct {
 	log             *slog.Logger
 
 	refreshMu sync.Mutex // serializes Refresh, so that an older result cannot replace a newer one
+	dynamic   atomic.Pointer[dynamicGroups]
+}
 
-	mu           sync.Mutex
-	dynamicRows  []store.Group
-	dynamicSpecs []groupspec.Spec
+// dynamicGroups is the immutable result of a Refresh. specs omits the rows that cannot be parsed.
+type dynamicGroups struct {
+	rows  []store.Group
+	specs []groupspec.Spec
 }
 
 // New returns a Registry. onChange is called when the dynamic groups change.
 func New(s SpecStore, configured func() []groupspec.Spec, parse func(string) (groupspec.Spec, error),
 	onChange func(), log *slog.Logger) *Registry {
-	return &Registry{store: s, configuredSpecs: configured, parseDefinition: parse, onChange: onChange, log: log}
+	r := &Registry{store: s, configuredSpecs: configured, parseDefinition: parse, onChange: onChange, log: log}
+	r.dynamic.Store(&dynamicGroups{})
+	return r
 }
 
 // Specs returns the specs of all groups that are in effect.
 func (r *Registry) Specs() []groupspec.Spec {
 	configured := r.configuredSpecs()
 	all := slices.Clone(configured)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, spec := range r.dynamicSpecs {
+	for _, spec := range r.dynamic.Load().specs {
 		if !containsName(configured, spec.Name) {
 			all = append(all, spec)
 		}
 	}
 	return all
-}
-
-// Find returns the group that has exactly the given name.
-func (r *Registry) Find(name string) (groupspec.Spec, bool) {
-	for _, spec := range r.Specs() {
-		if spec.Name == name {
-			return spec, true
-		}
-	}
-	return groupspec.Spec{}, false
 }
 
 // containsName reports whether any of the specs has the name, ignoring case.
@@ -102,14 +96,8 @@ func (r *Registry) Refresh(ctx context.Context) error {
 	r.refreshMu.Lock()
 	defer r.refreshMu.Unlock()
 	rows, err := r.store.Groups(ctx)
-	if err != nil {
+	if err != nil || slices.Equal(rows, r.dynamic.Load().rows) {
 		return err
-	}
-	r.mu.Lock()
-	same := slices.Equal(rows, r.dynamicRows)
-	r.mu.Unlock()
-	if same {
-		return nil
 	}
 	var specs []groupspec.Spec
 	for _, row := range rows {
@@ -121,19 +109,16 @@ func (r *Registry) Refresh(ctx context.Context) error {
 		}
 		specs = append(specs, spec)
 	}
-	r.mu.Lock()
-	r.dynamicRows, r.dynamicSpecs = rows, specs
-	r.mu.Unlock()
+	r.dynamic.Store(&dynamicGroups{rows: rows, specs: specs})
 	r.onChange()
 	return nil
 }
 
 // Unreadable returns the names of the stored groups that Refresh has skipped.
 func (r *Registry) Unreadable() (names []string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, row := range r.dynamicRows {
-		if !containsName(r.dynamicSpecs, row.Name) {
+	dynamic := r.dynamic.Load()
+	for _, row := range dynamic.rows {
+		if !containsName(dynamic.specs, row.Name) {
 			names = append(names, row.Name)
 		}
 	}
@@ -142,17 +127,13 @@ func (r *Registry) Unreadable() (names []string) {
 
 // FindDynamic returns the row of a dynamic group. It returns false if there is no such group or the configuration
 // defines the name.
-func (r *Registry) FindDynamic(name string) (row store.Group, found bool) {
-	if containsName(r.configuredSpecs(), name) {
-		return row, false
+func (r *Registry) FindDynamic(name string) (_ store.Group, found bool) {
+	for _, row := range r.dynamic.Load().rows {
+		if row.Name == name && !containsName(r.configuredSpecs(), name) {
+			return row, true
+		}
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	i := slices.IndexFunc(r.dynamicRows, func(g store.Group) bool { return g.Name == name })
-	if i < 0 {
-		return row, false
-	}
-	return r.dynamicRows[i], true
+	return store.Group{}, false
 }
 
 // specForAuthorization returns the spec that a caller must be authorized for to change a stored group. If this bridge

@@ -119,9 +119,7 @@ func (r *Registry) Set(ctx context.Context, definition, actor string, p Precondi
 
 // validateNewName returns an error if another group or an account has the name, or if there are too many groups.
 func (r *Registry) validateNewName(ctx context.Context, name string) error {
-	r.mu.Lock()
-	others := slices.DeleteFunc(slices.Clone(r.dynamicRows), func(g store.Group) bool { return g.Name == name })
-	r.mu.Unlock()
+	others := slices.DeleteFunc(slices.Clone(r.dynamic.Load().rows), func(g store.Group) bool { return g.Name == name })
 	for _, other := range others {
 		if accountname.Conflict(other.Name, name) {
 			return fmt.Errorf("%w: group %q differs only in case from %q", ErrInvalidDefinition, name, other.Name)

@@ -64,7 +64,7 @@ func (m *Monitor) newAdvisor(spec *groupspec.Spec, restoredAt int64) advisor {
 			})
 		}),
 		groupProblem: sync.OnceValue(func() rollout.Problem {
-			state := registry.Inspector{Directory: m.guard.Directory}.State(spec)
+			state := m.guard.Directory.State(spec)
 			return cmp.Or(state.HiddenProblem, state.WaveProblem)
 		})}
 }

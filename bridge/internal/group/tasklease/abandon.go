@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
@@ -56,9 +55,8 @@ func describeFleet(row store.Rollout, report *rollback.Report) string {
 	if len(changed) == 0 {
 		return "no cluster was changed"
 	}
-	listed := changed[:min(len(changed), maxListedMembers)]
 	text := fmt.Sprintf("%d of %d clusters changed: %s\n", len(changed), len(summary.State.Members),
-		english.AndMore(strings.Join(listed, ", "), len(changed)-len(listed)))
+		english.List(changed, maxListedMembers))
 	switch {
 	case report != nil:
 		return text + report.Summary()
