@@ -128,31 +128,6 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// SetGroup creates or replaces a dynamic group.
-func (g *GroupsHandler) SetGroup(ctx context.Context,
-	r *connect.Request[adminv1.SetGroupRequest]) (*connect.Response[adminv1.SetGroupResponse], error) {
-	actor := admin.CallerFromContext(ctx).Actor()
-	name, err := g.Registry.Set(ctx, r.Msg.GetDefinition(), actor, preconditionOf(r.Msg), newGroupAuthorizer(ctx))
-	if err != nil {
-		return nil, toConnectError(err)
-	}
-	response := &adminv1.SetGroupResponse{}
-	if spec := g.Groups.Directory.FindSpec(name); spec != nil {
-		response.Warnings = g.Groups.Directory.DefinitionWarnings(spec)
-		response.WaveProblem = g.Groups.Directory.State(spec).WaveProblem.Reason
-	}
-	return connect.NewResponse(response), nil
-}
-
-// DeleteGroup deletes a dynamic group.
-func (g *GroupsHandler) DeleteGroup(ctx context.Context,
-	r *connect.Request[adminv1.DeleteGroupRequest]) (*connect.Response[adminv1.DeleteGroupResponse], error) {
-	if err := g.Registry.Delete(ctx, r.Msg.GetName(), newGroupAuthorizer(ctx)); err != nil {
-		return nil, toConnectError(err)
-	}
-	return connect.NewResponse(&adminv1.DeleteGroupResponse{}), nil
-}
-
 // toConnectError maps the errors of the group packages to Connect errors.
 func toConnectError(err error) error {
 	switch {

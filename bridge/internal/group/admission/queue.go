@@ -13,6 +13,8 @@ package admission
 import (
 	"container/list"
 	"context"
+	"runtime"
+	"runtime/metrics"
 	"slices"
 	"sync"
 	"time"
@@ -39,6 +41,16 @@ type Limits struct {
 
 // maxStartExtensions keeps a busy CPU and a few slow clusters from blocking all other clusters.
 const maxStartExtensions = 10
+
+// maxRunnablePerCPU is the number of goroutines that may wait for each CPU before the process counts as busy.
+const maxRunnablePerCPU = 2
+
+// IsCPUBusy reports whether goroutines of this process are waiting for a CPU.
+func IsCPUBusy() bool {
+	sample := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64() > uint64(maxRunnablePerCPU*runtime.GOMAXPROCS(0))
+}
 
 // Request asks for permission to run an operation.
 type Request struct {

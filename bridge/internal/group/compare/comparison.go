@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -161,4 +162,68 @@ func (c *memberComparison) dryRun(op *linkv1.Operation) (expected plan.Object, a
 		expected, a.Err = a.DecodeObject()
 	}
 	return expected, a
+}
+
+// forEachObject calls visit for each object of a kind in a namespace. visit must keep only what it needs of an object.
+//
+// The lists of all comparisons share limits.ObjectBytes. A list that does not fit is repeated with a buffer of its own,
+// one list at a time. These lists do not count toward the limit of package query, so that a diff cannot make the read
+// of a pipeline fail.
+func (c *memberComparison) forEachObject(kind, namespace string, visit func(plan.Object)) member.Result {
+	op := &linkv1.Operation{Caller: member.CallerOf(c.ctx),
+		Operation: &linkv1.Operation_List{List: &linkv1.List{Kinds: []string{kind}, Namespace: namespace}}}
+	shared := c.comparer
+	result := c.visitList(op, member.NewBuffer(&shared.listBytes, limits.ObjectBytes), visit)
+	if !result.Truncated {
+		return result
+	}
+	if err := shared.comparisonListSlot.Acquire(c.ctx, 1); err != nil {
+		return member.Result{Member: c.member, Err: err}
+	}
+	defer shared.comparisonListSlot.Release(1)
+	return c.visitList(op, member.NewObjectBuffer(), visit)
+}
+
+// visitList runs a list and decodes one object at a time. The result has no output, because its memory is released.
+func (c *memberComparison) visitList(op *linkv1.Operation, buffer *member.Buffer,
+	visit func(plan.Object)) member.Result {
+	result := c.client.RunWithReadTimeout(c.ctx, c.member, op, buffer)
+	defer buffer.SharedByteCount.Add(-int64(len(result.Output)))
+	if result.IsNotFound() {
+		return member.Success(c.member)
+	}
+	return result.VisitItems(visit)
+}
+
+// The values of the counter's labels.
+const (
+	diffCommand, driftCommand                      = "diff", "drift"
+	resultEqual, resultDifferent, resultIncomplete = "equal", "different", "incomplete"
+)
+
+// newComparisonCounter returns the counter of previews and drift checks.
+func newComparisonCounter(metrics prometheus.Registerer) *prometheus.CounterVec {
+	counter := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Namespace: "fairlead",
+		Subsystem: "bridge",
+		Name:      "diffs_total",
+		Help:      "Finished diffs and drift checks, by command (diff, drift) and result (equal, different, incomplete).",
+	}, []string{"command", "result"})
+	for _, command := range []string{diffCommand, driftCommand} {
+		for _, result := range []string{resultEqual, resultDifferent, resultIncomplete} {
+			counter.WithLabelValues(command, result) // Initialize to 0, so that the first increase is visible.
+		}
+	}
+	metrics.MustRegister(counter)
+	return counter
+}
+
+func resultLabel(report *diff.Report) string {
+	switch {
+	case report.Incomplete:
+		return resultIncomplete
+	case report.HasChanges:
+		return resultDifferent
+	}
+	return resultEqual
 }

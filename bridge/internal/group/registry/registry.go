@@ -136,33 +136,43 @@ func (r *Registry) FindDynamic(name string) (_ store.Group, found bool) {
 	return store.Group{}, false
 }
 
-// specForAuthorization returns the spec that a caller must be authorized for to change a stored group. If this bridge
-// cannot parse the definition, it returns a spec that selects all accounts, because the group may include any account.
-func (r *Registry) specForAuthorization(row store.Group) groupspec.Spec {
-	spec, err := r.parseDefinition(row.Definition)
-	if err != nil {
-		return groupspec.Spec{Name: row.Name, Accounts: []string{"*"}}
-	}
-	return spec
-}
-
-// Delete deletes a dynamic group, but not its member accounts. authorize must accept the group's definition.
-func (r *Registry) Delete(ctx context.Context, name string, authorize Authorizer) error {
-	if containsName(r.configuredSpecs(), name) {
-		return fmt.Errorf("group %q: %w", name, ErrDefinedInConfig)
+// Load returns the current spec of a group. The row is nil if the group is defined in the configuration. Unlike Find,
+// Load reads the database, so it includes the changes that other bridges have just made.
+func (r *Registry) Load(ctx context.Context, name string) (groupspec.Spec, *store.Group, error) {
+	for _, spec := range r.configuredSpecs() {
+		if spec.Name == name {
+			return spec, nil, nil
+		}
 	}
 	if err := r.Refresh(ctx); err != nil {
-		return err
+		return groupspec.Spec{}, nil, err
 	}
-	current, found := r.FindDynamic(name)
+	row, found := r.FindDynamic(name)
 	if !found {
-		return fmt.Errorf("group %q: %w", name, ErrNoDynamicGroup)
+		return groupspec.Spec{}, nil, fmt.Errorf("group %q: %w", name, ErrNoDynamicGroup)
 	}
-	if err := authorize(r.specForAuthorization(current)); err != nil {
-		return err
+	spec, err := r.parseDefinition(row.Definition)
+	if err != nil {
+		return spec, nil, fmt.Errorf("group %q: %w: %w", name, ErrUnreadableDefinition, err)
 	}
-	if err := r.store.DeleteGroup(ctx, name, current.Definition); err != nil {
-		return err
+	return spec, &row, nil
+}
+
+// NameIndex looks up group names for the account registry. It is separate from Registry, because the account registry
+// is created first.
+type NameIndex struct {
+	Store SpecStore
+	// ConfiguredSpecs returns the groups that the configuration file defines.
+	ConfiguredSpecs func() []groupspec.Spec
+}
+
+// FindGroupName returns the name of the group that matches name, ignoring case, or "" if there is none. It queries the
+// database, so it also finds a group that another bridge has just created.
+func (n NameIndex) FindGroupName(ctx context.Context, name string) (string, error) {
+	for _, spec := range n.ConfiguredSpecs() {
+		if accountname.Conflict(spec.Name, name) {
+			return spec.Name, nil
+		}
 	}
-	return r.Refresh(ctx)
+	return n.Store.FindGroupName(ctx, name)
 }

@@ -147,24 +147,33 @@ func (r *Registry) validateNewName(ctx context.Context, name string) error {
 	return err
 }
 
-// Load returns the current spec of a group. The row is nil if the group is defined in the configuration. Unlike Find,
-// Load reads the database, so it includes the changes that other bridges have just made.
-func (r *Registry) Load(ctx context.Context, name string) (groupspec.Spec, *store.Group, error) {
-	for _, spec := range r.configuredSpecs() {
-		if spec.Name == name {
-			return spec, nil, nil
-		}
+// Delete deletes a dynamic group, but not its member accounts. authorize must accept the group's definition.
+func (r *Registry) Delete(ctx context.Context, name string, authorize Authorizer) error {
+	if containsName(r.configuredSpecs(), name) {
+		return fmt.Errorf("group %q: %w", name, ErrDefinedInConfig)
 	}
 	if err := r.Refresh(ctx); err != nil {
-		return groupspec.Spec{}, nil, err
+		return err
 	}
-	row, found := r.FindDynamic(name)
+	current, found := r.FindDynamic(name)
 	if !found {
-		return groupspec.Spec{}, nil, fmt.Errorf("group %q: %w", name, ErrNoDynamicGroup)
+		return fmt.Errorf("group %q: %w", name, ErrNoDynamicGroup)
 	}
+	if err := authorize(r.specForAuthorization(current)); err != nil {
+		return err
+	}
+	if err := r.store.DeleteGroup(ctx, name, current.Definition); err != nil {
+		return err
+	}
+	return r.Refresh(ctx)
+}
+
+// specForAuthorization returns the spec that a caller must be authorized for to change a stored group. If this bridge
+// cannot parse the definition, it returns a spec that selects all accounts, because the group may include any account.
+func (r *Registry) specForAuthorization(row store.Group) groupspec.Spec {
 	spec, err := r.parseDefinition(row.Definition)
 	if err != nil {
-		return spec, nil, fmt.Errorf("group %q: %w: %w", name, ErrUnreadableDefinition, err)
+		return groupspec.Spec{Name: row.Name, Accounts: []string{"*"}}
 	}
-	return spec, &row, nil
+	return spec
 }

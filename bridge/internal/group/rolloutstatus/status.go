@@ -1,19 +1,15 @@
+// Package rolloutstatus describes and lists the rollouts that a user of the admin API may see.
 package rolloutstatus
 
 import (
-	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 )
@@ -44,85 +40,8 @@ type Status struct {
 	AbortEffect rollout.AbortEffect
 }
 
-// Reader describes the rollouts in the journal.
-type Reader struct {
-	Directory *registry.Directory
-	Journal   *journal.Journal
-	History   HistoryStore
-}
-
 // stagePollTTL is how long after Orca's last poll the status of a rollout still reports that its stage is waiting.
 const stagePollTTL = 30 * time.Second
-
-// Rollouts returns the newest rollouts of a group, newest first. With an ID, it returns only that rollout.
-func (s *Reader) Rollouts(ctx context.Context, group, id string, limit int) (list []Status, err error) {
-	if s.Directory.FindSpec(group) == nil {
-		return nil, fmt.Errorf("group %q: %w", group, registry.ErrNoGroup)
-	}
-	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
-	defer cancel()
-	var rows []store.Rollout
-	if id != "" {
-		rows, err = s.findRolloutRow(ctx, id)
-	} else {
-		rows, err = s.Journal.RecentRollouts(ctx, group, limit)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return s.decodeStatuses(ctx, slices.DeleteFunc(rows, func(row store.Rollout) bool { return row.Group != group }))
-}
-
-// findRolloutRow returns the rollout with the given ID, or no row. For the ID of a rollback, it returns the rollout,
-// because a rollback is shown as a part of its rollout.
-func (s *Reader) findRolloutRow(ctx context.Context, id string) ([]store.Rollout, error) {
-	rows, err := s.Journal.FindRollout(ctx, id)
-	if len(rows) == 1 && journal.DecodeRollback(rows[0]) != nil {
-		return s.Journal.FindRollout(ctx, journal.DecodeRollback(rows[0]).RolloutID)
-	}
-	return rows, err
-}
-
-// decodeStatuses returns the status of each rollout in rows, together with its rollback.
-func (s *Reader) decodeStatuses(ctx context.Context, rows []store.Rollout) (list []Status, err error) {
-	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool { return row.Verb == store.RollbackVerb })
-	rollbacks, err := s.findRollbacksOrPending(ctx, rows)
-	if err != nil {
-		return nil, err
-	}
-	for _, row := range rows {
-		row.EncryptedDetail = nil
-		r, err := s.Journal.DecodeRecord(ctx, row)
-		if err != nil {
-			return nil, err
-		}
-		r.Rollback = rollbacks[row.ID]
-		list = append(list, FromRecord(r))
-	}
-	return list, nil
-}
-
-// findRollbacksOrPending is like FindRollbacks, but also returns the automatic rollbacks that are about to start.
-func (s *Reader) findRollbacksOrPending(ctx context.Context, rows []store.Rollout) (map[string]*rollback.Report,
-	error) {
-	reports := map[string]*rollback.Report{}
-	// Read the pending rollbacks first, so that a rollback that starts between the two queries is not missed.
-	if slices.ContainsFunc(rows, journal.NeedsRollback) {
-		pending, err := s.Journal.PendingRollbacks(ctx, journal.StageWaitTTL)
-		if err != nil {
-			return nil, err
-		}
-		for _, row := range rows {
-			isPending := slices.ContainsFunc(pending, func(p store.Rollout) bool { return p.ID == row.ID })
-			if isPending && journal.NeedsRollback(row) {
-				reports[row.ID] = &rollback.Report{RolloutID: row.ID, State: rollback.Pending, IsAutomatic: true}
-			}
-		}
-	}
-	started, err := s.Journal.FindRollbacks(ctx, rows)
-	maps.Copy(reports, started)
-	return reports, err
-}
 
 // FromRecord returns the status of a rollout.
 func FromRecord(r *journal.Record) Status {

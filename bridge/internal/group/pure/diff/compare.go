@@ -218,6 +218,14 @@ func isIgnored(p path) bool {
 	return false
 }
 
+// HasAggregatedRules reports whether Kubernetes computes the rules of a ClusterRole, and overwrites any others.
+func HasAggregatedRules(o plan.Object) bool { return o["aggregationRule"] != nil }
+
+// isCAPlaceholder reports whether a value only reserves the field that a CA injector fills in. "Cg==" is a newline.
+func isCAPlaceholder(p path, value any) bool {
+	return p.fieldFromEnd(0) == "caBundle" && (value == "Cg==" || value == omittedZero{""})
+}
+
 // argoRolloutsLabel is the label that Argo Rollouts adds to the selector of a Service to switch its traffic.
 const argoRolloutsLabel = "rollouts-pod-template-hash"
 

@@ -5,10 +5,10 @@
 // fields into text for an Audience (visibility.go). A Collector (fold.go) merges the clusters that have the same
 // changes into a Report (report.go), which format.go prints and api.go converts for the admin API.
 //
-// Four files prepare a comparison: predict.go computes the result of a patch or a scale, clouddriver.go and versions.go
-// change a manifest as a pipeline would, and drift.go limits a comparison to the fields that a manifest sets.
+// Three files prepare a comparison: predict.go computes the result of a step, clouddriver.go changes a manifest as a
+// pipeline would, and drift.go limits a comparison to the fields that a manifest sets.
 //
-// Diffs, drift checks, syncs and rollbacks share this one comparison. edits.go defines the drift that conflicts with a
+// Diffs, drift checks, syncs and rollbacks share this one comparison. Edits defines the drift that conflicts with a
 // rollback, and revert.go undoes a change. All match the items of lists by the same keys (list_key.go).
 // origin.go finds who wrote a field, and when.
 //

@@ -3,6 +3,7 @@ package diff
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 )
@@ -34,6 +35,36 @@ func Drift(manifest, dryRun, live plan.Object) Comparison {
 		}
 	}
 	return Comparison{before: manifest, after: live, fields: fields}
+}
+
+// Edits returns the edits to the fields of a manifest since a rollout changed an object from before to after. before
+// may be nil. An edit is drift that changes which version runs, which excludes routine fields and the metadata. A field
+// that has its earlier value again is not edited.
+func Edits(manifest, before, after, live plan.Object) Comparison {
+	c := Drift(manifest, after, live)
+	c.fields = slices.DeleteFunc(c.fields, func(f field) bool {
+		value := f.path.valueIn(live)
+		return f.path.hasPrefix("metadata") || isRoutine(f.path) || equalValues(f.path, f.path.valueIn(after), value) ||
+			before != nil && equalValues(f.path, f.path.valueIn(before), value)
+	})
+	return c
+}
+
+// isRoutine reports whether a restart, a reloader, an autoscaler or a controller is expected to overwrite a field.
+func isRoutine(p path) bool {
+	return p.is("spec", "replicas") || p.is("metadata", "finalizers") || p.fieldFromEnd(0) == "caBundle" ||
+		p.hasField("template") && slices.ContainsFunc(p, func(s segment) bool { return plan.IsRestartTrigger(s.name) })
+}
+
+// IsOnlyFilledIn reports whether a ConfigMap or a Secret has all data of its manifest, and controllers own the rest.
+func IsOnlyFilledIn(manifest, live plan.Object) bool {
+	owners := parseManagedFields(live)
+	return manifest.Ref().HasKind("configMap", "secret") &&
+		!slices.ContainsFunc(Compare(withEncodedStringData(manifest), live).fields, func(f field) bool {
+			manager := owners.ownerOf(f.path).manager
+			return (f.path.hasPrefix("data") || f.path.hasPrefix("binaryData")) &&
+				(f.before != nil || manager == "" || strings.HasPrefix(manager, "kubectl"))
+		})
 }
 
 // MayHaveCreationChanges reports whether a webhook that runs only on creation may have caused a difference. The dry run

@@ -79,6 +79,17 @@ func (v Variant) Summary() string {
 	return text
 }
 
+// Summary names the fields and their managers, such as "image by kubectl-set". The text has no values.
+func (c Comparison) Summary() string {
+	count := len(c.fields)
+	c.fields = c.fields[:min(count, maxNamedItems)]
+	var names []string
+	for _, change := range c.Changes(Public) {
+		names = append(names, change.withManager(change.Field))
+	}
+	return formatList(names, count)
+}
+
 // Reason returns why the accounts of a variant were not compared.
 func (v Variant) Reason() string {
 	if v.Action == Other {

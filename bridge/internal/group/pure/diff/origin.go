@@ -147,33 +147,3 @@ func (o Origins) Writes(drift Comparison) []Write {
 	}
 	return writes
 }
-
-// entriesFor returns the entries that own a value or a part of it.
-func (m managedFields) entriesFor(p path) (entries managedFields) {
-	for _, entry := range m {
-		fields := entry.NestedObject("fieldsV1")
-		for _, s := range p {
-			if fields = childFields(fields, s); len(fields) == 0 {
-				break
-			}
-		}
-		if fields != nil {
-			entries = append(entries, entry)
-		}
-	}
-	return entries
-}
-
-// lastWriteTime returns the time of the newest entry. It returns zero if an entry has no time, like that of a scale.
-func (m managedFields) lastWriteTime() (last time.Time) {
-	for _, entry := range m {
-		written, err := time.Parse(time.RFC3339, entry.StringField("time"))
-		if err != nil {
-			return time.Time{}
-		}
-		if written.After(last) {
-			last = written
-		}
-	}
-	return last
-}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
 // Definition is a group as a user wrote it, without defaults or validation. Spec documents the field for each key.
@@ -57,6 +59,22 @@ func (s *Spec) Definition() Definition {
 		}
 	}
 	return d
+}
+
+// ToSetGroupRequest returns the admin API request that creates or replaces the group.
+func (d *Definition) ToSetGroupRequest() (*adminv1.SetGroupRequest, error) {
+	content, err := json.Marshal(d)
+	if err != nil {
+		return nil, err
+	}
+	return &adminv1.SetGroupRequest{Definition: string(content)}, nil
+}
+
+// DefinitionOf returns the stored definition of a group. It returns an error for a group from the configuration file,
+// because such a group has no stored definition.
+func DefinitionOf(g *adminv1.Group) (d Definition, err error) {
+	err = json.Unmarshal([]byte(g.GetDefinition()), &d)
+	return d, err
 }
 
 // FileSettings returns the settings of an encoded definition under the keys that files use. It returns nil unless the

@@ -13,12 +13,14 @@ package groupspec
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/internal/accountname"
+	"github.com/fairlead/fairlead/internal/glob"
 )
 
 const (
@@ -110,6 +112,37 @@ func (s *Spec) MarkSet(key string) {
 	if key == "settle" {
 		s.LastWaveSettle = 0
 	}
+}
+
+// Selects reports whether an account is a member of the group. The zone is that of the account's agent.
+func (s *Spec) Selects(name, zone string, labels map[string]string) bool {
+	if name == s.Name || !glob.MatchAny(s.Accounts, name) || glob.MatchAny(s.Except, name) ||
+		len(s.Zones) > 0 && !glob.MatchAny(s.Zones, zone) {
+		return false
+	}
+	return matchLabels(s.Labels, labels)
+}
+
+// matchLabels reports whether labels has a matching value for every pattern.
+func matchLabels(patterns, labels map[string]string) bool {
+	for label, pattern := range patterns {
+		if value, found := labels[label]; !found || !glob.Match(pattern, value) {
+			return false
+		}
+	}
+	return true
+}
+
+// DescribeSelector returns the account, zone and label patterns for use in a message.
+func (s *Spec) DescribeSelector() string {
+	text := strings.Join(s.Accounts, ", ")
+	if len(s.Zones) > 0 {
+		text += " in zone " + strings.Join(s.Zones, ", ")
+	}
+	for _, label := range slices.Sorted(maps.Keys(s.Labels)) {
+		text += " with " + label + "=" + s.Labels[label]
+	}
+	return text
 }
 
 // FieldError is a problem with one setting. Field is the setting's path, such as "waves[0].soak".

@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 
 	"google.golang.org/protobuf/proto"
 
@@ -51,6 +52,28 @@ func ChangedObjects(op *linkv1.Operation) (refs []Ref, err error) {
 		refs = append(refs, ref)
 	}
 	return refs, err
+}
+
+// targetRef returns the object that an operation without manifests changes. It returns an error for an unknown
+// operation, so that a new operation cannot bypass the checks of a rollout.
+func targetRef(op *linkv1.Operation) (Ref, error) {
+	switch o := op.GetOperation().(type) {
+	case *linkv1.Operation_Delete:
+		return RefOf(o.Delete), nil
+	case *linkv1.Operation_Scale:
+		return RefOf(o.Scale), nil
+	case *linkv1.Operation_Patch:
+		return RefOf(o.Patch), nil
+	case *linkv1.Operation_RolloutUndo:
+		return RefOf(o.RolloutUndo), nil
+	case *linkv1.Operation_RolloutPause:
+		return RefOf(o.RolloutPause), nil
+	case *linkv1.Operation_RolloutResume:
+		return RefOf(o.RolloutResume), nil
+	case *linkv1.Operation_RolloutRestart:
+		return RefOf(o.RolloutRestart), nil
+	}
+	return Ref{}, errors.New("this operation is not supported for a group")
 }
 
 // WithManifest returns a copy of an apply, create or replace operation in which manifest replaces the original

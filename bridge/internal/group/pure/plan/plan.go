@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
@@ -161,28 +160,6 @@ func isSingleJSONObject(manifests []byte) bool {
 	return json.Unmarshal(manifests, &fields) == nil && fields["items"] == nil
 }
 
-// targetRef returns the object that an operation without manifests changes. It returns an error for an unknown
-// operation, so that a new operation cannot bypass the checks of a rollout.
-func targetRef(op *linkv1.Operation) (Ref, error) {
-	switch o := op.GetOperation().(type) {
-	case *linkv1.Operation_Delete:
-		return RefOf(o.Delete), nil
-	case *linkv1.Operation_Scale:
-		return RefOf(o.Scale), nil
-	case *linkv1.Operation_Patch:
-		return RefOf(o.Patch), nil
-	case *linkv1.Operation_RolloutUndo:
-		return RefOf(o.RolloutUndo), nil
-	case *linkv1.Operation_RolloutPause:
-		return RefOf(o.RolloutPause), nil
-	case *linkv1.Operation_RolloutResume:
-		return RefOf(o.RolloutResume), nil
-	case *linkv1.Operation_RolloutRestart:
-		return RefOf(o.RolloutRestart), nil
-	}
-	return Ref{}, errors.New("this operation is not supported for a group")
-}
-
 // IsIdempotent reports whether running the step twice has the same effect as running it once.
 func (s Step) IsIdempotent() bool {
 	switch o := s.Op.GetOperation().(type) {
@@ -195,6 +172,26 @@ func (s Step) IsIdempotent() bool {
 		return o.Patch.GetType() != "json"
 	}
 	return false
+}
+
+// NeedsFingerprint reports whether the rollout records the fingerprint of a step's object after the change.
+func NeedsFingerprint(step Step) bool {
+	return !step.IsTrafficPatch && step.Op.GetDelete() == nil &&
+		(step.Manifest != nil || !step.IsIdempotent() || step.Ref.IsWorkload() ||
+			step.Ref.HasKind("configMap", "secret"))
+}
+
+// UsesSourceCapacity reports whether a step's manifest has Spinnaker's use-source-capacity strategy, with which each
+// member keeps its own number of replicas.
+func UsesSourceCapacity(step Step) bool {
+	return step.Manifest.Annotation("strategy.spinnaker.io/use-source-capacity") == "true" &&
+		step.Ref.HasKind("deployment", "replicaSet", "statefulSet")
+}
+
+// HasPodTemplate reports whether a custom resource runs pods from a template, as an Argo Rollout does.
+func HasPodTemplate(o Object) bool {
+	return o.NestedObject("spec", "template", "spec")["containers"] != nil ||
+		o.NestedObject("spec", "workloadRef") != nil
 }
 
 func (p *Plan) claimedObjects() map[string]string {

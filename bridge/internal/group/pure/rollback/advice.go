@@ -7,9 +7,15 @@ import (
 
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/shell"
 )
 
 // This file names the next step after an incomplete rollback.
+
+// Command returns the CLI command that rolls back a rollout.
+func Command(group, rolloutID string) string {
+	return "fairlead group rollback " + shell.Quote(group) + " " + rolloutID + " --yes"
+}
 
 // NextStep returns what a user can do about an incomplete rollback. command is the command that repeats the rollback.
 func (r *Report) NextStep(command string) string {

@@ -2,8 +2,8 @@
 // pure: it has no clock, network or goroutine. Package restore reads the objects and sends the operations.
 //
 // A decision compares three versions of an object: before the rollout ([Entry]), as the rollout left it ([Outcome]),
-// and live. Read snapshot.go, decide.go, compare.go, infer.go, operation.go, origin.go, cascade.go, dependents.go,
-// order.go, statefulset.go, report.go, waiting.go and advice.go in that order.
+// and live. Read snapshot.go, decide.go, fields.go, infer.go, operation.go, deletion.go, cascade.go, order.go,
+// statefulset.go, report.go, waiting.go and advice.go in that order.
 //
 // Invariants:
 //   - Only fields that the rollout changed are written, and only while they still have the rollout's values.

@@ -1,14 +1,137 @@
 package rollback
 
 import (
+	"encoding/json"
+	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 )
 
-// This file reads single fields of objects.
+// This file reads, selects and compares the fields of objects. No function modifies its arguments.
+
+// maxAnnotationBytes is the API server's limit on the total size of an object's annotations.
+const maxAnnotationBytes = 256 << 10
+
+// decode returns a stored object, or nil if there is none.
+func decode(content json.RawMessage) plan.Object {
+	o, _ := plan.Decode(content) // Stored content is either empty or an object that the API server returned.
+	return withoutRebuiltAnnotation(o)
+}
+
+// withoutRebuiltAnnotation removes a last-applied annotation that is too large to be stored. The agent adds such an
+// annotation to the objects that it reads, but the cluster does not have it.
+func withoutRebuiltAnnotation(o plan.Object) plan.Object {
+	size, annotations := 0, o.NestedObject("metadata", "annotations")
+	for name := range annotations {
+		size += len(name) + len(annotations.StringField(name))
+	}
+	if size > maxAnnotationBytes {
+		return withLastApplied(o, nil)
+	}
+	return o
+}
+
+// withAnnotationOf returns a copy of o whose annotation has the same value as in source, which may be nil.
+func withAnnotationOf(o, source plan.Object, name string) plan.Object {
+	return o.With(source.NestedObject("metadata", "annotations")[name], "metadata", "annotations", name)
+}
+
+func withLastApplied(o, source plan.Object) plan.Object {
+	return withAnnotationOf(o, source, plan.LastAppliedAnnotation)
+}
+
+// restorableFields returns the fields of an object that a rollback may write. It omits the status, and the metadata
+// that the API server and the built-in controllers maintain.
+func restorableFields(o plan.Object) plan.Object {
+	annotations := map[string]any{}
+	for name, value := range o.NestedObject("metadata", "annotations") {
+		if !plan.IsStatusAnnotation(name) {
+			annotations[name] = value
+		}
+	}
+	labels := map[string]any{}
+	maps.Copy(labels, o.NestedObject("metadata", "labels"))
+	metadata := map[string]any{"labels": labels, "annotations": annotations}
+	for _, name := range []string{"finalizers", "ownerReferences"} {
+		if value := o.NestedObject("metadata")[name]; value != nil {
+			metadata[name] = value
+		}
+	}
+	if diff.HasAggregatedRules(o) {
+		o = o.With(nil, "rules")
+	}
+	return o.Content().With(metadata, "metadata")
+}
+
+func equal(a, b any) bool { return reflect.DeepEqual(a, b) }
+
+func hasSameLastApplied(a, b plan.Object) bool {
+	return a.Annotation(plan.LastAppliedAnnotation) == b.Annotation(plan.LastAppliedAnnotation)
+}
+
+// hasSameContent reports whether a live object is a copy of a stored object that nobody has edited or applied since.
+func hasSameContent(stored, live plan.Object) bool {
+	return hasSameLastApplied(stored, live) && diff.Edits(stored, nil, stored, live).IsEmpty()
+}
+
+// manifest returns the rollout's manifest, or nil if there is none in the API version of the stored objects.
+func (c Change) manifest() plan.Object {
+	if m := decode(c.Intent.Manifest); m.StringField("apiVersion") == c.after.StringField("apiVersion") {
+		return m
+	}
+	return nil
+}
+
+// findEdits names what someone has edited since the rollout, or returns "".
+func (c Change) findEdits(live plan.Object) string {
+	manifest := c.manifest()
+	if manifest == nil {
+		manifest = c.after.LastApplied()
+	}
+	if manifest == nil && c.before.UID() != c.after.UID() { // The rollout wrote every field of a new object.
+		manifest = c.after
+	}
+	switch edits := diff.Edits(manifest, c.before, c.after, live); {
+	case !edits.IsEmpty():
+		return edits.Summary()
+	case !hasSameLastApplied(c.after, live) && (c.before == nil || !hasSameLastApplied(c.before, live)):
+		return "another manifest was applied"
+	}
+	return ""
+}
+
+// isSameObject reports whether a and b are both nil, or have the same UID and the same restorable fields.
+func isSameObject(a, b plan.Object) bool {
+	if a == nil || b == nil {
+		return a == nil && b == nil
+	}
+	return a.UID() == b.UID() && equal(restorableFields(a), restorableFields(b))
+}
+
+// mergePatch returns the JSON merge patch (RFC 7386) that turns from into to.
+func mergePatch(from, to plan.Object) plan.Object {
+	patch := plan.Object{}
+	for name := range from {
+		if to[name] == nil && from[name] != nil {
+			patch[name] = nil
+		}
+	}
+	for name, value := range to {
+		switch {
+		case equal(from[name], value):
+		case from.NestedObject(name) != nil && to.NestedObject(name) != nil:
+			patch[name] = map[string]any(mergePatch(from.NestedObject(name), to.NestedObject(name)))
+		default:
+			patch[name] = value
+		}
+	}
+	return patch
+}
 
 // replicasOf returns spec.replicas, or -1 if the object has no such field.
 func replicasOf(o plan.Object) int64 {

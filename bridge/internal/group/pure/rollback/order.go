@@ -1,10 +1,6 @@
 package rollback
 
-import (
-	"slices"
-
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
-)
+import "github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 
 // This file relates the changes of one member to each other.
 
@@ -66,18 +62,4 @@ func (c Change) KeepingReplicas(live plan.Object) Change {
 		c.before = c.before.WithReplicas(replicasOf(live))
 	}
 	return c
-}
-
-// Calls reports whether requests to the API server fail while o exists and a Service does not.
-func Calls(o plan.Object, service plan.Ref) bool {
-	clients := []plan.Object{o.NestedObject("spec"), o.NestedObject("spec", "conversion", "webhook", "clientConfig")}
-	for _, webhook := range o.ListField("webhooks") {
-		if webhook["failurePolicy"] != "Ignore" {
-			clients = append(clients, webhook.NestedObject("clientConfig"))
-		}
-	}
-	return slices.ContainsFunc(clients, func(client plan.Object) bool {
-		called := client.NestedObject("service")
-		return called["name"] == service.Name && called["namespace"] == service.Namespace
-	})
 }

@@ -177,6 +177,27 @@ func (s *site) render(lookup Lookup) (element any, spans []span, err error) {
 	return value.typed(), spans, s.validateType(value.Type)
 }
 
+// matches reports whether some values would render the string as text.
+func (s *site) matches(text string) bool {
+	literals := []string{""} // A placeholder separates each literal from the next.
+	for _, part := range s.segments {
+		if part.reference != "" {
+			literals = append(literals, "")
+		}
+		literals[len(literals)-1] += part.text
+	}
+	text, found := strings.CutPrefix(text, literals[0])
+	if len(literals) == 1 || !found {
+		return found && text == ""
+	}
+	for _, literal := range literals[1 : len(literals)-1] {
+		if _, text, found = strings.Cut(text, literal); !found {
+			return false
+		}
+	}
+	return strings.HasSuffix(text, literals[len(literals)-1])
+}
+
 func (s *site) validateType(actual groupspec.ValueType) error {
 	switch first := s.segments[0]; {
 	case s.requiredType == "" || s.requiredType == actual:

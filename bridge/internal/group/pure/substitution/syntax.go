@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/internal/spelling"
 )
 
@@ -59,6 +60,11 @@ type segment struct {
 
 // HasPlaceholder reports whether text contains a valid or invalid placeholder, or an escape sequence.
 func HasPlaceholder(text []byte) bool { return markerPattern.Match(text) }
+
+// StepHasPlaceholder is like HasPlaceholder for the manifest or the patch of a step.
+func StepHasPlaceholder(step plan.Step) bool {
+	return HasPlaceholder(plan.Manifests(step.Op)) || HasPlaceholder(step.Op.GetPatch().GetPatch())
+}
 
 func formatPlaceholder(reference string) string { return "((fairlead." + reference + "))" }
 

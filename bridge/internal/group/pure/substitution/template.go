@@ -214,3 +214,26 @@ func renderStep(step *plan.Step, d *document, lookup Lookup) error {
 	step.Op, err = plan.WithManifest(step.Op, step.Manifest)
 	return err
 }
+
+// WithValuesOf returns the template's first manifest with the values that another manifest has in place of the
+// placeholders. Comparing the result with that manifest shows whether the two differ only in their values. It returns
+// nil if no values could have produced the manifest's strings.
+func (t *Template) WithValuesOf(manifest plan.Object) plan.Object {
+	d := t.documents[0]
+	if d == nil {
+		return nil
+	}
+	root := d.root
+	for _, s := range d.sites {
+		element := s.location.get(map[string]any(manifest))
+		if text, isString := element.(string); !(s.isTyped() && isScalar(element) || isString && s.matches(text)) {
+			return nil
+		}
+		root = s.location.with(root, element)
+	}
+	if positions := manifest.Annotation(PositionsAnnotation); positions != "" {
+		root = positionsPath.with(root, positions)
+	}
+	result, _ := root.(map[string]any) // The root of a manifest is an object.
+	return result
+}

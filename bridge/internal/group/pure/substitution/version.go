@@ -1,6 +1,7 @@
 package substitution
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -41,6 +42,12 @@ func withPositions(manifest any, positions []position) any {
 	}
 	content, _ := json.Marshal(positions) // Marshal cannot fail on strings and numbers.
 	return positionsPath.with(manifest, string(content))
+}
+
+// MayHaveTemplate reports whether the JSON of an object or a list needs to be decoded to recover templates. Literal
+// placeholders count too: a version that was deployed before substitution was enabled must not be reused.
+func MayHaveTemplate(content []byte) bool {
+	return bytes.Contains(content, []byte(PositionsAnnotation)) || HasPlaceholder(content)
 }
 
 // RecoverTemplate returns the template of a versioned manifest that was applied to a member. It returns false unless

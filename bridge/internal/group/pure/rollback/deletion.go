@@ -2,12 +2,13 @@ package rollback
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 )
 
-// This file decides from an object alone whether a rollback may delete it.
+// This file decides whether a rollback may delete an object: who created it, what goes with it, and who needs it.
 
 // maxClockSkew is the allowed difference between a cluster's timestamp, which has whole seconds, and the journal's.
 const maxClockSkew = 2 * time.Second
@@ -86,4 +87,76 @@ func (c Change) AddedOwners(d Decision, live plan.Object) (owners []Identity) {
 		}
 	}
 	return owners
+}
+
+// IsUsedByPods reports whether the object is of a kind that pods need in order to start.
+func (c Change) IsUsedByPods() bool { return c.Ref.HasKind("configMap", "secret", "serviceAccount") }
+
+// UserKinds returns the kinds that must be searched with Uses before the object is removed.
+func (c Change) UserKinds() []string {
+	if c.IsUsedByPods() && c.IsCreation() {
+		return []string{"deployment", "statefulSet", "daemonSet", "replicaSet", "cronJob", "job", "pod"}
+	}
+	return nil
+}
+
+// Uses reports whether a workload needs a ConfigMap, a Secret or a ServiceAccount.
+func Uses(workload plan.Object, ref plan.Ref) bool {
+	return !workload.IsTerminating() && canStartPods(workload) && refersTo(workload["spec"], "", ref)
+}
+
+// canStartPods reports whether a workload may still start pods or containers. It is false for an object that follows
+// the template of a built-in controller, because that controller is checked instead. The pods and the ReplicaSets of a
+// custom resource stand in for that resource, whose kind is not known.
+func canStartPods(o plan.Object) bool {
+	hasBuiltInController := slices.ContainsFunc(o.Owners(), func(owner plan.Object) bool {
+		group, _, _ := strings.Cut(owner.StringField("apiVersion"), "/")
+		return owner["controller"] == true && slices.Contains([]string{"", "apps", "batch"}, group) &&
+			plan.Ref{Kind: owner.StringField("kind")}.IsWorkload()
+	})
+	switch ref, phase := o.Ref(), o.NestedObject("status").StringField("phase"); {
+	case ref.HasKind("pod"):
+		return !hasBuiltInController && phase != "Succeeded" && phase != "Failed"
+	case ref.HasKind("replicaSet"):
+		return !hasBuiltInController && (!hasController(o) || replicasOf(o) != 0)
+	case ref.HasKind("job"):
+		return !o.HasCondition("Complete") && !o.HasCondition("Failed")
+	}
+	return true
+}
+
+// refersTo reports whether a part of a workload's spec names a ConfigMap, a Secret or a ServiceAccount. field is the
+// name of the field that has the value.
+func refersTo(value any, field string, ref plan.Ref) bool {
+	switch value := value.(type) {
+	case []any:
+		return slices.ContainsFunc(value, func(item any) bool { return refersTo(item, field, ref) })
+	case map[string]any:
+		for name, nested := range value {
+			if name == "name" { // The enclosing field determines the kind, as in configMapKeyRef.name.
+				name = field
+			}
+			if refersTo(nested, name, ref) {
+				return true
+			}
+		}
+	case string:
+		return value == ref.Name && strings.Contains(strings.ToLower(field),
+			strings.ToLower(plan.NormalizeKind(ref.Kind)))
+	}
+	return false
+}
+
+// Calls reports whether requests to the API server fail while o exists and a Service does not.
+func Calls(o plan.Object, service plan.Ref) bool {
+	clients := []plan.Object{o.NestedObject("spec"), o.NestedObject("spec", "conversion", "webhook", "clientConfig")}
+	for _, webhook := range o.ListField("webhooks") {
+		if webhook["failurePolicy"] != "Ignore" {
+			clients = append(clients, webhook.NestedObject("clientConfig"))
+		}
+	}
+	return slices.ContainsFunc(clients, func(client plan.Object) bool {
+		called := client.NestedObject("service")
+		return called["name"] == service.Name && called["namespace"] == service.Namespace
+	})
 }
