@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -275,8 +276,9 @@ func (c *coordinator) machineConfig(ctx context.Context) rollout.Config {
 }
 
 func (c *coordinator) newStateRecorder(client member.Client, account string, isResumed bool) *capture.Recorder {
+	p := cmp.Or(c.Plans[account].Plan, &plan.Plan{}) // Planning can fail just before a wave.
 	return capture.NewRecorder(capture.Options{Client: client, States: c.Journal.Previous, Lease: c.lease, Log: c.Log,
-		Member: account, Steps: c.Plans[account].Steps, IsRequired: c.tracker.rollsBackAutomatically(),
+		Member: account, Steps: p.Steps, IsRequired: c.tracker.rollsBackAutomatically(),
 		IsResumed: isResumed, OnReadFailure: c.tracker.recordDisconnected, AgentDeadline: c.Pool.ReconnectDeadline,
 		Earlier: c.interruptedSyncs[account]})
 }
