@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
@@ -45,8 +44,6 @@ type Options struct {
 	IsRequired, IsResumed bool
 	// OnReadFailure is called if an object cannot be read before the change.
 	OnReadFailure func(member.Result)
-	// AgentDeadline returns the time until which a read waits for a disconnected agent.
-	AgentDeadline func() time.Time
 }
 
 // Recorder records the objects of one member during one Apply action. Its maps are indexed by plan.Ref.Key.
@@ -191,7 +188,7 @@ func (r *Recorder) readAhead(ctx context.Context) func(key string) member.Object
 	var size atomic.Int64
 	objectOf := member.RunTogether(ctx, r.Client, r.Member, steps,
 		func(c member.Client, step plan.Step) (member.ObjectResult, bool) {
-			live, result := c.InVersionOf(step.Manifest).GetObjectWithRetry(ctx, r.AgentDeadline(), r.Member, step.Ref)
+			live, result := c.InVersionOf(step.Manifest).Get(ctx, r.Member, step.Ref)
 			return member.ObjectResult{Live: live, Result: result},
 				result.OK() && size.Add(int64(len(result.Output))) <= rollback.MaxDecodedBytes
 		})

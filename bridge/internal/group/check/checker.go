@@ -103,7 +103,7 @@ func (c *Checker) WaitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 		timeout = max(timeout, minJobTimeout)
 	}
 	// Keep the reads out of the history, which already has the dry run and the change of each object.
-	c.Client = c.Client.WithRepeatedReads()
+	c.Client = c.Client.ForPolling().WithRepeatedReads()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	problem := rollout.Problemf(reasoncode.Timeout, "the resource could not be read")

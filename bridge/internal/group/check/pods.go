@@ -13,10 +13,11 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/podresize"
 	"github.com/fairlead/fairlead/internal/reasoncode"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // This file finds the containers that restart and the pods that are replaced after a workload has become healthy. The
@@ -80,7 +81,7 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]p
 	restarts := map[string]int64{}
 	for _, pod := range pods {
 		resized, a := c.findResizes(ctx, key, pod)
-		if a.IsTemporary() {
+		if a.IsTemporary() || a.IsTransient() {
 			return nil, unknownHealth(a.ToProblem(nil, false).WithPrefix(t.Ref.String() + ": cannot list events: "))
 		}
 		status := pod.NestedObject("status")
@@ -110,8 +111,8 @@ func (c *Checker) findResizes(ctx context.Context, key string, pod plan.Object) 
 	soak, a := c.Detail.Objects[key].Soak, member.Success(c.MemberName)
 	found := podresize.Find(pod, func(container string) int64 { return soak.Restarts[uidOf(pod)+"/"+container] },
 		func(selector string) []byte {
-			a = c.list(ctx, &linkv1.List{Kinds: []string{"event"}, Namespace: pod.Ref().Namespace,
-				FieldSelector: selector})
+			a = c.Client.List(ctx, c.MemberName, pod.Ref().Namespace,
+				rollback.Query{Kind: "event", FieldSelector: selector}, limits.ObjectBytes)
 			return a.Output
 		})
 	if found.IsDisrupted {
@@ -120,11 +121,6 @@ func (c *Checker) findResizes(ctx context.Context, key string, pod plan.Object) 
 		c.updateSoak(key, func(s *journal.SoakedObject) { s.ReadyPodUIDs = ready })
 	}
 	return found.Containers, a
-}
-
-func (c *Checker) list(ctx context.Context, list *linkv1.List) member.Result {
-	return c.Client.Read(ctx, c.MemberName,
-		&linkv1.Operation{Operation: &linkv1.Operation_List{List: list}, Caller: member.CallerOf(ctx)})
 }
 
 // countRemainingPods returns how many of the pods with the given UIDs still exist and are not being disrupted.
@@ -185,13 +181,8 @@ func (c *Checker) listPods(ctx context.Context, workload plan.Object) (pods []pl
 	case selector == "" && workload.NestedObject("spec", "selector") == nil:
 		return nil, member.Success(c.MemberName)
 	}
-	a = c.list(ctx, &linkv1.List{Kinds: []string{"pod"}, Namespace: ref.Namespace, LabelSelector: selector})
-	if !a.OK() {
-		return nil, a
-	}
-	var response plan.Object
-	response, a.Err = a.DecodeObject()
-	return slices.DeleteFunc(append([]plan.Object{}, response.ListField("items")...), func(pod plan.Object) bool {
+	pods, a = c.Client.ListObjects(ctx, c.MemberName, plan.Ref{Kind: "pod", Namespace: ref.Namespace}, selector)
+	return slices.DeleteFunc(append([]plan.Object{}, pods...), func(pod plan.Object) bool {
 		return !isPodOf(pod, ref) || pod.NestedObject("metadata")["deletionTimestamp"] != nil
 	}), a
 }

@@ -43,7 +43,7 @@ func (c *Checker) Soak(ctx context.Context, a rollout.SoakCheck) rollout.Result 
 	if p.PlanningFailed() {
 		return rollout.Result{Problem: p.Problem}
 	}
-	c.Client = c.Client.WithRepeatedReads()
+	c.Client = c.Client.ForPolling().WithRepeatedReads()
 	readCtx, cancel := context.WithTimeout(ctx, a.Duration+member.ReadTimeout)
 	defer cancel()
 	c.steps = slices.DeleteFunc(c.selectSteps(readCtx, p.Steps), func(s checkedStep) bool {

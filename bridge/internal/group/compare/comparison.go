@@ -158,7 +158,7 @@ func (c *memberComparison) recordFailure(a member.Result, secret bool) diff.Resu
 
 // dryRun returns the object that an operation would leave. The object is nil if the dry run failed.
 func (c *memberComparison) dryRun(op *linkv1.Operation) (expected plan.Object, a member.Result) {
-	if a = c.client.RunWithReadTimeout(c.ctx, c.member, plan.AsDryRun(op), member.NewObjectBuffer()); a.OK() {
+	if a = c.client.Read(c.ctx, c.member, plan.AsDryRun(op)); a.OK() {
 		expected, a.Err = a.DecodeObject()
 	}
 	return expected, a
@@ -187,7 +187,7 @@ func (c *memberComparison) forEachObject(kind, namespace string, visit func(plan
 // visitList runs a list and decodes one object at a time. The result has no output, because its memory is released.
 func (c *memberComparison) visitList(op *linkv1.Operation, buffer *member.Buffer,
 	visit func(plan.Object)) member.Result {
-	result := c.client.RunWithReadTimeout(c.ctx, c.member, op, buffer)
+	result := c.client.RunWithBuffer(c.ctx, c.member, op, buffer)
 	defer buffer.SharedByteCount.Add(-int64(len(result.Output)))
 	if result.IsNotFound() {
 		return member.Success(c.member)

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
@@ -158,8 +160,7 @@ func (ap applier) checkForConcurrentChanges(ctx context.Context, a rollout.Apply
 	})
 	objectOf := member.RunTogether(ctx, ap.client, a.Member, steps,
 		func(c member.Client, step plan.Step) (member.ObjectResult, bool) {
-			live, res := c.InVersionOf(step.Manifest).GetObjectWithRetry(ctx, ap.pool.ReconnectDeadline(), a.Member,
-				detail.Objects[step.Ref.Key()].Ref)
+			live, res := c.InVersionOf(step.Manifest).Get(ctx, a.Member, detail.Objects[step.Ref.Key()].Ref)
 			return member.ObjectResult{Live: live, Result: res}, res.OK()
 		})
 	for i, step := range steps {
@@ -209,7 +210,15 @@ func (ap applier) runStep(ctx context.Context, account string, i int, attempt st
 	return a
 }
 
+// runOp repeats an operation that has certainly changed nothing. Each retry needs its own ID, because the agent would
+// otherwise return the stored failure.
 func (ap applier) runOp(ctx context.Context, account string, op *linkv1.Operation, attempt string) member.Result {
+	return ap.client.WithAgentDeadline(time.Time{}).Retry(ctx, func(retries int) member.Result {
+		return ap.sendOp(ctx, account, op, attempt+strings.Repeat("+", retries))
+	})
+}
+
+func (ap applier) sendOp(ctx context.Context, account string, op *linkv1.Operation, attempt string) member.Result {
 	ctx, cancel := context.WithTimeout(ctx, member.StepTimeout)
 	defer cancel()
 	sum := sha256.Sum256([]byte(ap.rolloutID + "/" + attempt + "/" + account))
@@ -235,8 +244,7 @@ func (ap applier) recordFingerprint(ctx context.Context, step plan.Step, detail 
 	}
 	live, err := result.DecodeObject()
 	if err != nil { // The output has no object, because only apply, create and replace print one.
-		if live, result = ap.client.GetObjectWithRetry(ctx, ap.pool.ReconnectDeadline(), result.Member,
-			step.Ref); !result.OK() {
+		if live, result = ap.client.Get(ctx, result.Member, step.Ref); !result.OK() {
 			return capture.ObjectRead{}, result
 		}
 	}

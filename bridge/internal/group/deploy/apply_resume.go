@@ -66,8 +66,7 @@ func (ap applier) resumeStep(ctx context.Context, account string, i int, detail 
 	if step.IsIdempotent() && step.Manifest == nil {
 		return repeat()
 	}
-	live, a := ap.client.InVersionOf(step.Manifest).GetObjectWithRetry(ctx, ap.pool.ReconnectDeadline(),
-		account, step.Ref)
+	live, a := ap.client.InVersionOf(step.Manifest).Get(ctx, account, step.Ref)
 	before, current := detail.Objects[step.Ref.Key()].FingerprintBefore, live.Fingerprint()
 	switch {
 	case !a.OK():

@@ -58,7 +58,7 @@ func (c *coordinator) resetPhases(caller call.Caller) {
 	}}
 	c.tracker, c.verifier = t, newVerifier(c.rolloutRequest, c.Pool.Client(c.Spec.Name), c.Log)
 	c.sequencer = sequencer{rolloutRequest: c.rolloutRequest, tracker: t, journal: c.Journal, row: &c.lease.Row}
-	c.preflight = &preflight{Set: c.Set, tracker: t, client: c.client, agentDeadline: c.Pool.AgentDeadline(c.Spec),
+	c.preflight = &preflight{Set: c.Set, tracker: t, client: c.client.WithAgentDeadline(c.Pool.AgentDeadline(c.Spec)),
 		previous: c.Journal.Previous, newStateRecorder: c.newStateRecorder,
 		revisions: newRevisionFinder(c.rolloutRequest, t, c.HealthPolicy)}
 	c.saver = &saver{rolloutRequest: c.rolloutRequest, tracker: t, sequencer: c.sequencer, diff: &c.preflight.diff,
@@ -151,7 +151,7 @@ func (c *coordinator) selectMembers(ctx context.Context,
 	history *historyLookup) (members []rollout.Member, notes []string, err error) {
 	candidates := history.candidates
 	if history.undoableChanges != nil {
-		if candidates, err = history.membersToUndo(ctx, c.client, c.preflight.agentDeadline); err != nil {
+		if candidates, err = history.membersToUndo(ctx, c.preflight.client); err != nil {
 			return nil, nil, err
 		}
 		note := fmt.Sprintf("only the %d of %d clusters that still have its pod template are rolled back",
@@ -279,6 +279,6 @@ func (c *coordinator) newStateRecorder(client member.Client, account string, isR
 	p := cmp.Or(c.Plans[account].Plan, &plan.Plan{}) // Planning can fail just before a wave.
 	return capture.NewRecorder(capture.Options{Client: client, States: c.Journal.Previous, Lease: c.lease, Log: c.Log,
 		Member: account, Steps: p.Steps, IsRequired: c.tracker.rollsBackAutomatically(),
-		IsResumed: isResumed, OnReadFailure: c.tracker.recordDisconnected, AgentDeadline: c.Pool.ReconnectDeadline,
+		IsResumed: isResumed, OnReadFailure: c.tracker.recordDisconnected,
 		Earlier: c.interruptedSyncs[account]})
 }

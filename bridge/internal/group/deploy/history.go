@@ -3,7 +3,6 @@ package deploy
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
@@ -66,15 +65,14 @@ func (h *historyLookup) loadHistory(ctx context.Context, j *journal.Journal) err
 // membersToUndo returns the members that still run a pod template from an incomplete rollout. A member that was already
 // repaired is skipped, because an undo would restore the bad template. A member that cannot be read is included, so
 // that the dry run reports the error.
-func (h *historyLookup) membersToUndo(ctx context.Context, client member.Client,
-	agentDeadline time.Time) (members []string, err error) {
+func (h *historyLookup) membersToUndo(ctx context.Context, client member.Client) (members []string, err error) {
 	keep, restarted := make([]bool, len(h.Members)), make([]bool, len(h.Members))
 	member.ForEach(h.Members, func(i int, account string) {
 		changes := h.undoableChanges[account]
 		if len(changes) == 0 {
 			return
 		}
-		live, a := client.GetObjectWithRetry(ctx, agentDeadline, account, changes[0].Ref)
+		live, a := client.Get(ctx, account, changes[0].Ref)
 		keep[i] = !a.OK() || live != nil && slices.ContainsFunc(changes, func(c journal.UndoableChange) bool {
 			return c.MayHaveTemplate(live.Fingerprint().PodTemplateHash)
 		})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"strings"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
@@ -27,8 +26,6 @@ type preflight struct {
 
 	client    member.Client
 	revisions *revisionFinder
-	// agentDeadline is when the dry run stops waiting for disconnected agents.
-	agentDeadline time.Time
 	// earlierAttempts has an entry for each member that an earlier attempt of the same change has reached.
 	earlierAttempts map[string]earlierAttempt
 }
@@ -96,7 +93,7 @@ func (pf *preflight) dryRunVerifications(ctx context.Context, account string,
 	for i, step := range p.Verifications {
 		a := pf.dryRunOp(ctx, pf.client, account, step.Op)
 		if a.OK() {
-			_, a = pf.client.WithRepeatedReads().GetObjectWithRetry(ctx, pf.agentDeadline, account, step.Ref)
+			_, a = pf.client.WithRepeatedReads().Get(ctx, account, step.Ref)
 		} else {
 			a = pf.ignoreSpuriousFailure(ctx, &plan.Plan{Steps: p.AllSteps()}, len(p.Steps)+i, detail, a)
 		}

@@ -24,8 +24,7 @@ func (pf *preflight) queryStep(ctx context.Context, client member.Client, accoun
 	step plan.Step) (r stepResponses, ok bool) {
 	if needsBaseline(step) {
 		// Keep the read out of the history, which has the dry run of the same object.
-		live, a := client.WithRepeatedReads().InVersionOf(step.Manifest).GetObjectWithRetry(ctx, pf.agentDeadline,
-			account, step.Ref)
+		live, a := client.WithRepeatedReads().InVersionOf(step.Manifest).Get(ctx, account, step.Ref)
 		if r.object = (&member.ObjectResult{Live: live, Result: a}); !a.OK() {
 			r.dryRun = a
 			return r, false
@@ -65,9 +64,5 @@ func (pf *preflight) dryRunStep(ctx context.Context, client member.Client, accou
 
 func (pf *preflight) dryRunOp(ctx context.Context, client member.Client, account string,
 	op *linkv1.Operation) member.Result {
-	return member.RetryWhileDisconnected(ctx, pf.agentDeadline, func() member.Result {
-		ctx, cancel := context.WithTimeout(ctx, member.StepTimeout)
-		defer cancel()
-		return client.Read(ctx, account, plan.AsDryRun(op))
-	})
+	return client.WithTimeout(member.StepTimeout).Read(ctx, account, plan.AsDryRun(op))
 }

@@ -126,7 +126,7 @@ func (ap applier) verifyInheritedChange(ctx context.Context, account string,
 		return rollout.Result{Code: rollout.Success}
 	}
 	step := ap.Plans[account].Steps[0]
-	live, a := ap.client.GetObjectWithRetry(ctx, ap.pool.ReconnectDeadline(), account, step.Ref)
+	live, a := ap.client.Get(ctx, account, step.Ref)
 	if !a.OK() {
 		return ap.tracker.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret))
 	}

@@ -30,6 +30,11 @@ func NewBuffer(sharedByteCount *atomic.Int64, maxBytes int64) *Buffer {
 // Len returns the number of bytes that the buffer holds.
 func (b *Buffer) Len() int { return b.buf.Len() }
 
+func (b *Buffer) reset() {
+	b.SharedByteCount.Add(-int64(b.buf.Len()))
+	b.buf, b.truncated = bytes.Buffer{}, false
+}
+
 func (b *Buffer) Write(p []byte) (int, error) {
 	if !b.truncated && b.SharedByteCount.Add(int64(len(p))) > b.maxBytes {
 		b.SharedByteCount.Add(-int64(len(p)))

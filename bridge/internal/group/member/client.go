@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -9,7 +10,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
-	"github.com/fairlead/fairlead/internal/backoff"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -45,23 +45,36 @@ type Client struct {
 	versionSource plan.Object
 	// probeStart is set by WithLivenessProbe.
 	probeStart <-chan struct{}
+	retry      retryPolicy
+	// timeout limits each attempt, without its wait for capacity. Zero means no limit.
+	timeout time.Duration
 }
 
 // Client returns a client for a group's ordinary operations.
 func (p *Pool) Client(group string) Client {
-	return Client{pool: p, queue: p.operations, options: call.Options{Group: group}}
+	return Client{pool: p, queue: p.operations, options: call.Options{Group: group},
+		retry: retryPolicy{agentDeadline: p.ReconnectDeadline, timeout: retryTimeout, brokenAt: &sync.Map{}}}
 }
 
 // RollbackClient returns a client that uses the capacity that is reserved for rollbacks, and has a liveness probe.
 func (p *Pool) RollbackClient(group string) Client {
-	now := make(chan struct{})
+	c, now := p.Client(group), make(chan struct{})
 	close(now)
-	return Client{pool: p, queue: p.rollbacks, options: call.Options{Group: group}, probeStart: now}
+	c.queue, c.probeStart = p.rollbacks, now
+	return c
 }
 
 // PreviewClient returns a client whose dry runs are allowed during a freeze, because no change follows them.
 func (p *Pool) PreviewClient(group string) Client {
-	return Client{pool: p, queue: p.operations, options: call.Options{Group: group, IsPreview: true}}
+	c := p.Client(group).ForPolling().WithTimeout(ReadTimeout)
+	c.options.IsPreview, c.retry.timeout = true, previewRetryTimeout
+	return c
+}
+
+// WithTimeout returns a client that limits each attempt of an operation.
+func (c Client) WithTimeout(timeout time.Duration) Client {
+	c.timeout = timeout
+	return c
 }
 
 // WithRepeatedReads returns a client whose reads are omitted from the operation history.
@@ -92,43 +105,33 @@ func (c Client) Read(ctx context.Context, member string, op *linkv1.Operation) R
 // Write runs a change on a member. An agent runs the changes with the same operationID once, unless the ID is empty.
 func (c Client) Write(ctx context.Context, member string, op *linkv1.Operation, operationID string) Result {
 	c.options.IsMutation, c.options.OperationID = true, operationID
-	return c.RunWithBuffer(ctx, member, op, NewObjectBuffer())
-}
-
-// RunWithReadTimeout runs a read or a dry run on a member. The timeout does not include the wait for capacity.
-func (c Client) RunWithReadTimeout(ctx context.Context, member string, op *linkv1.Operation,
-	output *Buffer) Result {
-	c, release, err := c.Admit(ctx, member)
-	if err != nil {
-		return Result{Member: member, Err: err}
-	}
-	defer release()
-	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
-	defer cancel()
-	return c.RunWithBuffer(ctx, member, op, output)
-}
-
-// RunWithBuffer is like Read, with a buffer from the caller.
-func (c Client) RunWithBuffer(ctx context.Context, member string, op *linkv1.Operation,
-	output *Buffer) Result {
-	c, release, err := c.Admit(ctx, member)
-	if err != nil {
-		return Result{Member: member, Err: err}
-	}
-	defer release()
-	a := c.run(ctx, member, op, output)
-	a.Output, a.Truncated, a.Decoder = output.buf.Bytes(), output.truncated, c.decoder
+	a := c.runOnce(ctx, member, op, NewObjectBuffer())
+	a.mayHaveWritten = !a.failedBeforeWrite(op)
 	return a
 }
 
-// RetryWhileDisconnected retries a read-only operation while the member's agent is disconnected, until the deadline.
-func RetryWhileDisconnected(ctx context.Context, deadline time.Time, call func() Result) Result {
-	for {
-		a := call()
-		if !a.IsDisconnected() || !time.Now().Before(deadline) || backoff.Sleep(ctx, RetryInterval) != nil {
-			return a
-		}
+// RunWithBuffer is like Read, with a buffer from the caller.
+func (c Client) RunWithBuffer(ctx context.Context, member string, op *linkv1.Operation, output *Buffer) Result {
+	return c.Retry(ctx, func(int) Result {
+		output.reset() // A failed list can have printed some of its items.
+		return c.runOnce(ctx, member, op, output)
+	})
+}
+
+func (c Client) runOnce(ctx context.Context, member string, op *linkv1.Operation, output *Buffer) Result {
+	c, release, err := c.Admit(ctx, member)
+	if err != nil {
+		return Result{Member: member, Err: err}
 	}
+	defer release()
+	if c.timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.timeout)
+		defer cancel()
+	}
+	a := c.run(ctx, member, op, output)
+	a.Output, a.Truncated, a.Decoder = output.buf.Bytes(), output.truncated, c.decoder
+	return a
 }
 
 // NewGet returns the request that reads an object.
@@ -153,15 +156,15 @@ func (c Client) GetObject(ctx context.Context, member string, get *linkv1.Get) (
 }
 
 func (c Client) getObject(ctx context.Context, member string, get *linkv1.Get) (plan.Object, Result) {
-	c, get, release, err := c.admitGet(ctx, member, get)
-	if err != nil {
-		return nil, Result{Member: member, Err: err}
-	}
+	c, get, release := c.admitWatch(ctx, member, get)
 	defer release()
-	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
-	defer cancel()
-	op := &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: get}, Caller: CallerOf(ctx)}
-	a := c.Read(ctx, member, op)
+	return c.readObject(ctx, member, &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: get}})
+}
+
+// readObject returns the decoded output of a read, or nil and a success if the object or its kind does not exist.
+func (c Client) readObject(ctx context.Context, member string, op *linkv1.Operation) (plan.Object, Result) {
+	op.Caller = CallerOf(ctx)
+	a := c.WithTimeout(ReadTimeout).Read(ctx, member, op)
 	switch {
 	case a.IsNotFound():
 		return nil, Success(member)
@@ -173,14 +176,9 @@ func (c Client) getObject(ctx context.Context, member string, get *linkv1.Get) (
 	return live, a
 }
 
-// GetObjectWithRetry is like GetObject, but retries until the deadline while the agent is disconnected.
-func (c Client) GetObjectWithRetry(ctx context.Context, deadline time.Time, member string,
-	ref plan.Ref) (live plan.Object, a Result) {
-	a = RetryWhileDisconnected(ctx, deadline, func() (a Result) {
-		live, a = c.GetObject(ctx, member, NewGet(ref))
-		return a
-	})
-	return live, a
+// Get is like GetObject for a read without options.
+func (c Client) Get(ctx context.Context, member string, ref plan.Ref) (plan.Object, Result) {
+	return c.GetObject(ctx, member, NewGet(ref))
 }
 
 // CallerOf returns the caller to attach to an operation, which the agent needs for impersonation.

@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"sync/atomic"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
@@ -21,21 +20,8 @@ const (
 // ListObjects lists the objects of ref's kind in ref's namespace. An unknown kind has no objects.
 func (c Client) ListObjects(ctx context.Context, member string, ref plan.Ref, selector string) ([]plan.Object,
 	Result) {
-	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
-	defer cancel()
-	op := &linkv1.Operation{Caller: CallerOf(ctx), Operation: &linkv1.Operation_List{List: &linkv1.List{
-		Kinds: []string{ref.Kind}, Namespace: ref.Namespace, LabelSelector: selector}}}
-	a := RetryWhileDisconnected(ctx, time.Now().Add(ReconnectTimeout), func() Result {
-		return c.Read(ctx, member, op)
-	})
-	switch {
-	case a.IsNotFound():
-		return nil, Success(member)
-	case !a.OK():
-		return nil, a
-	}
-	list, err := a.DecodeObject()
-	a.Err = err
+	list, a := c.readObject(ctx, member, &linkv1.Operation{Operation: &linkv1.Operation_List{List: &linkv1.List{
+		Kinds: []string{ref.Kind}, Namespace: ref.Namespace, LabelSelector: selector}}})
 	return list.ListField("items"), a
 }
 
@@ -43,9 +29,7 @@ func (c Client) ListObjects(ctx context.Context, member string, ref plan.Ref, se
 // complete. Queries name built-in kinds, so an unknown kind is a failure too.
 func (c Client) VisitObjects(ctx context.Context, member, namespace string, q rollback.Query,
 	visit func(plan.Object)) Result {
-	list := &linkv1.List{Kinds: []string{q.Kind}, Namespace: namespace, LabelSelector: q.LabelSelector,
-		FieldSelector: q.FieldSelector}
-	result := c.listWithLimit(ctx, member, list, maxSmallListBytes)
+	result := c.List(ctx, member, namespace, q, maxSmallListBytes)
 	if result.Truncated {
 		// Wait for capacity before the slot, because some callers already have capacity when they wait for a slot.
 		c, release, err := c.Admit(ctx, member)
@@ -59,17 +43,14 @@ func (c Client) VisitObjects(ctx context.Context, member, namespace string, q ro
 		case <-ctx.Done():
 			return Result{Err: ctx.Err()}
 		}
-		result = c.listWithLimit(ctx, member, list, limits.ObjectBytes)
+		result = c.List(ctx, member, namespace, q, limits.ObjectBytes)
 	}
 	return result.VisitItems(visit)
 }
 
-func (c Client) listWithLimit(ctx context.Context, member string, list *linkv1.List, maxBytes int64) Result {
-	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
-	defer cancel()
-	op := &linkv1.Operation{Caller: CallerOf(ctx), Operation: &linkv1.Operation_List{List: list}}
-	return RetryWhileDisconnected(ctx, time.Now().Add(ReconnectTimeout), func() Result {
-		return c.RunWithBuffer(ctx, member, op,
-			NewBuffer(new(atomic.Int64), maxBytes))
-	})
+// List returns up to maxBytes of the JSON list of the objects in a namespace that match a query.
+func (c Client) List(ctx context.Context, member, namespace string, q rollback.Query, maxBytes int64) Result {
+	op := &linkv1.Operation{Caller: CallerOf(ctx), Operation: &linkv1.Operation_List{List: &linkv1.List{
+		Kinds: []string{q.Kind}, Namespace: namespace, LabelSelector: q.LabelSelector, FieldSelector: q.FieldSelector}}}
+	return c.WithTimeout(ReadTimeout).RunWithBuffer(ctx, member, op, NewBuffer(new(atomic.Int64), maxBytes))
 }

@@ -149,34 +149,27 @@ func (c Client) AdmitApply(ctx context.Context, member string) (_ Client, releas
 	}, nil
 }
 
-// admitGet is like admit for a read, and returns the read to send. If a read cannot start its watch within the time
-// that it would have watched, it reads the object without a watch.
-func (c Client) admitGet(ctx context.Context, member string, get *linkv1.Get) (_ Client, _ *linkv1.Get,
-	release func(), err error) {
-	if get.GetWaitMs() > 0 {
-		until := time.Now().Add(time.Duration(get.GetWaitMs()) * time.Millisecond)
-		get = proto.CloneOf(get)
-		if release = c.acquireWatch(ctx, member, until); release != nil {
+// admitWatch admits a read that waits for a change, and returns the read to send. If the read cannot start its watch
+// within the time that it would have watched, it reads the object without a watch.
+func (c Client) admitWatch(ctx context.Context, member string, get *linkv1.Get) (_ Client, _ *linkv1.Get,
+	release func()) {
+	if get.GetWaitMs() == 0 {
+		return c, get, func() {}
+	}
+	until := time.Now().Add(time.Duration(get.GetWaitMs()) * time.Millisecond)
+	ctx, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
+	get = proto.CloneOf(get)
+	// An account's limit can be too low to spare an operation.
+	if request := c.admissionRequest(ctx, c.pool.watches, member); request.MaxPerAccount > 0 {
+		if release, err := c.pool.watches.Acquire(ctx, request); err == nil {
 			get.WaitMs = uint32(max(time.Until(until)+time.Millisecond-1, 0).Milliseconds())
 			c.admittedMember = member
-			return c, get, release, nil
+			return c, get, release
 		}
-		get.WaitAfterVersion, get.WaitMs = "", 0
 	}
-	c, release, err = c.Admit(ctx, member)
-	return c, get, release, err
-}
-
-// acquireWatch returns nil if no watch may start in a member before the deadline.
-func (c Client) acquireWatch(ctx context.Context, member string, deadline time.Time) (release func()) {
-	request := c.admissionRequest(ctx, c.pool.watches, member)
-	if request.MaxPerAccount == 0 { // The account's limit is too low to spare an operation.
-		return nil
-	}
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	release, _ = c.pool.watches.Acquire(ctx, request) // After an error, release is nil.
-	return release
+	get.WaitAfterVersion, get.WaitMs = "", 0
+	return c, get, func() {}
 }
 
 // admissionRequest returns a request in the flow of the caller's group and Orca task.

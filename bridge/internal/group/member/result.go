@@ -41,14 +41,16 @@ type Result struct {
 	IsUnresponsive bool
 	// Decoder decodes the output. It may be nil.
 	Decoder *plan.SharedDecoder
+	// mayHaveWritten is true for a write that must not be sent again after a transient error.
+	mayHaveWritten bool
 }
 
 // ChangedNothing reports whether a failed step certainly had no effect.
 func (a *Result) ChangedNothing(step plan.Step) bool {
 	failures := a.Outcome.GetFailures()
 	rejected := len(failures) == 1 && failures[0].GetCode() >= 400 && failures[0].GetCode() < 500
-	var frozen *operations.FrozenError
-	return a.IsDisconnected() || errors.As(a.Err, &frozen) || rejected && step.Ref.Name != ""
+	return a.IsDisconnected() || errors.As(a.Err, new(*operations.FrozenError)) || rejected && step.Ref.Name != "" ||
+		a.failedBeforeWrite(step.Op)
 }
 
 // IsDryRunUnsupported reports whether a dry run failed because of a webhook with side effects or an old agent.

@@ -87,8 +87,8 @@ func (q *Reader) checkMembers(ctx context.Context, r *groupspec.Spec, members []
 		wait.SetNamespace(account, op.GetGet())
 		return op
 	}
-	found, disconnected, failure, release := q.readMembers(ctx, time.Time{}, r, members, op, adapt,
-		q.readVerifiedMember(ctx, r.Name, members, op))
+	found, disconnected, failure, release := q.readMembers(ctx, q.Pool.Client(r.Name).ForPolling(), r, members, op,
+		adapt, q.readVerifiedMember(ctx, r.Name, members, op))
 	defer release()
 	if failure != nil {
 		return mergedStatus{outcome: failure}

@@ -47,7 +47,7 @@ func (q *Reader) PlanningRead(ctx context.Context, group string, planning *cloud
 		return member.GroupFailure(r, err), call.ReadScopeMember, nil
 	}
 	if isMerged {
-		return q.readMergedWithRetry(ctx, q.Pool.AgentDeadline(r), r, members, op, output), call.ReadScopeMerged, nil
+		return q.readMerged(ctx, q.planningClient(r), r, members, op, output), call.ReadScopeMerged, nil
 	}
 	if account == "" {
 		return nil, call.ReadScopeMemberRequired, fmt.Errorf("group %s: cannot run this read-only command on the whole group; specify a member account", group)
@@ -58,11 +58,9 @@ func (q *Reader) PlanningRead(ctx context.Context, group string, planning *cloud
 	if !slices.Contains(members, account) {
 		return nil, call.ReadScopeMember, fmt.Errorf("account %q is no longer a member of group %s", account, group)
 	}
-	a := member.RetryWhileDisconnected(ctx, q.Pool.AgentDeadline(r), func() member.Result {
-		return q.readWithSharedBuffer(ctx, group, account, op)
-	})
+	a := q.readWithSharedBuffer(ctx, r, account, op)
 	if deploys && a.FailedWith("NotFound") {
-		a = q.getLatestVersion(ctx, group, op, a)
+		a = q.getLatestVersion(ctx, r, op, a)
 	}
 	if a.Err == nil && a.Truncated {
 		a.Err = member.ErrOutputTooLong
@@ -71,6 +69,10 @@ func (q *Reader) PlanningRead(ctx context.Context, group string, planning *cloud
 		_, _ = output.Write(a.Output) // A write error means that the caller has disconnected.
 	}
 	return a.Outcome, call.ReadScopeMember, a.Err
+}
+
+func (q *Reader) planningClient(r *groupspec.Spec) member.Client {
+	return q.Pool.Client(r.Name).WithAgentDeadline(q.Pool.AgentDeadline(r))
 }
 
 // readForNewMember runs a planning read for an imaginary member that has no workloads yet. With the use-source-capacity
@@ -86,13 +88,14 @@ func (q *Reader) readForNewMember(ctx context.Context, r *groupspec.Spec, member
 			Message: ref.String() + " not found",
 		}}}
 	}
-	return q.readMergedWithRetry(ctx, q.Pool.AgentDeadline(r), r, members, op, output)
+	return q.readMerged(ctx, q.planningClient(r), r, members, op, output)
 }
 
 // readWithSharedBuffer runs a read on one member. The output counts toward limits.GroupOutputBytes, which all
 // concurrent group reads share and which is larger than the limit for one object.
-func (q *Reader) readWithSharedBuffer(ctx context.Context, group, account string, op *linkv1.Operation) member.Result {
-	a := q.Pool.Client(group).RunWithBuffer(ctx, account, op,
+func (q *Reader) readWithSharedBuffer(ctx context.Context, r *groupspec.Spec, account string,
+	op *linkv1.Operation) member.Result {
+	a := q.planningClient(r).RunWithBuffer(ctx, account, op,
 		member.NewBuffer(&q.BufferedBytes, limits.GroupOutputBytes))
 	q.BufferedBytes.Add(-int64(len(a.Output)))
 	return a
@@ -101,14 +104,14 @@ func (q *Reader) readWithSharedBuffer(ctx context.Context, group, account string
 // getLatestVersion returns the member's own latest version of a versioned workload, after a read of another version
 // failed with NotFound. To preserve a workload's replica count, Clouddriver reads the latest version in the whole
 // group. A member that lacks that version must still keep its own replica count.
-func (q *Reader) getLatestVersion(ctx context.Context, group string, op *linkv1.Operation,
+func (q *Reader) getLatestVersion(ctx context.Context, r *groupspec.Spec, op *linkv1.Operation,
 	notFound member.Result) member.Result {
 	get := op.GetGet()
 	match := versionedNamePattern.FindStringSubmatch(get.GetName())
 	if match == nil || !(plan.Ref{Kind: get.GetKind()}).IsController() {
 		return notFound
 	}
-	a := q.readWithSharedBuffer(ctx, group, notFound.Member, &linkv1.Operation{Caller: op.GetCaller(),
+	a := q.readWithSharedBuffer(ctx, r, notFound.Member, &linkv1.Operation{Caller: op.GetCaller(),
 		Operation: &linkv1.Operation_List{
 			List: &linkv1.List{Kinds: []string{get.GetKind()}, Namespace: get.GetNamespace()},
 		}})

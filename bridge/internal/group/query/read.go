@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
@@ -46,11 +45,11 @@ func (q *Reader) Read(ctx context.Context, r *groupspec.Spec, members []string, 
 	if isFromClouddriver {
 		members = q.membersForList(ctx, r.Name, members, op.GetList())
 	}
-	return q.readMergedWithRetry(ctx, time.Time{}, r, members, op, output)
+	return q.readMerged(ctx, q.Pool.Client(r.Name).ForPolling(), r, members, op, output)
 }
 
-// readMergedWithRetry runs a read that is already authorized, and retries disconnected agents until the deadline.
-func (q *Reader) readMergedWithRetry(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
+// readMerged runs a read that is already authorized.
+func (q *Reader) readMerged(ctx context.Context, client member.Client, r *groupspec.Spec, members []string,
 	op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
 	var merge func([]member.Result) ([]byte, error)
 	switch op.GetOperation().(type) {
@@ -68,7 +67,7 @@ func (q *Reader) readMergedWithRetry(ctx context.Context, deadline time.Time, r 
 	default:
 		return member.FailedOutcome(fmt.Sprintf("group %s: this command is not supported for a group; run it on a member", r.Name))
 	}
-	found, _, failure, release := q.readMembers(ctx, deadline, r, members, op, nil, sharedResult{})
+	found, _, failure, release := q.readMembers(ctx, client, r, members, op, nil, sharedResult{})
 	defer release()
 	if failure != nil {
 		return failure
@@ -81,11 +80,11 @@ func (q *Reader) readMergedWithRetry(ctx context.Context, deadline time.Time, r 
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
 }
 
-// readMembers runs a read-only operation on all members, and retries disconnected agents until the deadline. If adapt
-// is not nil, it returns the operation for each member. readMembers returns either at least one successful response or
-// the outcome of the failed read. In both cases, the caller must call release when it no longer needs the responses.
+// readMembers runs a read-only operation on all members. If adapt is not nil, it returns the operation for each
+// member. readMembers returns either at least one successful response or the outcome of the failed read. In both
+// cases, the caller must call release when it no longer needs the responses.
 // The members for which known already stands are not read. disconnected lists the members that the result omits.
-func (q *Reader) readMembers(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
+func (q *Reader) readMembers(ctx context.Context, client member.Client, r *groupspec.Spec, members []string,
 	op *linkv1.Operation, adapt func(account string, op *linkv1.Operation) *linkv1.Operation, known sharedResult,
 ) (found []member.Result, disconnected []string, failure *linkv1.Outcome, release func()) {
 	// If the journal is unavailable, no member is excluded, and the read needs a response from every member.
@@ -104,10 +103,8 @@ func (q *Reader) readMembers(ctx context.Context, deadline time.Time, r *groupsp
 		if adapt != nil {
 			memberOp = adapt(account, op)
 		}
-		results[i] = member.RetryWhileDisconnected(ctx, deadline, func() member.Result {
-			return q.Pool.Client(r.Name).RunWithBuffer(ctx, account, memberOp,
-				member.NewBuffer(&q.BufferedBytes, limits.GroupOutputBytes))
-		})
+		results[i] = client.RunWithBuffer(ctx, account, memberOp,
+			member.NewBuffer(&q.BufferedBytes, limits.GroupOutputBytes))
 	})
 	var missing []member.Result
 	var problems []string

@@ -113,7 +113,7 @@ func (q *Reader) readVerifiedMember(ctx context.Context, group string, members [
 	if len(verified) == 0 {
 		return sharedResult{}
 	}
-	a := q.Pool.Client(group).Read(ctx, verified[0], q.Checker.WithDiagnosis(verified[0], op))
+	a := q.Pool.Client(group).ForPolling().Read(ctx, verified[0], q.Checker.WithDiagnosis(verified[0], op))
 	if !a.OK() || a.Truncated {
 		return sharedResult{}
 	}

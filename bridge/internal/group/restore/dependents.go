@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
@@ -49,8 +48,7 @@ func (r *memberRestorer) checkUsers(ctx context.Context, c rollback.Change, live
 func (r *memberRestorer) checkOwners(ctx context.Context,
 	owners []rollback.Identity) (rollback.Decision, member.Result) {
 	for _, owner := range owners {
-		live, result := r.client.GetObjectWithRetry(ctx, time.Now().Add(member.ReconnectTimeout), r.result.Name,
-			owner.Ref)
+		live, result := r.client.Get(ctx, r.result.Name, owner.Ref)
 		if !result.OK() || !owner.IsAlive(live) {
 			return rollback.Decision{State: rollback.Failed, ReasonCode: reasoncode.NotRestorable,
 				Reason: "its previous owner, " + owner.Ref.String() +

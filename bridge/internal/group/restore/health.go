@@ -24,7 +24,7 @@ func (r *memberRestorer) awaitHealthy(ctx context.Context, startedAt time.Time,
 	timeout time.Duration) string {
 	waiter := *r
 	waiter.respondedAt = time.Now()
-	waiter.client = r.client.WithRepeatedReads() // The history already has the read before the restore.
+	waiter.client = r.client.ForPolling().WithRepeatedReads() // The history already has the read before the restore.
 	// Wait briefly even after the deadline, because the member may have had to wait for its turn.
 	remaining := max(time.Until(startedAt.Add(cmp.Or(timeout, unblockTimeout))), 2*member.RetryInterval)
 	for deadline := time.Now().Add(remaining); r.isActive(ctx); {

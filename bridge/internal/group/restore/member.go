@@ -141,10 +141,11 @@ func (r *memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
 		d, result = r.tryRestore(ctx, c, interrupted)
 		interrupted = interrupted || d.Action == rollback.Recreate ||
 			d.Action == rollback.Remove && !result.IsStale()
-		// Decide again after a race, and after a write that was lost or not sent. The live object shows whether the
-		// write took effect.
+		// Decide again after a race, and after a write that was lost, was not sent or had a transient error. The live
+		// object shows whether the write took effect. If the member is unavailable, the rollback waits for it instead.
 		lost := result.Err == nil && result.Outcome.GetState() != linkv1.Outcome_STATE_DONE ||
-			result.IsDisconnected() && d.Action != rollback.NoAction
+			d.Action != rollback.NoAction && (result.IsDisconnected() || result.IsTransient() &&
+				!result.IsTemporary() && !r.DryRun && backoff.Sleep(ctx, member.RetryInterval) == nil)
 		if result.OK() || !lost && !result.IsStale() && !result.FailedWith("AlreadyExists") ||
 			result.IsUnresponsive || ctx.Err() != nil {
 			break
@@ -300,9 +301,5 @@ func (r *memberRestorer) readLiveObject(ctx context.Context,
 	c rollback.Change) (live plan.Object, result member.Result) {
 	get := member.NewGet(c.Ref)
 	get.ManagedFields = true
-	result = member.RetryWhileDisconnected(ctx, time.Now().Add(member.ReconnectTimeout), func() member.Result {
-		live, result = r.client.InVersionOf(c.Stored()).GetObject(ctx, r.result.Name, get)
-		return result
-	})
-	return live, result
+	return r.client.InVersionOf(c.Stored()).GetObject(ctx, r.result.Name, get)
 }

@@ -109,9 +109,7 @@ func (r *memberRestorer) sendWrite(ctx context.Context, op *linkv1.Operation, dr
 
 // sendFollowUpWrite sends a write that completes an earlier write of the same object. It waits for the agent.
 func (r *memberRestorer) sendFollowUpWrite(ctx context.Context, op *linkv1.Operation) member.Result {
-	return member.RetryWhileDisconnected(ctx, time.Now().Add(member.ReconnectTimeout), func() member.Result {
-		return r.sendWrite(ctx, op, false)
-	})
+	return r.client.Retry(ctx, func(int) member.Result { return r.sendWrite(ctx, op, false) })
 }
 
 // patchRemainingFields patches the fields that a create or a server-side apply could not restore. result is the result

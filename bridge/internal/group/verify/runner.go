@@ -25,6 +25,8 @@ const (
 	resultTimeout = 15 * time.Second
 	// writeTimeout limits the creation of a Job, and the deletion of a member's Jobs.
 	writeTimeout = member.ReconnectTimeout
+	// maxRetries limits how often the creation of a Job is repeated after a transient error.
+	maxRetries = 10
 )
 
 // Runner runs one Verify action.
@@ -41,7 +43,7 @@ type Runner struct {
 
 // Run runs the Jobs one after another, until one does not pass.
 func (r Runner) Run(ctx context.Context) rollout.Result {
-	r.Client = r.Client.WithRepeatedReads()
+	r.Client = r.Client.ForPolling().WithRepeatedReads()
 	result := rollout.Result{
 		Problem: rollout.Problemf(reasoncode.PlanningFailed, "the plan no longer has its verification Jobs"),
 	}
@@ -61,7 +63,7 @@ type jobRun struct {
 	step       plan.Step
 	index      int
 	wasCreated bool
-	// attempt counts the creations that an agent has reported as interrupted.
+	// attempt counts the creations that an agent has reported as interrupted or failed.
 	attempt         int
 	resourceVersion string
 }
@@ -146,7 +148,8 @@ func (j *jobRun) create(ctx context.Context) rollout.Result {
 	}
 	problem := result.ToProblem(nil, j.step.MayTouchSecret).WithPrefix(failurePrefix)
 	switch {
-	case result.Outcome.GetState() == linkv1.Outcome_STATE_DONE:
+	// Another attempt cannot run the Job twice: its name is fixed, and it exists for an hour after it has ended.
+	case result.Outcome.GetState() == linkv1.Outcome_STATE_DONE && (!result.IsTransient() || j.attempt >= maxRetries):
 		return rollout.Result{Problem: problem}
 	case result.Outcome != nil:
 		j.attempt++
@@ -165,15 +168,14 @@ func DeleteJobs(ctx context.Context, client member.Client, account string, jobs 
 		return err
 	}
 	defer release()
-	deadline := time.Now().Add(writeTimeout)
-	ctx, cancel := context.WithDeadline(ctx, deadline)
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	for _, job := range jobs {
 		op := &linkv1.Operation{Caller: job.Op.GetCaller(), Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{
 			Kind: job.Ref.Kind, Namespace: job.Ref.Namespace, Name: job.Ref.Name, IgnoreNotFound: true,
 			Cascade: "background", GracePeriodSeconds: -1,
 		}}}
-		if result := member.RetryWhileDisconnected(ctx, deadline, func() member.Result {
+		if result := client.Retry(ctx, func(int) member.Result {
 			return client.Write(ctx, account, op, "")
 		}); !result.OK() {
 			err = errors.Join(err, fmt.Errorf("%s: %s", job.Ref, result.ToProblem(nil, job.MayTouchSecret).Reason))

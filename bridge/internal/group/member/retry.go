@@ -1,0 +1,100 @@
+package member
+
+import (
+	"context"
+	"net/http"
+	"regexp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/internal/backoff"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+const (
+	// retryTimeout is how long a transient error is retried. It is short, because a webhook that is down causes the
+	// same status as an etcd election. The other limits are for PreviewClient and ForPolling.
+	retryTimeout, previewRetryTimeout, pollRetryTimeout = 20 * time.Second, 5 * time.Second, 2 * time.Second
+	// brokenMemberTTL is how long a client retries no error of a member after its retries did not help. Otherwise, a
+	// permanent error would cost the whole timeout for each manifest.
+	brokenMemberTTL = time.Minute
+)
+
+var (
+	// transientPattern matches the errors of Go and client-go that kubectl's libraries pass on only as text.
+	transientPattern = regexp.MustCompile(`connection (reset|refused|lost)|broken pipe|i/o timeout|\bEOF$|http2: |` +
+		`stream error: |TLS handshake timeout|etcdserver: |an error on the server|the server (is currently|was) unable`)
+	// notWrittenPattern matches a failure of kubectl's read before an apply, or of the call of an admission webhook.
+	notWrittenPattern = regexp.MustCompile(
+		`^error when retrieving current configuration|Internal error occurred: failed calling webhook "`)
+)
+
+// retryPolicy determines how long a client retries.
+type retryPolicy struct {
+	// agentDeadline returns the time until which an operation that starts now waits for a disconnected agent.
+	agentDeadline func() time.Time
+	timeout       time.Duration
+	// brokenAt has the time at which the retries for a member last timed out. Copies of a client share it.
+	brokenAt *sync.Map
+}
+
+// WithAgentDeadline returns a client that waits for disconnected agents until t, instead of Pool.ReconnectDeadline.
+func (c Client) WithAgentDeadline(t time.Time) Client {
+	c.retry.agentDeadline = func() time.Time { return t }
+	return c
+}
+
+// ForPolling returns a client for a caller that repeats its reads or must respond soon. The client waits for no agent,
+// and retries only briefly.
+func (c Client) ForPolling() Client {
+	c.retry = retryPolicy{timeout: pollRetryTimeout, brokenAt: &sync.Map{}}
+	return c.WithAgentDeadline(time.Time{})
+}
+
+// Retry calls send again while the agent is disconnected, and after a transient error of an operation that changed
+// nothing. Every read and dry run uses Retry. A write does not by itself, because its caller decides whether the change
+// is still allowed.
+func (c Client) Retry(ctx context.Context, send func(attempt int) Result) Result {
+	agentDeadline, deadline := c.retry.agentDeadline(), time.Now().Add(c.retry.timeout)
+	delays := backoff.Backoff{BaseDelay: RetryInterval / 10, MaxDelay: c.retry.timeout / 5}
+	for attempt := 0; ; attempt++ {
+		a, delay := send(attempt), RetryInterval
+		switch brokenAt, wasBroken := c.retry.brokenAt.Load(a.Member); {
+		case a.IsDisconnected() && time.Now().Before(agentDeadline):
+			deadline = time.Now().Add(c.retry.timeout)
+		case !a.IsTransient() || a.mayHaveWritten || wasBroken && time.Since(brokenAt.(time.Time)) < brokenMemberTTL:
+			return a
+		case time.Now().Before(deadline),
+			attempt == 0 && c.retry.timeout == retryTimeout: // A gateway's timeout alone can exceed the limit.
+			delay = delays.Next()
+		default:
+			c.retry.brokenAt.Store(a.Member, time.Now())
+			return a
+		}
+		if backoff.Sleep(ctx, delay) != nil {
+			return a
+		}
+	}
+}
+
+// IsTransient reports whether the API server, or the connection to it, failed in a way that a retry may resolve.
+func (a *Result) IsTransient() bool {
+	return slices.ContainsFunc(a.Outcome.GetFailures(), func(f *linkv1.Failure) bool {
+		return f.GetCode() == http.StatusTooManyRequests || f.GetCode() >= http.StatusInternalServerError ||
+			f.GetCause() == linkv1.Failure_CAUSE_UNREACHABLE || f.GetDiscoveryFailed() ||
+			f.GetCause() == linkv1.Failure_CAUSE_CLIENT && transientPattern.MatchString(f.GetMessage())
+	})
+}
+
+// failedBeforeWrite reports whether an error proves that the change of one object was not stored.
+//
+// Such an operation stores its change with one request, and no later request can fail it, except in a delete, which
+// then waits. The failed request was therefore that write or an earlier one. An API server sends 429 instead of
+// handling a request, and calls admission webhooks before it stores anything. Every other error of a write, including
+// "leader changed", a timeout and a gateway's 503, can follow the commit.
+func (a *Result) failedBeforeWrite(op *linkv1.Operation) bool {
+	failures := a.Outcome.GetFailures()
+	return len(failures) == 1 && op.GetDelete() == nil &&
+		(failures[0].GetCode() == http.StatusTooManyRequests || notWrittenPattern.MatchString(failures[0].GetMessage()))
+}
