@@ -24,6 +24,7 @@ func newDescription(op *linkv1.Operation) *operationDescription {
 	return &operationDescription{
 		op: op, verb: Verb(op), target: targetOf(op),
 		digest:         sync.OnceValue(func() []byte { return mutationDigest(op) }),
+		objectKeys:     sync.OnceValue(func() string { return ObjectKeys(op, nil) }),
 		mayTouchSecret: sync.OnceValue(func() bool { return redact.MayTouchSecret(op) }),
 	}
 }
@@ -33,6 +34,7 @@ type operationDescription struct {
 	op           *linkv1.Operation
 	verb, target string
 	digest       func() []byte // called for mutations only
+	objectKeys   func() string // called for mutations only
 
 	mayTouchSecret func() bool
 }
@@ -40,14 +42,17 @@ type operationDescription struct {
 // descriptionKey is the context key of an operationDescription.
 type descriptionKey struct{}
 
-// setDescription sets the record's verb, target, digest and mayTouchSecret from op.
+// setDescription sets the record's verb, target, digest, objects and mayTouchSecret from op.
 func (e *operationRecord) setDescription(op *linkv1.Operation) {
 	var describedCtx context.Context
 	describedCtx, e.verb, e.target = VerbAndTarget(e.ctx, op)
 	d := describedCtx.Value(descriptionKey{}).(*operationDescription)
 	e.mayTouchSecret = d.mayTouchSecret
 	if e.mutation {
-		e.digest = d.digest()
+		e.digest, e.objectKeys = d.digest(), d.objectKeys()
+	}
+	if op.GetDelete() != nil {
+		e.deletion = op
 	}
 }
 

@@ -89,6 +89,9 @@ func (h *History) recordEnd(e operationRecord) {
 	h.blocked.observe(e.account, e.mutation, e.outcome)
 	row := h.newRow(e)
 	row.Outcome, row.Reason = classifyOutcome(e)
+	if e.deletion != nil {
+		row.ObjectKeys = ObjectKeys(e.deletion, e.outcome)
+	}
 	if row.Reason != "" { // Parse the manifests only if there is a reason to redact.
 		row.SecretFree = e.mayTouchSecret != nil && !e.mayTouchSecret()
 	}
@@ -121,6 +124,7 @@ func (h *History) newRow(e operationRecord) store.Operation {
 		Agent:       e.agentInstance,
 		AgentName:   e.agentName,
 		Digest:      e.digest,
+		ObjectKeys:  e.objectKeys,
 	}
 }
 

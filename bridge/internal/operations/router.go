@@ -69,6 +69,9 @@ type operationRecord struct {
 	mayTouchSecret func() bool
 	// group is the group through which the operation was sent, or "".
 	group string
+	// objectKeys is the result of ObjectKeys before the outcome is known. deletion is the operation if it is a delete.
+	objectKeys string
+	deletion   *linkv1.Operation
 }
 
 // Config configures a Router.

@@ -150,6 +150,8 @@ func testRestoreOfOlderSchema(t *testing.T, d *storetest.DB) {
 	d.Exec(t, "DELETE FROM fairlead_schema WHERE version_id >= 44")
 	d.Exec(t, "ALTER TABLE fairlead_fence DROP COLUMN repaired")
 	d.Exec(t, "ALTER TABLE fairlead_refused DROP COLUMN load_failure")
+	d.Exec(t, "ALTER TABLE fairlead_operation DROP COLUMN objects")
+	d.Exec(t, "ALTER TABLE fairlead_group_change DROP COLUMN target_key")
 	s := d.Open(t)
 	s.ReturnMark(agent)
 	expectRestores(t, d, s, 1)

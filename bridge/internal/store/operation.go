@@ -38,6 +38,9 @@ type Operation struct {
 	Server  time.Duration
 	Outcome string
 	Reason  string
+	// ObjectKeys has the key of each object of a mutation, one per line. An empty kind, namespace or name is unknown.
+	// The field is empty in rows of older bridges. Unlike Target, which is for display, it is used for decisions.
+	ObjectKeys string `json:"-"`
 	// Digest is the SHA-256 of a change's manifests or command, or nil if unknown.
 	Digest []byte
 	// SecretFree is true if the operation is known not to touch a Secret. If it is false, Reason may quote Secret data
@@ -61,7 +64,7 @@ func (s *Store) PutOperations(ctx context.Context, list []Operation) error {
 	list = upsertable(s, list, func(o Operation) []string { return []string{o.ID} })
 	for len(list) > 0 {
 		n := min(len(list), maxStatementRows)
-		args := make([]any, 0, 22*n)
+		args := make([]any, 0, 23*n)
 		for _, o := range list[:n] {
 			args = append(args, o.ID, truncate.Text(o.Account, 255), truncate.Text(o.Verb, 32), truncate.Text(o.Target,
 				512), o.Mutation,
@@ -70,15 +73,15 @@ func (s *Store) PutOperations(ctx context.Context, list []Operation) error {
 				toMilliseconds(o.Ended), toMilliseconds(o.Duration),
 				o.Server.Milliseconds(), truncate.Text(o.Outcome, 32), truncate.Message(o.Reason, 1024), o.Digest,
 				o.SecretFree, truncate.Text(o.AgentName, 255), truncate.Text(o.Application, 255),
-				truncate.Text(o.Group, 255))
+				truncate.Text(o.Group, 255), truncate.Text(o.ObjectKeys, 65535))
 		}
 		if _, err := s.db.ExecContext(ctx, statement{text: `INSERT INTO {table}
  (id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, begun_ms, ended_ms, duration_ms, server_ms, outcome, reason, digest,
- secret_free, agent_name, application, grp) VALUES {list}
+ secret_free, agent_name, application, grp, objects) VALUES {list}
  ON DUPLICATE KEY UPDATE agent = VALUES(agent), waited_ms = VALUES(waited_ms), begun_ms = VALUES(begun_ms), ended_ms = VALUES(ended_ms),
  duration_ms = VALUES(duration_ms), server_ms = VALUES(server_ms), outcome = VALUES(outcome), reason = VALUES(reason),
- secret_free = VALUES(secret_free), agent_name = VALUES(agent_name)`}.
-			render("fairlead_operation", "(?,?,?,?,?,?,?,?,?,"+nowExpression+"-?,?,?,?,?,?,?,?,?,?,?,?,?)", n),
+ secret_free = VALUES(secret_free), agent_name = VALUES(agent_name), objects = VALUES(objects)`}.
+			render("fairlead_operation", "(?,?,?,?,?,?,?,?,?,"+nowExpression+"-?,?,?,?,?,?,?,?,?,?,?,?,?,?)", n),
 			args...); err != nil {
 			return fmt.Errorf("cannot store operations: %w", err)
 		}
@@ -197,7 +200,7 @@ func (s *Store) MutatingOperations(ctx context.Context, f OperationFilter, after
 // queryOperations returns the operations that match condition.
 func (s *Store) queryOperations(ctx context.Context, condition string, args []any) ([]Operation, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, begun_ms, ended_ms, duration_ms, server_ms, outcome, reason, digest,
- secret_free, agent_name, application, grp FROM fairlead_operation`+condition, args...)
+ secret_free, agent_name, application, grp, COALESCE(objects, '') FROM fairlead_operation`+condition, args...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list operations: %w", err)
 	}
@@ -208,7 +211,7 @@ func (s *Store) queryOperations(ctx context.Context, condition string, args []an
 		var waited, begun, ended, duration, server int64
 		if err := rows.Scan(&o.ID, &o.Account, &o.Verb, &o.Target, &o.Mutation, &o.User, &o.Execution, &o.Bridge,
 			&o.Agent, &o.Started, &waited, &begun, &ended, &duration, &server, &o.Outcome, &o.Reason, &o.Digest,
-			&o.SecretFree, &o.AgentName, &o.Application, &o.Group); err != nil {
+			&o.SecretFree, &o.AgentName, &o.Application, &o.Group, &o.ObjectKeys); err != nil {
 			return nil, err
 		}
 		o.Reason = o.redactedReason()

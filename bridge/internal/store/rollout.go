@@ -14,6 +14,8 @@ import (
 // Rollout is a row of fairlead_group_change: one change that is applied to the members of a group in waves.
 type Rollout struct {
 	ID, Group, Verb, Target, User string
+	// TargetKey is the key of the object that Target names. It is empty in rows of older bridges.
+	TargetKey string
 	// ExecutionHeader is the value of Orca's execution header. PipelineExecutionID is the first part of that value,
 	// which identifies the
 	// pipeline execution. TaskID is the ID of Clouddriver's task.
@@ -55,13 +57,14 @@ func (s *Store) CreateRollout(ctx context.Context, r Rollout, objects ...string)
 	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_group_change
  (id, grp, verb, target, user, execution, pipeline, task, bridge, owner, state, waves, plan, command, detail, version,
- began, seen, redacted_by)
- VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 1, `+nowExpression+` - ?, `+nowExpression+`, ?) ON DUPLICATE KEY UPDATE id = id`,
+ began, seen, redacted_by, target_key)
+ VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 1, `+nowExpression+` - ?, `+nowExpression+`, ?, ?)
+ ON DUPLICATE KEY UPDATE id = id`,
 			r.ID, r.Group, truncate.Text(r.Verb, 32), truncate.Text(r.Target, 512), truncate.Text(r.User, 255),
 			TruncateExecutionHeader(r.ExecutionHeader), truncate.Text(r.PipelineExecutionID, 64),
 			truncate.Text(r.TaskID, 64), truncate.Text(r.Bridge, 190),
 			r.Owner, r.State, r.StartedWaveCount, r.Plan, r.EncryptedCommand, r.EncryptedDetail, r.Age.Milliseconds(),
-			r.Owner)
+			r.Owner, truncate.Text(r.TargetKey, 600))
 		if err != nil {
 			return err
 		}
@@ -190,7 +193,7 @@ func (s *Store) AbandonedRollouts(ctx context.Context, timeout time.Duration) ([
 func (s *Store) queryRollouts(ctx context.Context, blobs, condition string,
 	args ...any) (list []Rollout, err error) {
 	err = s.eachRow(ctx, `SELECT id, grp, verb, target, user, execution, pipeline, task, bridge, owner, state, waves,
- plan, seq, stop_reason, COALESCE(stop_code, ''), `+blobs+`, redacted_by = owner, began,
+ plan, seq, stop_reason, COALESCE(stop_code, ''), `+blobs+`, redacted_by = owner, began, COALESCE(target_key, ''),
  CAST(`+nowExpression+` AS SIGNED) - began, CAST(`+nowExpression+` AS SIGNED) - seen FROM fairlead_group_change `+condition, args,
 		func(rows *sql.Rows) error {
 			var r Rollout
@@ -199,7 +202,7 @@ func (s *Store) queryRollouts(ctx context.Context, blobs, condition string,
 			err := rows.Scan(&r.ID, &r.Group, &r.Verb, &r.Target, &r.User, &r.ExecutionHeader, &r.PipelineExecutionID,
 				&r.TaskID, &r.Bridge, &r.Owner, &r.State, &r.StartedWaveCount, &r.Plan, &r.SaveSequence, &r.StopReason,
 				&r.StopCode, &r.EncryptedCommand, &r.EncryptedOutput,
-				&r.EncryptedDetail, &redacted, &r.StartedAt, &age, &heartbeatAge)
+				&r.EncryptedDetail, &redacted, &r.StartedAt, &r.TargetKey, &age, &heartbeatAge)
 			if !redacted && redact.MayHaveTouchedSecret(r.Verb, r.Target) {
 				r.Plan = redactPlan(r.Plan)
 			}
