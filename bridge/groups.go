@@ -72,7 +72,6 @@ func (b *Bridge) newGroups() *group.Groups {
 		Journal:        b.store,
 		TaskLeases:     b.store,
 		History:        b.store,
-		Operations:     b.store,
 		Audit:          b.store,
 		DesiredState:   b.store,
 		DescribeFreeze: b.freezes.DescribeFreeze,

@@ -16,16 +16,16 @@ func TestDrift_NamesCauseOfOutdatedState(t *testing.T) {
 		change func(*testing.T, *fixture)
 		want   string
 	}{
-		"patch": {patch, "(patch) changed it without a manifest; deploy the version that you want"},
+		"patch": {patch, "(patch n/deployment web) changed it without a manifest; deploy the version that you want"},
 		"patch and scale": {func(t *testing.T, w *fixture) {
 			patch(t, w)
 			w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=5")))
-		}, "(patch) changed it"},
+		}, "(patch n/deployment web) changed it"},
 		"patch and complete rollback": {func(t *testing.T, w *fixture) {
 			patch(t, w)
 			w.mustRollOut(t, deployStage(applyWeb("2")))
 			w.rollBack(t, restore.RollbackOptions{})
-		}, "(patch) changed it"},
+		}, "(patch n/deployment web) changed it"},
 		"stopped rollout": {func(t *testing.T, w *fixture) {
 			expectText(t, w.rollOut(t, deployStage(applyWeb(crashingImage))), "not healthy")
 		}, `did not succeed; deploy the version that you want, or run "fairlead group rollback shops `},

@@ -89,7 +89,7 @@ func fromJSON(content string) plan.Object {
 }
 
 func objectKey(kind, namespace, name string) string {
-	ref := plan.Ref{Kind: kind, Namespace: cmp.Or(namespace, "default"), Name: name}
+	ref := plan.Ref{Kind: strings.Replace(kind, ".v1.", ".", 1), Namespace: cmp.Or(namespace, "default"), Name: name}
 	if ref.HasKind("namespace", "customResourceDefinition") {
 		ref.Namespace = ""
 	}

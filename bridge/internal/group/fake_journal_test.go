@@ -263,9 +263,20 @@ func (b *fakeBridge) RolloutsOfObject(ctx context.Context, group, object string,
 	return list[:min(limit, len(list))], err
 }
 
-func (b *fakeBridge) LegacyRollouts(ctx context.Context, name string, limit int) ([]store.Rollout, error) {
+func (b *fakeBridge) RolloutsOfObjects(ctx context.Context, group string, objects []string, after store.Rollout,
+	limit int) ([]store.Rollout, error) {
+	list, err := b.rowsWithDetail(ctx, "Object", func(r *journalRow) bool {
+		return (group == "" || r.Group == group) && r.Verb != store.RollbackVerb &&
+			(after.ID == "" || r.StartedAt < after.StartedAt || r.StartedAt == after.StartedAt && r.ID > after.ID) &&
+			slices.ContainsFunc(objects, func(o string) bool { return slices.Contains(r.objects, o) })
+	})
+	return list[:min(limit, len(list))], err
+}
+
+func (b *fakeBridge) LegacyRollouts(ctx context.Context, names []string, limit int) ([]store.Rollout, error) {
 	list, err := b.rows(ctx, "Legacy", func(r *journalRow) bool {
-		return r.EncryptedDetail == nil && strings.HasSuffix(r.Target, " "+name)
+		_, name, _ := strings.Cut(r.Target, " ")
+		return r.EncryptedDetail == nil && slices.Contains(names, name)
 	})
 	return list[:min(limit, len(list))], err
 }

@@ -164,7 +164,6 @@ func (b *fakeBridge) groupsWithMetrics(metrics *prometheus.Registry) *Groups {
 		Breaker:      registry.NewCircuitBreaker(b, func() int { return 20 }, metrics, log),
 		Journal:      b,
 		DesiredState: b,
-		Operations:   b,
 		Audit:        b,
 		Encrypter:    noopEncrypter{},
 		TaskLeases:   fakeTaskLeases{},

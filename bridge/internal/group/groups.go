@@ -39,7 +39,6 @@ type Options struct {
 	TaskLeases     tasklease.Store
 	DesiredState   desired.Store
 	History        rolloutstatus.HistoryStore
-	Operations     syncer.OperationStore
 	Audit          syncer.AuditStore
 	// Cache and HealthPolicy may be nil.
 	Cache        query.Cache
@@ -91,12 +90,12 @@ func New(opts Options) *Groups {
 		opts.Metrics)
 	g.Restorer = restore.New(restore.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
 		DesiredState: g.Desired, Supervisor: g.Supervisor, Statuses: g.Statuses, HealthPolicy: opts.HealthPolicy,
-		Operations: opts.Operations, Log: opts.Log}, opts.Metrics)
+		Log: opts.Log}, opts.Metrics)
 	g.deployer = deploy.New(deploy.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
 		DesiredState: g.Desired, Supervisor: g.Supervisor, Restorer: g.Restorer, Checker: checker,
 		HealthPolicy: opts.HealthPolicy, Log: opts.Log}, opts.Metrics)
 	g.Syncer = &syncer.Syncer{Directory: g.Directory, Comparer: g.Comparer, Journal: g.journal,
-		Operations: opts.Operations, Deployer: g.deployer, Jobs: job.NewRunner(), Log: opts.Log}
+		Deployer: g.deployer, Jobs: job.NewRunner(), Log: opts.Log}
 	g.Monitor = syncer.NewMonitor(g.Desired, g.Guard, g.pool, opts.Metrics)
 	g.AutoSyncer = &syncer.AutoSyncer{Syncer: g.Syncer, Monitor: g.Monitor, Audit: opts.Audit,
 		BridgeName: opts.BridgeName}

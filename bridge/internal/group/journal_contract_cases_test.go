@@ -138,12 +138,17 @@ func (c contract) testLists(ctx context.Context) {
 	c.expect("c a")(c.ids(c.PipelineRollouts(ctx, "shops", "pipeline")))
 	c.expect("c b a")(c.ids(c.RolloutsOfObject(ctx, "shops", "web", 9)))
 	c.expect("d c")(c.ids(c.RolloutsOfObject(ctx, "", "web", 2)))
+	objects := []string{"unknown", "web"}
+	page, err := c.RolloutsOfObjects(ctx, "", objects, store.Rollout{}, 2)
+	c.expect("d b")(c.ids(page, err))
+	c.expect("a")(c.ids(c.RolloutsOfObjects(ctx, "", objects, page[1], 9)))
+	c.expect("b a")(c.ids(c.RolloutsOfObjects(ctx, "shops", objects, store.Rollout{}, 9)))
 	c.expect("")(c.ids(c.RolloutsOfObject(ctx, "", "unknown", 9)))
 	c.expect("a d")(c.sortedIDs(c.RolloutsByID(ctx, []string{"d", "unknown", "a"})))
 	c.expect("")(c.ids(c.RolloutsByID(ctx, nil)))
 	c.create(ctx, "old", "stopped", func(r *store.Rollout) { r.EncryptedDetail = nil })
-	c.expect("old")(c.ids(c.LegacyRollouts(ctx, "web", 9)))
-	c.expect("")(c.ids(c.LegacyRollouts(ctx, "eb", 9)))
+	c.expect("old")(c.ids(c.LegacyRollouts(ctx, []string{"other", "web"}, 9)))
+	c.expect("")(c.ids(c.LegacyRollouts(ctx, []string{"other", "eb"}, 9)))
 }
 
 func (c contract) testListedColumns(ctx context.Context) {

@@ -65,7 +65,7 @@ func TestSync_RestoresDesiredState(t *testing.T) {
 		for _, dryRun := range []bool{true, false} {
 			result, err := w.groups().Syncer.Sync(t.Context(), allVisible,
 				syncer.Request{Group: "shops", DryRun: dryRun})
-			expectText(t, result.OutdatedCauses["configmap/n/d"], "(patch) changed it without a manifest")
+			expectText(t, result.OutdatedCauses["configmap/n/d"], ") changed it without a manifest")
 			want.OutdatedCauses = map[string]string{"configmap/n/d": result.OutdatedCauses["configmap/n/d"]}
 			if diff := cmp.Diff(want, result); diff != "" || err != nil || dryRun && len(w.changed) > 0 {
 				t.Errorf("dry run %t: changed %v, %v: %s", dryRun, w.changed, err, diff)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,6 +47,16 @@ type Operation struct {
 	// SecretFree is true if the operation is known not to touch a Secret. If it is false, Reason may quote Secret data
 	// and is redacted when the row is read.
 	SecretFree bool
+}
+
+// HasSucceeded reports whether the operation is known to have succeeded.
+func (o Operation) HasSucceeded() bool { return o.Outcome == "succeeded" }
+
+// MayHaveEffect reports whether a mutation may have changed an object. One that failed has still changed its other
+// objects.
+func (o Operation) MayHaveEffect() bool {
+	return !slices.Contains([]string{"absent", "refused", "not_started"}, o.Outcome) &&
+		(o.Outcome != "failed" || strings.Count(o.ObjectKeys, "\n") > 1)
 }
 
 // maxExecutionHeaderLength is the size of the "execution" columns, in characters.

@@ -6,9 +6,11 @@ import (
 	"database/sql"
 	"encoding/hex"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -75,11 +77,30 @@ func (s *Store) RolloutsOfObject(ctx context.Context, group, object string, limi
 		group, targetHash(object), limit)
 }
 
-// LegacyRollouts returns up to limit rollouts of release 0.2.0 whose target has the given name, newest first. These
+// RolloutsOfObjects is like RolloutsOfObject for any of several objects, but omits rollbacks. If after has an ID, the
+// list starts after that rollout.
+func (s *Store) RolloutsOfObjects(ctx context.Context, group string, objects []string, after Rollout,
+	limit int) ([]Rollout, error) {
+	if after.ID == "" {
+		after.StartedAt = math.MaxInt64
+	}
+	args := []any{group, RollbackVerb, after.StartedAt, after.StartedAt, after.ID}
+	for _, object := range objects {
+		args = append(args, targetHash(object))
+	}
+	return s.queryRollouts(ctx, selectDetailBlob, statement{text: `WHERE ? IN ('', grp) AND verb <> ?
+ AND (began < ? OR began = ? AND id > ?) AND id IN (SELECT id FROM {table} WHERE object IN ({list}))
+ ORDER BY began DESC, id LIMIT ?`}.render("fairlead_group_target", "?", len(objects)), append(args, limit)...)
+}
+
+// LegacyRollouts returns up to limit rollouts of release 0.2.0 whose target has one of the names, newest first. These
 // rollouts have no rows in fairlead_group_target, so the query scans the journal.
-func (s *Store) LegacyRollouts(ctx context.Context, name string, limit int) ([]Rollout, error) {
-	return s.queryRollouts(ctx, selectNoBlobs, `WHERE RIGHT(target, CHAR_LENGTH(?)) = ? AND detail IS NULL
- ORDER BY began DESC, id LIMIT ?`, " "+name, " "+name, limit)
+func (s *Store) LegacyRollouts(ctx context.Context, names []string, limit int) ([]Rollout, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	return s.queryRollouts(ctx, selectNoBlobs, statement{text: `WHERE detail IS NULL AND ` + legacy.TargetNameSQL +
+		` IN ({list}) ORDER BY began DESC, id LIMIT ?`}.render("", "?", len(names)), append(toArgs(names), limit)...)
 }
 
 // RolloutSignals holds what other bridges have recorded about a running rollout: whether a stop was requested, and when

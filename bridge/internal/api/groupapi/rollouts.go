@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -156,7 +156,7 @@ func (g *GroupsHandler) RollBackRollout(ctx context.Context,
 		return nil, toConnectError(err)
 	}
 	result := RolloutToProto(ctx, status)
-	if report := result.GetRollback(); m.GetId() == "" && journal.IsRoutineVerb(status.Verb) &&
+	if report := result.GetRollback(); m.GetId() == "" && history.ActionOf(status.Verb).IsRoutine() &&
 		report != nil && report.GetNextStep() == "" {
 		report.NextStep = fmt.Sprintf(`the newest rollout is only a %s, so the release stays; to roll back the `+
 			`release, add its ID from "fairlead group show %s"`, status.Verb, shell.Quote(status.Group))

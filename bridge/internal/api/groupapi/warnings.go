@@ -4,16 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
@@ -195,12 +193,12 @@ func unresolvedRollouts(halted, succeeded []store.RolloutSummary) (list []store.
 	type resource struct{ group, key string }
 	successes := map[resource][]store.RolloutSummary{}
 	for _, r := range succeeded {
-		key := resource{r.Group, trimVersionSuffix(targetKey(r.Target))}
+		key := resource{r.Group, history.WithoutVersion(targetKey(r))}
 		successes[key] = append(successes[key], r)
 	}
 	attempts := map[resource][]string{}
 	for _, r := range halted {
-		key := resource{r.Group, trimVersionSuffix(targetKey(r.Target))}
+		key := resource{r.Group, history.WithoutVersion(targetKey(r))}
 		resolved := slices.ContainsFunc(successes[key], func(s store.RolloutSummary) bool { return supersedes(s, r) })
 		if !resolved && !slices.Contains(attempts[key], r.Verb) {
 			attempts[key] = append(attempts[key], r.Verb)
@@ -210,34 +208,17 @@ func unresolvedRollouts(halted, succeeded []store.RolloutSummary) (list []store.
 	return list
 }
 
-var (
-	// versionPreservingVerbs matches the verbs that do not change which version a member runs.
-	versionPreservingVerbs = regexp.MustCompile(`scale|resize|restart|pause|resume`)
-	countSuffix            = regexp.MustCompile(` and \d+ more$`)
-	versionSuffix          = regexp.MustCompile(`-v\d{3,}$`)
-)
-
 // supersedes reports whether a successful rollout makes a halted rollout of the same resource obsolete. For a versioned
 // resource, the two rollouts may name different versions.
 func supersedes(success, halted store.RolloutSummary) bool {
+	action := history.ActionOf(success.Verb)
 	switch {
 	case success.StartedAt <= halted.StartedAt:
 		return false
-	case targetKey(success.Target) != targetKey(halted.Target):
-		return success.Verb == "deploy" || success.Verb == "apply"
+	case targetKey(success) != targetKey(halted):
+		return action == history.Deploy
 	}
-	return success.Verb == halted.Verb || !versionPreservingVerbs.MatchString(success.Verb)
+	return success.Verb == halted.Verb || !action.IsRoutine() && action != history.PauseOrResume
 }
 
-// targetKey returns a normalized key for the first resource in a rollout's target. For example, "shop/Deployment web
-// and 2 more" and "shop/deployment web" have the same key.
-func targetKey(target string) string {
-	var ref plan.Ref
-	ref.Kind, ref.Name, _ = strings.Cut(countSuffix.ReplaceAllString(target, ""), " ")
-	if namespace, kind, found := strings.Cut(ref.Kind, "/"); found {
-		ref.Namespace, ref.Kind = namespace, kind
-	}
-	return ref.Key()
-}
-
-func trimVersionSuffix(key string) string { return versionSuffix.ReplaceAllString(key, "") }
+func targetKey(r store.RolloutSummary) string { return journal.KeysOf(r.TargetKey, r.Target) }

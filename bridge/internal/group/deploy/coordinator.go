@@ -43,7 +43,7 @@ func (d *Deployer) newCoordinator(ctx context.Context, r rolloutRequest) *coordi
 		lease: d.Journal.NewLease(store.Rollout{
 			ID: r.id, Group: r.Spec.Name, Verb: r.verb, Target: r.target, User: caller.Actor(),
 			ExecutionHeader: caller.Execution, PipelineExecutionID: journal.PipelineID(caller.Execution),
-			TaskID: r.taskID,
+			TaskID: r.taskID, TargetKey: r.targetKey,
 		})}
 	c.resetPhases(caller)
 	return c

@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 )
 
@@ -17,12 +18,12 @@ type historyLookup struct {
 	*rolloutRequest
 	tracker *tracker
 
-	earlierAttempts map[string]earlierAttempt
+	earlierAttempts map[string]history.Attempt
 	// candidates are the members that may take part.
 	candidates []string
 	// undoableChanges lists, by member, the changes that incomplete rollouts made. An undo rolls back only the members
 	// in this map. If the map is nil, an undo rolls back all members.
-	undoableChanges map[string][]journal.UndoableChange
+	undoableChanges map[string][]history.UndoableChange
 	// restartedMembers run such a change and were restarted since, so an undo would revert only the restart.
 	restartedMembers []string
 }
@@ -45,18 +46,25 @@ func (h *historyLookup) loadHistory(ctx context.Context, j *journal.Journal) err
 	if !found {
 		return nil
 	}
-	history, err := j.ObjectHistory(ctx, h.Spec.Name, h.Members, step.Ref)
+	timeline, err := j.LoadTimeline(ctx, h.Spec.Name, h.Members, step.Ref)
 	if err != nil {
 		return err
 	}
-	switch latest := h.findEarlierAttempts(history, step); {
-	case latest != nil && latest.Detail.IsPartialUndo:
+	digests := map[string]string{}
+	for name, p := range h.Plans {
+		if !p.PlanningFailed() {
+			digests[name] = p.Digest
+		}
+	}
+	var latest *history.Event
+	switch h.earlierAttempts, latest = timeline.FindAttempts(h.action(), digests); {
+	case latest != nil && latest.IsPartialUndo:
 		h.tracker.detail.IsPartialUndo = true
 		h.candidates = slices.DeleteFunc(slices.Clone(h.Members), func(name string) bool {
-			return latest.Detail.Members[name] == nil
+			return latest.Details[name] == nil
 		})
 	case latest == nil && step.Op.GetRolloutUndo() != nil:
-		h.undoableChanges = journal.UndoableChanges(history, h.Members, step.Ref)
+		h.undoableChanges = timeline.UndoableChanges(h.Members)
 		h.tracker.detail.IsPartialUndo = h.undoableChanges != nil
 	}
 	return nil
@@ -73,10 +81,10 @@ func (h *historyLookup) membersToUndo(ctx context.Context, client member.Client)
 			return
 		}
 		live, a := client.Get(ctx, account, changes[0].Ref)
-		keep[i] = !a.OK() || live != nil && slices.ContainsFunc(changes, func(c journal.UndoableChange) bool {
+		keep[i] = !a.OK() || live != nil && slices.ContainsFunc(changes, func(c history.UndoableChange) bool {
 			return c.MayHaveTemplate(live.Fingerprint().PodTemplateHash)
 		})
-		restarted[i] = !keep[i] && slices.ContainsFunc(changes, func(c journal.UndoableChange) bool {
+		restarted[i] = !keep[i] && slices.ContainsFunc(changes, func(c history.UndoableChange) bool {
 			return c.HasVersion(live.Fingerprint())
 		})
 	})

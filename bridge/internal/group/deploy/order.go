@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -53,7 +54,7 @@ func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.St
 		case !conflicts:
 		case s.isSync && blocksSync(row):
 			return syncConflictProblem(row), "", nil
-		case newer && row.Verb != journal.SyncVerb &&
+		case newer && row.Verb != history.SyncVerb &&
 			row.Verb != store.RollbackVerb: // These two never supersede a rollout.
 			return rollout.Problemf(reasoncode.Superseded, "%s", supersededReason(row)), "", nil
 		case mayChangeMembers(row):
@@ -78,7 +79,7 @@ func syncConflictProblem(row store.Rollout) rollout.Problem {
 // conflict.
 func (s sequencer) findConflict(ctx context.Context, row store.Rollout, members []string,
 	claims map[string]string) (changed []string, conflicts bool) {
-	if row.Verb == store.RollbackVerb && journal.IsRoutineVerb(s.verb) { // They write different fields.
+	if row.Verb == store.RollbackVerb && s.action().IsRoutine() { // They write different fields.
 		return nil, false
 	}
 	other, err := s.journal.DecodeRecord(ctx, row)

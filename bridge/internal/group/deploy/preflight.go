@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -27,7 +28,7 @@ type preflight struct {
 	client    member.Client
 	revisions *revisionFinder
 	// earlierAttempts has an entry for each member that an earlier attempt of the same change has reached.
-	earlierAttempts map[string]earlierAttempt
+	earlierAttempts map[string]history.Attempt
 }
 
 // dryRun validates every step of a member's plan with a server-side dry run, and records the state of the member's

@@ -7,6 +7,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 )
 
@@ -18,6 +19,8 @@ type rolloutRequest struct {
 	verb, target string
 	taskID       string
 	requestedAt  time.Time
+	// targetKey is the key of the object that target names.
+	targetKey string
 	// commandID identifies the request's command. For a single command it is a hash, so that only the same command can
 	// resume the rollout.
 	commandID []byte
@@ -51,3 +54,5 @@ func (r *rolloutRequest) reportProgressLine(line string) {
 		r.onProgress(line)
 	}
 }
+
+func (r *rolloutRequest) action() history.Action { return history.ActionOf(r.verb) }

@@ -56,6 +56,9 @@ func (d *Deployer) RunCommand(ctx context.Context, r *groupspec.Spec, members []
 	if err != nil {
 		return member.FailedOutcome(fmt.Sprintf("group %s: %s; nothing was changed", r.Name, err)), nil
 	}
+	if !p.IsEmpty() {
+		_, req.targetKey = describePlan(ctx, p)
+	}
 	if op.GetRolloutUndo() == nil && (existing == nil || existing.IsUnfinished()) {
 		switch req.earlierStages, err = d.Journal.LoadPipelineState(ctx, r.Name, req.id); {
 		case err != nil && existing == nil:

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
@@ -37,7 +38,7 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		return nil
 	}
 	req := rolloutRequest{
-		id: m.GetId(), verb: journal.VerbOf(m.GetOperation()), taskID: m.GetTask(), commandID: []byte(m.GetId()),
+		id: m.GetId(), verb: history.VerbOf(m.GetOperation()), taskID: m.GetTask(), commandID: []byte(m.GetId()),
 		requestedAt: time.Now().Add(-time.Duration(m.GetAgeMs()) * time.Millisecond),
 		plannedWave: int(m.GetPlannedWave()), resumable: true,
 		onRecorded: func() { send(&clouddriverv1.RolloutResponse{Recorded: true}) },
@@ -71,7 +72,7 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		return fail("%s; nothing was changed", err)
 	}
 	// An undo excludes no members, because it must also roll back the members that failed.
-	if req.verb != journal.UndoVerb {
+	if req.action() != history.Undo {
 		if req.earlierStages, err = d.Journal.LoadPipelineState(ctx, spec.Name, req.id); err != nil {
 			return err
 		}
@@ -87,7 +88,7 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		return planned
 	})
 	res := executionResult{replanRequest: &rollout.Replan{Wave: 1, Members: unplanned}}
-	if spec.Substitute && req.verb == journal.DeployVerb && req.NewMemberPlan == nil {
+	if spec.Substitute && req.action() == history.Deploy && req.NewMemberPlan == nil {
 		res.replanRequest.Members = append(unplanned, spec.Name) // The group's name stands for a new member.
 	}
 	if existing != nil || len(unplanned) == 0 {
@@ -107,7 +108,7 @@ func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutR
 	for i, command := range m.GetCommands() {
 		op, mutation, err := kubectl.Parse(command.GetArguments(), command.GetStdin())
 		switch {
-		case err != nil && r.verb == journal.DeployVerb && slices.Contains(command.GetArguments(), "delete"):
+		case err != nil && r.action() == history.Deploy && slices.Contains(command.GetArguments(), "delete"):
 			// Ignore the parse error, as Clouddriver does. Clouddriver deletes an object before it recreates the
 			// object, and that delete command is invalid if the stage has a label selector.
 		case err != nil:
@@ -155,7 +156,7 @@ func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutR
 			r.Plans[p.GetMember()], r.ReplanEachWave = planset.MemberPlan{Plan: parsed[key]}, true
 		}
 	}
-	if r.verb != journal.DeployVerb && r.HasVerification() {
+	if r.action() != history.Deploy && r.HasVerification() {
 		return errors.New("annotation fairlead.io/verify works only in a Deploy (Manifest) stage; " +
 			"move the Job to that stage, or remove the annotation")
 	}
@@ -181,7 +182,7 @@ func (r *rolloutRequest) setTarget(ctx context.Context) {
 		return !r.Plans[name].PlanningFailed() && !r.Plans[name].IsEmpty()
 	})
 	if i >= 0 {
-		r.target = describePlan(ctx, r.Plans[r.Members[i]].Plan)
+		r.target, r.targetKey = describePlan(ctx, r.Plans[r.Members[i]].Plan)
 	}
 }
 
@@ -189,7 +190,7 @@ func (r *rolloutRequest) setTarget(ctx context.Context) {
 // member has the object. Orca creates a Disable stage for every old ReplicaSet in any member. A pipeline for that
 // member alone would have no such stage, so the missing object is not a failure.
 func (r *rolloutRequest) skipMissingDisableTargets() {
-	if r.verb != journal.DisableVerb || r.target == "" {
+	if r.action() != history.Disable || r.target == "" {
 		return
 	}
 	for name, p := range r.Plans {
@@ -200,7 +201,7 @@ func (r *rolloutRequest) skipMissingDisableTargets() {
 }
 
 // describePlan names the first workload of a plan, or else its first object, and counts the other objects.
-func describePlan(ctx context.Context, p *plan.Plan) string {
+func describePlan(ctx context.Context, p *plan.Plan) (target, key string) {
 	steps := slices.DeleteFunc(slices.Clone(p.Steps), func(s plan.Step) bool {
 		return s.IsTrafficPatch || s.IsRecreate && s.Manifest == nil
 	})
@@ -208,9 +209,11 @@ func describePlan(ctx context.Context, p *plan.Plan) string {
 		steps = p.Verifications
 	}
 	main := max(0, slices.IndexFunc(steps, func(s plan.Step) bool { return s.Ref.IsWorkload() }))
-	_, _, target := operations.VerbAndTarget(ctx, steps[main].Op)
+	_, _, target = operations.VerbAndTarget(ctx, steps[main].Op)
+	ref := steps[main].Ref
 	if step := steps[main]; step.Manifest.IsVerification() { // A rerun must have the same target.
-		target = strings.Replace(target, step.Ref.Name, step.VerificationRef().Name, 1)
+		ref = step.VerificationRef()
+		target = strings.Replace(target, step.Ref.Name, ref.Name, 1)
 	}
-	return english.AndMore(target, len(steps)-1)
+	return english.AndMore(target, len(steps)-1), ref.Key()
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 )
 
@@ -36,8 +36,8 @@ type SyncOutcome struct {
 
 // RunSync rolls out the plans of a sync, or only dry-runs them.
 func (d *Deployer) RunSync(ctx context.Context, s SyncRequest) (SyncOutcome, error) {
-	req := rolloutRequest{Set: s.Set, id: s.ID, verb: journal.SyncVerb, requestedAt: s.RequestedAt, isSync: true,
-		commandID: []byte(journal.SyncVerb), onRecorded: s.OnRecorded, admitChange: s.Admit,
+	req := rolloutRequest{Set: s.Set, id: s.ID, verb: history.SyncVerb, requestedAt: s.RequestedAt, isSync: true,
+		commandID: []byte(history.SyncVerb), onRecorded: s.OnRecorded, admitChange: s.Admit,
 		interruptedSyncs: s.Interrupted}
 	req.setTarget(ctx)
 	c := d.newCoordinator(ctx, req)

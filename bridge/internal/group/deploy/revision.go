@@ -7,18 +7,14 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // This file finds the workloads in which a rollout starts a new revision, which is a pod template that has yet to
 // prove itself. Only a new revision gets the default soak, and only its restarts count outside a soak.
-
-// maxRevisionRollouts limits the search for the rollout that deployed a workload's current revision.
-const maxRevisionRollouts = 5
 
 // podTemplate identifies the pod template of a workload. It can differ between members that have different values.
 type podTemplate struct{ workloadKey, hash string }
@@ -29,8 +25,9 @@ type revisionFinder struct {
 	tracker *tracker
 	policy  readiness.PolicyFunc
 
-	// unprovenMembers has, for the key of each workload, the members in which its last rollout did not succeed.
-	unprovenMembers map[string]map[string]bool
+	// proofs is indexed by the key of a workload. isHistoryUnknown is true if the journal could not be read.
+	proofs           map[string]*history.Proof
+	isHistoryUnknown bool
 	// runningTemplates has each member's pod templates that have pods after the change, and newTemplates has those
 	// that are new in any member. tracker.mu guards both.
 	runningTemplates map[string][]podTemplate
@@ -38,82 +35,35 @@ type revisionFinder struct {
 }
 
 func newRevisionFinder(r *rolloutRequest, t *tracker, policy readiness.PolicyFunc) *revisionFinder {
-	return &revisionFinder{rolloutRequest: r, tracker: t, policy: policy, unprovenMembers: map[string]map[string]bool{},
+	return &revisionFinder{rolloutRequest: r, tracker: t, policy: policy, proofs: map[string]*history.Proof{},
 		runningTemplates: map[string][]podTemplate{}, newTemplates: map[podTemplate]bool{}}
 }
 
-// findUnprovenWorkloads marks the deployed workloads whose last rollout did not succeed. When a failed stage is run
-// again, the members already have its pod template, and a container may be between two crashes.
-func (f *revisionFinder) findUnprovenWorkloads(ctx context.Context, j *journal.Journal) {
-	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
-	defer cancel()
-	for _, member := range f.Members {
-		if f.Plans[member].PlanningFailed() {
-			continue
-		}
-		for _, step := range f.Plans[member].Steps {
-			key := step.Ref.Key()
-			if f.unprovenMembers[key] == nil && step.Op.GetScale() == nil && f.needsSoak(member, step) {
-				f.unprovenMembers[key] = f.findUnprovenMembers(ctx, j, key)
+// loadProofs finds the deployed workloads whose last rollout did not succeed.
+func (f *revisionFinder) loadProofs(ctx context.Context, j *journal.Journal) {
+	var workloads []history.Object
+	for member, p := range f.Plans {
+		for i := 0; !p.PlanningFailed() && i < len(p.Steps); i++ {
+			step, workload := p.Steps[i], history.Object{Ref: p.Steps[i].Ref}
+			if key := step.Ref.Key(); f.proofs[key] == nil && step.Op.GetScale() == nil && f.needsSoak(member, step) {
+				f.proofs[key], workloads = &history.Proof{Workload: workload}, append(workloads, workload)
 			}
 		}
 	}
-}
-
-// findUnprovenMembers returns the set of members in which the last rollout of a workload did not succeed. If that
-// rollout is unknown, the set has all members.
-func (f *revisionFinder) findUnprovenMembers(ctx context.Context, j *journal.Journal, key string) map[string]bool {
-	rows, err := j.RolloutsOfObject(ctx, f.Spec.Name, key, maxRevisionRollouts)
-	// A rejected rollout has changed nothing, and a scale can succeed between two crashes.
-	i := slices.IndexFunc(rows, func(row store.Rollout) bool {
-		return row.State != string(rollout.Rejected) &&
-			(!journal.IsScaleVerb(row.Verb) || row.State != string(rollout.Complete))
+	err := j.VisitLatest(ctx, f.Spec.Name, workloads, history.MaxProofEvents, func(e *history.Event) (needsMore bool) {
+		for _, proof := range f.proofs {
+			proof.Add(e)
+			needsMore = needsMore || !proof.IsDecided
+		}
+		return needsMore
 	})
-	unproven := map[string]bool{}
-	if err == nil && (i < 0 && len(rows) < maxRevisionRollouts || i >= 0 && rows[i].State == string(rollout.Complete)) {
-		return unproven
-	}
-	for _, member := range f.Members {
-		unproven[member] = true
-	}
-	if i < 0 || rows[i].Verb == store.RollbackVerb {
-		return unproven
-	}
-	if last, err := j.DecodeRecord(ctx, rows[i]); err == nil {
-		for _, member := range provenMembers(last, key) {
-			delete(unproven, member)
-		}
-	}
-	return unproven
-}
-
-// provenMembers returns the members whose workload is not in doubt after a rollout that did not succeed everywhere. If
-// the rollout stopped, these members kept a pod template with which an unchanged member passed its wave.
-func provenMembers(r *journal.Record, key string) (proven []string) {
-	unchangedByHash, passedHashes := map[string][]string{}, map[string]bool{}
-	for _, m := range r.State.Members {
-		t, _ := r.Detail.Members[m.Name].FindObject(key)
-		switch before, after := t.FingerprintBefore, t.FingerprintAfter; {
-		case m.Phase == rollout.Failed:
-		case r.State.Outcome.Succeeded():
-			proven = append(proven, m.Name)
-		case before != nil && (!m.Changed || after != nil && *before == *after):
-			unchangedByHash[before.PodTemplateHash] = append(unchangedByHash[before.PodTemplateHash], m.Name)
-			if m.Phase == rollout.Healthy && r.State.Wave(m.Wave).SoakLeft == 0 && before.Replicas > 0 {
-				passedHashes[before.PodTemplateHash] = true
-			}
-		}
-	}
-	for hash := range passedHashes {
-		proven = append(proven, unchangedByHash[hash]...)
-	}
-	return proven
+	f.isHistoryUnknown = err != nil
 }
 
 // recordNewRevisions adds the new revisions that a member's dry run has shown to the rollout.
 func (f *revisionFinder) recordNewRevisions(member string, changes *memberDiff) {
-	if f.verb == journal.EnableVerb ||
-		f.verb == journal.DisableVerb { // These change only the traffic labels of a template.
+	if f.action() == history.Enable ||
+		f.action() == history.Disable { // These change only the traffic labels of a template.
 		return
 	}
 	for _, step := range f.Plans[member].Steps {
@@ -126,8 +76,9 @@ func (f *revisionFinder) recordNewRevisions(member string, changes *memberDiff) 
 			continue
 		}
 		template := podTemplate{workloadKey: step.Ref.Key(), hash: o.podTemplateHash()}
-		f.addTemplate(member, template,
-			f.unprovenMembers[step.Ref.Key()][member] || startsRevision(step, o) || changes.updatesConfigurationOf(o))
+		proof := f.proofs[step.Ref.Key()]
+		isUnproven := proof != nil && (f.isHistoryUnknown || !proof.IsProven(member))
+		f.addTemplate(member, template, isUnproven || startsRevision(step, o) || changes.updatesConfigurationOf(o))
 	}
 }
 

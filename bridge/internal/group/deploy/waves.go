@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
@@ -44,9 +44,9 @@ func (c *coordinator) newMachine(ctx context.Context, members []rollout.Member) 
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 		planner.timeout = time.Until(deadline)
 	}
-	planner.soaks = !planner.isUndo && c.verb != journal.DisableVerb && c.HasStep(c.preflight.revisions.needsSoak)
+	planner.soaks = !planner.isUndo && c.action() != history.Disable && c.HasStep(c.preflight.revisions.needsSoak)
 	if planner.soaks && c.Spec.Settle > 0 {
-		c.preflight.revisions.findUnprovenWorkloads(ctx, c.Journal)
+		c.preflight.revisions.loadProofs(ctx, c.Journal)
 	}
 	if !planner.soaks && c.Spec.TotalSoak() > 0 {
 		c.reportProgressLine("group " + c.Spec.Name + ": no soak, because this stage does not start or update " +

@@ -5,9 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 )
 
@@ -42,40 +41,29 @@ func (s *State) findOutdatedCauses(ctx context.Context, visible registry.Visibil
 	if len(keys) == 0 {
 		return causes, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
-	defer cancel()
-	rows, err := s.Journal.RecentRollouts(ctx, group, journal.MaxRollbackCandidates)
+	sources, err := s.Journal.ListSources(ctx, group, "")
 	if err != nil {
 		return causes, err
 	}
-	rollbacks, err := s.Journal.FindRollbacks(ctx, rows)
-	if err != nil {
-		return causes, err
-	}
-	for i := 0; i < len(rows) && len(causes) < len(keys); i++ {
-		r, err := s.Journal.FindRecord(ctx, rows[i].ID)
-		if err != nil {
-			return causes, err
+	return causes, s.Journal.VisitSources(ctx, sources, func(e *history.Event) bool {
+		if !e.ChangesManifests || !registry.CanViewMembers(visible, e.State.Members) {
+			return true
 		}
-		if r == nil || !r.Detail.ObjectsMarkedOutdated || !registry.CanViewMembers(visible, r.State.Members) {
-			continue
-		}
-		cause := OutdatedCause{Text: outdatedCause(r, rollbacks[r.Row.ID]),
-			IsIncomplete: rollbacks[r.Row.ID] != nil || !rollout.Outcome(r.Row.State).Succeeded()}
-		for key := range Keys(r.Detail.ClaimedObjects) {
+		cause := OutdatedCause{Text: outdatedCause(e.Source), IsIncomplete: e.Rollback != nil || !e.Outcome.Succeeded()}
+		for key := range history.ManifestKeys(e.Claims) {
 			if cause.Text != "" && causes[key].Text == "" && slices.Contains(keys, key) {
 				causes[key] = cause
 			}
 		}
-	}
-	return causes, nil
+		return len(causes) < len(keys)
+	})
 }
 
 // outdatedCause returns why a rollout leaves its objects outdated, or "" if they must have been outdated before the
-// rollout. report is the rollout's rollback, or nil.
-func outdatedCause(r *journal.Record, report *rollback.Report) string {
+// rollout.
+func outdatedCause(r *history.Source) string {
 	const deploy = "deploy the version that you want"
-	id, command := r.Row.ID, rollback.Command(r.Row.Group, r.Row.ID)
+	id, command, report := r.ID, rollback.Command(r.Group, r.ID), r.Rollback
 	switch {
 	case report.HasUndoneRollout():
 		return ""
@@ -93,13 +81,13 @@ func outdatedCause(r *journal.Record, report *rollback.Report) string {
 		return fmt.Sprintf("rollout %s is being rolled back; retry after the rollback finishes", id)
 	case r.IsUnfinished():
 		return fmt.Sprintf("rollout %s is still running; retry after it finishes", id)
-	case !rollout.Outcome(r.Row.State).Succeeded():
+	case !r.Outcome.Succeeded():
 		return fmt.Sprintf(`its last rollout did not succeed; %s, or run "%s"`, deploy, command)
-	case journal.IsScaleVerb(r.Row.Verb): // Only the scales of older bridges mark their object.
+	case r.Action == history.Scale: // Only the scales of older bridges mark their object.
 		return ""
-	case slices.Contains([]string{journal.DeployVerb, "apply", "create", "replace"}, r.Row.Verb):
+	case r.Action == history.Deploy || r.Action == history.Create:
 		return fmt.Sprintf("rollout %s stored no manifest that is common to all members; "+
 			"see docs/deploy/sync.md", id)
 	}
-	return fmt.Sprintf("rollout %s (%s) changed it without a manifest; %s", id, r.Row.Verb, deploy)
+	return r.Description + " changed it without a manifest; " + deploy
 }

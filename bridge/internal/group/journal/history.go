@@ -1,152 +1,250 @@
 package journal
 
 import (
-	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
 	"slices"
+	"strings"
+	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// maxHistoryRollouts limits the earlier rollouts of an object that one query returns.
-const maxHistoryRollouts = 50
+// This file converts the journal and the operation history to the events of package history. The number of statements
+// depends on the number of events, not on the number of objects.
 
-// ObjectHistory returns the earlier rollouts of an object that include any of the members, newest first. The rollouts
-// may belong to any group. A rollback is not listed itself, but is attached to its rollout.
+const (
+	// maxHistoryRollouts limits the earlier rollouts of an object that are read.
+	maxHistoryRollouts = 50
+	// rolloutPageSize and operationPageSize limit the rows that are in memory at the same time.
+	rolloutPageSize, operationPageSize = 25, 1000
+)
+
+func newSource(row store.Rollout, report *rollback.Report) *history.Source {
+	start, r := time.UnixMilli(row.StartedAt), Record{Row: row}
+	return &history.Source{ID: row.ID, Group: row.Group, Description: Describe(row), Action: history.ActionOf(row.Verb),
+		Outcome: rollout.Outcome(row.State), StartedAt: start, EndedAt: start.Add(row.Age - row.HeartbeatAge),
+		Age: row.Age, HasStarted: row.StartedWaveCount > 0, IsInterruptedSync: IsInterruptedSync(row), Rollback: report,
+		Pipeline: row.PipelineExecutionID,
+		// A rollout without a recent heartbeat can be resumed, unless it has a stop request.
+		MayContinue: r.IsRunning() || row.State == string(rollout.Running) && row.StopReason == ""}
+}
+
+// Event returns the rollout as an event with the given rollback, which may be nil.
+func (r *Record) Event(report *rollback.Report) *history.Event {
+	e := &history.Event{Source: newSource(r.Row, report), State: r.State, Claims: r.Detail.ClaimedObjects,
+		Details: r.Detail.Members, IsPartialUndo: r.Detail.IsPartialUndo, ChangedAnything: r.ChangedAnything(),
+		ChangesManifests: r.Detail.ObjectsMarkedOutdated,
+		IsRollbackDue:    report == nil && r.Detail.AutoRollback && NeedsRollback(r.Row)}
+	if e.IsLegacy = r.Summary.State == nil; e.IsLegacy {
+		e.Claims, e.Details = map[string]string{KeysOf("", r.Row.Target): ""}, nil
+	}
+	return e
+}
+
+// KeysOf returns the object keys of a row. For a row of an older bridge, it returns the key in the row's target.
+func KeysOf(stored, target string) string {
+	if stored != "" {
+		return stored
+	}
+	kind, namespace, name := legacy.ParseTarget(target)
+	return plan.Ref{Kind: kind, Namespace: namespace, Name: name}.Key()
+}
+
+// listRollouts runs a query, and returns its rows with their rollbacks.
+func (j *Journal) listRollouts(ctx context.Context,
+	query func(context.Context) ([]store.Rollout, error)) ([]store.Rollout, map[string]*rollback.Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	rows, err := query(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	rollbacks, err := j.FindRollbacks(ctx, rows)
+	return rows, rollbacks, err
+}
+
+// ListSources returns the rollouts of a pipeline in a group, newest first. Without a pipeline, it returns the group's
+// recent rollouts.
+func (j *Journal) ListSources(ctx context.Context, group, pipeline string) (sources []*history.Source, err error) {
+	rows, rollbacks, err := j.listRollouts(ctx, func(ctx context.Context) ([]store.Rollout, error) {
+		if pipeline != "" {
+			return j.PipelineRollouts(ctx, group, pipeline)
+		}
+		return j.RecentRollouts(ctx, group, MaxRollbackCandidates)
+	})
+	for _, row := range rows {
+		sources = append(sources, newSource(row, rollbacks[row.ID]))
+	}
+	return sources, err
+}
+
+// VisitSources calls visit with the event of each source, until visit returns false.
+func (j *Journal) VisitSources(ctx context.Context, sources []*history.Source, visit func(*history.Event) bool) error {
+	for _, s := range sources {
+		if r, err := j.FindRecord(ctx, s.ID); err != nil || r != nil && !visit(r.Event(s.Rollback)) {
+			return err
+		}
+	}
+	return nil
+}
+
+// VisitLatest calls visit with at least the latest depth rollouts of each object, newest first, until visit returns
+// false. An empty group stands for all groups.
+func (j *Journal) VisitLatest(ctx context.Context, group string, objects []history.Object, depth int,
+	visit func(*history.Event) bool) error {
+	open, counts := map[string]string{}, map[string]int{}
+	for _, o := range objects {
+		for _, key := range o.LookupKeys() {
+			open[key] = ""
+		}
+	}
+	var last store.Rollout
+	for limit := min(depth, rolloutPageSize); len(open) > 0; {
+		rows, rollbacks, err := j.listRollouts(ctx, func(ctx context.Context) ([]store.Rollout, error) {
+			return j.RolloutsOfObjects(ctx, group, slices.Sorted(maps.Keys(open)), last, limit)
+		})
+		if err != nil {
+			return err
+		}
+		for _, last = range rows {
+			r, err := j.DecodeSharedRecord(ctx, last)
+			if err != nil { // The encryption key may have been retired. The rollout may then have any of the objects.
+				last.EncryptedDetail = nil
+				if r, err = j.DecodeRecord(ctx, last); err != nil {
+					return err
+				}
+				r.Detail.ClaimedObjects = maps.Clone(open)
+			}
+			if !visit(r.Event(rollbacks[last.ID])) {
+				return nil
+			}
+			for key := range r.Detail.ClaimedObjects {
+				if counts[key]++; counts[key] == depth {
+					delete(open, key)
+				}
+			}
+		}
+		if len(rows) < limit {
+			break
+		}
+	}
+	return nil
+}
+
+// VisitRollouts calls visit with the recent rollouts of objects in any group, in no particular order.
+func (j *Journal) VisitRollouts(ctx context.Context, group string, objects []history.Object,
+	visit func(*history.Event)) error {
+	isVisited := map[string]bool{}
+	visitOnce := func(e *history.Event) bool {
+		if !isVisited[e.ID] {
+			visit(e)
+		}
+		isVisited[e.ID] = true
+		return true
+	}
+	// Query this group separately, because the rollouts of busy groups could hide its rollouts.
+	for _, name := range []string{group, ""} {
+		if err := j.VisitLatest(ctx, name, objects, maxHistoryRollouts, visitOnce); err != nil {
+			return err
+		}
+	}
+	return j.visitLegacyRollouts(ctx, objects, visitOnce)
+}
+
+// LoadTimeline returns the rollouts of an object that include any of the members.
 //
 // A rejected rollout is included only if it belongs to the caller's pipeline. The pipeline's rollback stage then sees
 // that its deploy changed nothing, and does not undo an earlier, successful deploy.
-func (j *Journal) ObjectHistory(ctx context.Context, group string, members []string,
-	ref plan.Ref) (history []*Record, err error) {
-	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
-	defer cancel()
-	rows, err := j.legacyRolloutsOfObject(ctx, ref)
-	if err != nil {
-		return nil, err
-	}
-	// Query this group's rollouts in addition to those of all groups. Otherwise, the rollouts of busy groups could fill
-	// the limit and hide the rollouts of this group.
-	for _, name := range []string{group, ""} {
-		more, err := j.RolloutsOfObject(ctx, name, ref.Key(), maxHistoryRollouts)
-		if err != nil {
-			return nil, err
+func (j *Journal) LoadTimeline(ctx context.Context, group string, members []string,
+	ref plan.Ref) (history.Timeline, error) {
+	t, pipeline := history.Timeline{Object: history.Object{Ref: ref}}, PipelineID(call.CallerOf(ctx).Execution)
+	isInMember := func(c history.Change) bool { return slices.Contains(members, c.Member.Name) }
+	err := j.VisitRollouts(ctx, group, []history.Object{t.Object}, func(e *history.Event) {
+		if (e.Outcome != rollout.Rejected || pipeline != "" && e.Pipeline == pipeline) &&
+			slices.ContainsFunc(e.Changes(t.Object), isInMember) {
+			t.Events = append(t.Events, e)
 		}
-		rows = append(rows, more...)
-	}
-	slices.SortFunc(rows, func(a, b store.Rollout) int {
-		return cmp.Or(cmp.Compare(b.StartedAt, a.StartedAt), cmp.Compare(a.ID, b.ID))
 	})
-	rollbacks, err := j.FindRollbacks(ctx, rows)
-	if err != nil {
-		return nil, err
-	}
-	pipeline := PipelineID(call.CallerOf(ctx).Execution)
-	for _, row := range slices.CompactFunc(rows, func(a, b store.Rollout) bool { return a.ID == b.ID }) {
-		if row.Verb == store.RollbackVerb ||
-			row.State == string(rollout.Rejected) && (pipeline == "" || row.PipelineExecutionID != pipeline) {
-			continue
-		}
-		r, err := j.DecodeRecord(ctx, row)
-		if err != nil {
-			// Decode the row again without its detail, whose encryption key may have been retired. No member of this
-			// rollout can then be undone.
-			row.EncryptedDetail = nil
-			if r, err = j.DecodeRecord(ctx, row); err != nil {
+	slices.SortStableFunc(t.Events, func(a, b *history.Event) int { return b.StartedAt.Compare(a.StartedAt) })
+	return t, err
+}
+
+// LoadLaterChanges reads the rollouts that are running or have ended within the age of the scope's target. It skips the
+// rollouts of other groups that share no member with the target.
+func (j *Journal) LoadLaterChanges(ctx context.Context, scope history.RollbackScope) (*history.LaterChanges, error) {
+	later, target := history.NewLaterChanges(scope), scope.Target
+	for afterID, start := "", time.Now(); ; {
+		rows, rollbacks, err := j.listRollouts(ctx, func(ctx context.Context) ([]store.Rollout, error) {
+			return j.ConcurrentRolloutsPage(ctx, later.Keys(), target.Age+time.Since(start), afterID, rolloutPageSize)
+		})
+		for _, row := range rows {
+			if afterID = row.ID; row.ID == target.ID || row.Group != target.Group && !mayShareMember(row, target) {
+				continue
+			}
+			r, err := j.DecodeRecord(ctx, row)
+			if err != nil {
 				return nil, err
 			}
+			later.Add(r.Event(rollbacks[row.ID]))
 		}
-		r.Rollback = rollbacks[row.ID]
-		isMember := func(m rollout.Member) bool { return slices.Contains(members, m.Name) }
-		if slices.ContainsFunc(r.State.Members, isMember) {
-			history = append(history, r)
-		}
-	}
-	return history, nil
-}
-
-// UndoableChange is a change of a pod template in one member. A change of release 0.2.0 has no fingerprints.
-type UndoableChange struct {
-	TrackedObject
-
-	// IsUncertain is true if neither the journal nor the live object can show whether the change took effect.
-	IsUncertain bool
-}
-
-// MayHaveTemplate reports whether the change may have produced the pod template with the given hash.
-func (c UndoableChange) MayHaveTemplate(hash string) bool {
-	if c.FingerprintAfter != nil {
-		return hash == c.FingerprintAfter.PodTemplateHash
-	}
-	return c.FingerprintBefore == nil || hash != c.FingerprintBefore.PodTemplateHash
-}
-
-// HasVersion reports whether a live object runs a version that the change introduced, even after a restart.
-func (c UndoableChange) HasVersion(live plan.Fingerprint) bool {
-	return c.FingerprintBefore != nil && c.FingerprintAfter != nil && c.FingerprintAfter.HasSameVersion(live) &&
-		!c.FingerprintBefore.HasSameVersion(live) && c.FingerprintBefore.PodTemplateHash != live.PodTemplateHash
-}
-
-// CreatedRevision reports whether the rollout may have changed the pod template of an object in any member.
-func (r *Record) CreatedRevision(key string) bool {
-	return slices.ContainsFunc(r.State.Members, func(m rollout.Member) bool {
-		t, _ := r.Detail.Members[m.Name].FindObject(key)
-		return m.Changed && mayHaveNewTemplate(t)
-	})
-}
-
-func mayHaveNewTemplate(t TrackedObject) bool {
-	return t.FingerprintBefore != nil &&
-		(t.FingerprintAfter == nil || t.FingerprintAfter.PodTemplateHash != t.FingerprintBefore.PodTemplateHash)
-}
-
-// UndoableChanges returns the pod template changes that an undo can roll back, by member. These are the changes made by
-// incomplete rollouts since the member's last successful rollout. It returns nil if there is no incomplete rollout.
-func UndoableChanges(history []*Record, members []string, ref plan.Ref) (changes map[string][]UndoableChange) {
-	// undone has what the oldest partial undo so far found in each member. It identifies a change of release 0.2.0.
-	key, undone := ref.Key(), map[string]*plan.Fingerprint{}
-	searching := map[string]bool{}
-	for _, name := range members {
-		searching[name] = true
-	}
-	for _, r := range history {
-		createsNoRevision := slices.Contains([]string{"scale", "resize server group", "delete", "rollout pause",
-			"pause rollout", "rollout resume", "resume rollout"}, r.Row.Verb)
-		for _, m := range r.State.Members {
-			if t, found := r.Detail.Members[m.Name].FindObject(key); found && m.Changed && r.Detail.IsPartialUndo {
-				undone[m.Name] = t.FingerprintBefore
-			}
-		}
-		// Skip rollouts that create no revision. Also skip an undo that was restricted to the members of an incomplete
-		// rollout, because undoing that undo would reapply the change that it rolled back.
-		if createsNoRevision || r.Detail.IsPartialUndo {
-			continue
-		}
-		for _, m := range r.State.Members {
-			if !searching[m.Name] {
-				continue
-			}
-			// A rollout that was rolled back counts as incomplete. Its template is now the previous revision, which
-			// an undo must not restore.
-			succeeded := r.State.Outcome.Succeeded() && r.Rollback == nil
-			if searching[m.Name] = !succeeded; succeeded && r.State.Outcome == rollout.Complete {
-				continue
-			}
-			if changes == nil {
-				changes = map[string][]UndoableChange{}
-			}
-			switch t, _ := r.Detail.Members[m.Name].FindObject(key); {
-			case !m.Changed:
-			case r.Summary.State == nil:
-				changes[m.Name] = append(changes[m.Name], UndoableChange{
-					TrackedObject: TrackedObject{Ref: ref, FingerprintAfter: undone[m.Name]},
-					IsUncertain:   m.Phase == rollout.Applying || m.Phase == rollout.Failed})
-			case mayHaveNewTemplate(t):
-				changes[m.Name] = append(changes[m.Name], UndoableChange{TrackedObject: t})
-			}
+		if err != nil || len(rows) < rolloutPageSize {
+			return later, err
 		}
 	}
-	return changes
+}
+
+// mayShareMember reports whether a rollout may include a member of an event.
+func mayShareMember(row store.Rollout, e *history.Event) bool {
+	var summary struct {
+		Waves [][]string `json:"waves"`
+	}
+	return json.Unmarshal([]byte(row.Plan), &summary) != nil ||
+		sets.New(slices.Concat(summary.Waves...)...).HasAny(e.State.ParticipantNames()...)
+}
+
+// VisitOperations calls visit with each operation through a member's own account that may have changed an object.
+func (j *Journal) VisitOperations(ctx context.Context, member string, since time.Time,
+	visit func(*history.Event)) error {
+	filter := store.OperationFilter{Account: member, Limit: operationPageSize}
+	for cursor := (store.OperationCursor{StartedAt: since.UnixMilli(), ID: "0"}); ; { // A cursor needs an ID.
+		queryCtx, cancel := context.WithTimeout(ctx, QueryTimeout)
+		page, err := j.MutatingOperations(queryCtx, filter, cursor)
+		cancel()
+		for _, op := range page {
+			cursor = store.OperationCursor{StartedAt: op.Started, ID: op.ID}
+			if op.Group == "" && op.MayHaveEffect() {
+				visit(newOperationEvent(op))
+			}
+		}
+		if err != nil || len(page) < operationPageSize {
+			return err
+		}
+	}
+}
+
+func newOperationEvent(op store.Operation) *history.Event {
+	start := time.UnixMilli(op.Started)
+	e := &history.Event{Claims: map[string]string{}, ChangedAnything: true,
+		State: rollout.State{Members: []rollout.Member{{Name: op.Account, Changed: true}}},
+		Source: &history.Source{ID: op.ID, Action: history.ActionOf(op.Verb), Outcome: rollout.Stopped,
+			StartedAt: start, EndedAt: start.Add(op.Duration),
+			Description: fmt.Sprintf("operation %s (%s) through the account", op.ID, op.Verb)}}
+	if op.HasSucceeded() {
+		e.Outcome = rollout.Complete
+	}
+	for key := range strings.FieldsFuncSeq(KeysOf(op.ObjectKeys, op.Target), func(r rune) bool { return r == '\n' }) {
+		e.Claims[key] = ""
+	}
+	return e
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/utils/lru"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -22,10 +23,13 @@ const TTL = 7 * 24 * time.Hour
 
 // StateInterrupted is the journal's state for a rollout whose owner has stopped writing heartbeats. Such a rollout can
 // still be resumed.
-const StateInterrupted = "interrupted"
+const StateInterrupted = string(history.Interrupted)
 
 // InterruptedReason explains why such a rollout did not succeed.
 const InterruptedReason = "its bridge, Clouddriver or Fiat stopped, and nothing resumed the rollout"
+
+// AutoSyncActor is the user of an automatic sync in the journal, the operation history and the audit log.
+const AutoSyncActor = "syncOnConnect"
 
 // Store stores the progress of rollouts, so that any bridge can resume or stop a rollout and detect conflicts.
 // It is implemented by store.Store.
@@ -47,7 +51,11 @@ type Store interface {
 	RunningRollouts(ctx context.Context, group string) ([]store.Rollout, error)
 	PipelineRollouts(ctx context.Context, group, pipeline string) ([]store.Rollout, error)
 	RolloutsOfObject(ctx context.Context, group, object string, limit int) ([]store.Rollout, error)
-	LegacyRollouts(ctx context.Context, name string, limit int) ([]store.Rollout, error)
+	RolloutsOfObjects(ctx context.Context, group string, objects []string, after store.Rollout,
+		limit int) ([]store.Rollout, error)
+	MutatingOperations(ctx context.Context, f store.OperationFilter,
+		after store.OperationCursor) ([]store.Operation, error)
+	LegacyRollouts(ctx context.Context, names []string, limit int) ([]store.Rollout, error)
 	ConcurrentRollouts(ctx context.Context, objects []string, window time.Duration) ([]store.Rollout, error)
 	AbandonedRollouts(ctx context.Context, silence time.Duration) ([]store.Rollout, error)
 	LegacyMemberResults(ctx context.Context, id string) ([]store.LegacyMemberResult, error)

@@ -2,14 +2,13 @@ package journal
 
 import (
 	"context"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -56,19 +55,23 @@ func (j *Journal) convertLegacyRecord(ctx context.Context, r *Record) error {
 // maxLegacyRollouts limits the rollouts of release 0.2.0 that are searched, of all objects with the same name.
 const maxLegacyRollouts = 1000
 
-// legacyRolloutsOfObject returns the newest rollouts of an object that release 0.2.0 stored. They have no claims, but
-// each ran one command, whose target has the form "[NAMESPACE/]KIND NAME".
-func (j *Journal) legacyRolloutsOfObject(ctx context.Context, ref plan.Ref) ([]store.Rollout, error) {
-	rows, err := j.LegacyRollouts(ctx, ref.Name, maxLegacyRollouts)
-	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool {
-		target := ref // A manifest without a namespace may have been deployed to any namespace.
-		target.Kind, target.Name, _ = strings.Cut(row.Target, " ")
-		if namespace, kind, found := strings.Cut(target.Kind, "/"); found {
-			target.Namespace, target.Kind = namespace, kind
+// visitLegacyRollouts visits the rollouts of release 0.2.0 that may include the objects. They have no claims, but each
+// ran one command.
+func (j *Journal) visitLegacyRollouts(ctx context.Context, objects []history.Object,
+	visit func(*history.Event) bool) error {
+	names := sets.New[string]()
+	for _, o := range objects {
+		names.Insert(o.Name)
+	}
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	rows, err := j.LegacyRollouts(ctx, sets.List(names), maxLegacyRollouts)
+	for _, row := range rows {
+		if r, err := j.DecodeRecord(ctx, row); err != nil || !visit(r.Event(nil)) {
+			return err
 		}
-		return target.Key() != ref.Key()
-	})
-	return rows[:min(len(rows), maxHistoryRollouts)], err
+	}
+	return err
 }
 
 // StopRequest returns a stored stop request, or the zero Problem if there is none.

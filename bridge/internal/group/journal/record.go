@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
@@ -152,3 +153,8 @@ func (r *Record) ChangedAnything() bool {
 
 // IsAwaitedByStage reports whether the rollout had succeeded, but its stage then found an object that is not healthy.
 func (r *Record) IsAwaitedByStage() bool { return len(r.Summary.AwaitedObjects) > 0 }
+
+// Describe names a rollout in a message.
+func Describe(row store.Rollout) string {
+	return fmt.Sprintf("rollout %s (%s %s)", row.ID, row.Verb, row.Target)
+}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -36,6 +37,8 @@ func (j *Journal) FindRollbacks(ctx context.Context, rollouts []store.Rollout) (
 	if len(ids) == 0 {
 		return nil, nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
 	rows, err := j.RolloutsByID(ctx, ids)
 	reports := map[string]*rollback.Report{}
 	for _, row := range rows {
@@ -64,7 +67,8 @@ func NeedsRollback(row store.Rollout) bool {
 // the group's release, so the sync is repeated instead of rolled back.
 func IsInterruptedSync(row store.Rollout) bool {
 	var summary Summary
-	return row.Verb == SyncVerb && StopRequest(row.StopCode, row.StopReason).ReasonCode != reasoncode.Aborted &&
+	return row.Verb == history.SyncVerb &&
+		StopRequest(row.StopCode, row.StopReason).ReasonCode != reasoncode.Aborted &&
 		json.Unmarshal([]byte(row.Plan), &summary) == nil && summary.State != nil && summary.State.WasInterrupted()
 }
 

@@ -9,9 +9,9 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -34,8 +34,8 @@ func (q *Reader) PlanningRead(ctx context.Context, group string, planning *cloud
 	if err != nil {
 		return nil, call.ReadScopeMember, err
 	}
-	verb, account := journal.VerbOf(planning.GetOperation()), planning.GetMember()
-	deploys := verb == journal.DeployVerb || verb == journal.RunJobVerb
+	verb, account := history.VerbOf(planning.GetOperation()), planning.GetMember()
+	deploys := history.ActionOf(verb) == history.Deploy || history.ActionOf(verb) == history.RunJob
 	// Always merge a list of CustomResourceDefinitions, regardless of the operation. Clouddriver caches that list for
 	// the whole group.
 	isMerged := op.GetList() != nil && deploys || registry.IsCustomKindList(op)

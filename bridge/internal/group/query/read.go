@@ -142,8 +142,8 @@ func (q *Reader) readMembers(ctx context.Context, client member.Client, r *group
 func (q *Reader) membersForRevisionHistory(ctx context.Context, r *groupspec.Spec, members []string,
 	op *linkv1.RolloutHistory) []string {
 	ref := plan.Ref{Kind: op.GetKind(), Namespace: op.GetNamespace(), Name: op.GetName()}
-	history, err := q.Journal.ObjectHistory(ctx, r.Name, members, ref)
-	changes := journal.UndoableChanges(history, members, ref)
+	timeline, err := q.Journal.LoadTimeline(ctx, r.Name, members, ref)
+	changes := timeline.UndoableChanges(members)
 	changed := slices.DeleteFunc(slices.Clone(members), func(name string) bool { return len(changes[name]) == 0 })
 	if err != nil || len(changed) == 0 {
 		return members

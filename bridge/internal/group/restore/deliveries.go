@@ -4,26 +4,23 @@ import (
 	"context"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 )
 
 // This file records which members are behind after a rollback.
 
 // restoreDeliveries runs after the desired state was restored.
-func (r *rollbackRun) restoreDeliveries(ctx context.Context, later laterDesiredChanges) error {
-	synced, err := r.findSyncedObjects(ctx)
-	if err != nil {
-		return err
-	}
+func (r *rollbackRun) restoreDeliveries(ctx context.Context) error {
+	synced := r.later.Copies()
 	return r.DesiredState.UpdateDeliveries(ctx, r.target.Row.Group, func(record *delivery.Record) {
 		for id, change := range synced { // A sync that is running or has crashed has recorded nothing.
-			record.RecordSyncWrite(change.startedAt, id[0], id[1])
+			record.RecordSyncWrite(change.StartedAt.UnixMilli(), id.Member, id.Key)
 		}
 		for _, key := range r.previousDesired.Keys {
-			if !later.replaced[key] {
-				record.Restore(r.previousDesired.Deliveries, key, r.isChanged, later.scaled[key])
+			if !r.later.ReplacedManifests[key] {
+				record.Restore(r.previousDesired.Deliveries, key, r.isChanged, r.later.ScaledManifests[key])
 			}
 		}
 	})
@@ -32,7 +29,7 @@ func (r *rollbackRun) restoreDeliveries(ctx context.Context, later laterDesiredC
 // revertSyncedDeliveries marks the restored members as behind again if the target is a sync.
 func (r *rollbackRun) revertSyncedDeliveries(ctx context.Context) error {
 	target := r.target.Row
-	if target.Verb != journal.SyncVerb || r.hasRestoredDesiredState() {
+	if target.Verb != history.SyncVerb || r.hasRestoredDesiredState() {
 		return nil
 	}
 	return r.DesiredState.UpdateDeliveries(ctx, target.Group, func(record *delivery.Record) {

@@ -16,31 +16,6 @@ func (r *rollbackRun) hasRestoredDesiredState() bool {
 	return r.existing != nil && r.existing.Summary.Rollback.HasUndoneRollout()
 }
 
-// laterDesiredChanges describes how later rollouts have changed the desired state of the target's objects.
-type laterDesiredChanges struct {
-	// replaced and scaled are sets of keys.
-	replaced, scaled map[string]bool
-}
-
-func newLaterDesiredChanges() laterDesiredChanges {
-	return laterDesiredChanges{replaced: map[string]bool{}, scaled: map[string]bool{}}
-}
-
-func (c laterDesiredChanges) addRollout(target, other *journal.Record) {
-	succeeded := other.State.Outcome.Succeeded()
-	if other.Row.Group != target.Row.Group || other.Row.Verb == journal.SyncVerb || other.State.StartedWaveCount == 0 ||
-		other.Row.StartedAt <= target.Row.StartedAt && !succeeded || other.Rollback.HasUndoneRollout() ||
-		journal.IsRestartVerb(other.Row.Verb) {
-		return
-	}
-	keys := desired.Keys(other.Detail.ClaimedObjects)
-	if journal.Replaces(other.Row.Verb, target.Row.Verb) {
-		maps.Copy(c.replaced, keys)
-	} else if succeeded || other.IsUnfinished() {
-		maps.Copy(c.scaled, keys)
-	}
-}
-
 // markDesiredStateOutdated runs before the first write, and when a rollback ends incomplete. The change is withdrawn
 // even if the rollback could write nothing, so no sync may deploy the target's manifests again.
 func (r *rollbackRun) markDesiredStateOutdated(ctx context.Context) error {
@@ -52,7 +27,7 @@ func (r *rollbackRun) markDesiredStateOutdated(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
 	for _, key := range slices.Sorted(maps.Keys(desired.Keys(r.target.Detail.ClaimedObjects))) {
-		if r.laterDesired.replaced[key] {
+		if r.later.ReplacedManifests[key] {
 			continue
 		}
 		if err := r.DesiredState.MarkGroupObjectStale(ctx, r.target.Row.Group, key); err != nil {
@@ -65,23 +40,18 @@ func (r *rollbackRun) markDesiredStateOutdated(ctx context.Context) error {
 
 // restoreDesiredState restores the desired state of the objects that no later rollout of the group has replaced.
 func (r *rollbackRun) restoreDesiredState(ctx context.Context) error {
-	later := newLaterDesiredChanges()
-	if err := r.forEachOtherRollout(ctx,
-		func(other *journal.Record) { later.addRollout(r.target, other) }); err != nil {
-		return err
-	}
 	for _, key := range r.previousDesired.Keys {
-		if later.replaced[key] {
+		if r.later.ReplacedManifests[key] {
 			continue
 		}
-		if err := r.restoreDesiredObject(ctx, key, later); err != nil {
+		if err := r.restoreDesiredObject(ctx, key); err != nil {
 			return err
 		}
 	}
-	return r.restoreDeliveries(ctx, later)
+	return r.restoreDeliveries(ctx)
 }
 
-func (r *rollbackRun) restoreDesiredObject(ctx context.Context, key string, later laterDesiredChanges) error {
+func (r *rollbackRun) restoreDesiredObject(ctx context.Context, key string) error {
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
 	i := slices.IndexFunc(r.previousDesired.Objects, func(o desired.SnapshotObject) bool { return o.Key == key })
@@ -93,7 +63,7 @@ func (r *rollbackRun) restoreDesiredObject(ctx context.Context, key string, late
 		return nil
 	}
 	o := r.previousDesired.Objects[i]
-	if !later.scaled[key] { // Otherwise, the members keep the replicas of the later scale.
+	if !r.later.ScaledManifests[key] { // Otherwise, the members keep the replicas of the later scale.
 		if err := r.DesiredState.ScaleGroupObject(ctx, group, key, o.Replicas); err != nil {
 			return err
 		}

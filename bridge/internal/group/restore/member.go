@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -212,7 +213,7 @@ func (r *memberRestorer) decideObject(ctx context.Context, c rollback.Change, in
 		}
 	}
 	r.watchForLateChange(c, live)
-	if r.laterScales[[2]string{account, c.Ref.Key()}] {
+	if r.later.IsScaled[history.MemberObject{Member: account, Key: c.Ref.Key()}] {
 		c = c.KeepingReplicas(live)
 	} else if c.Autoscaler.Name != "" && r.stateOf(c.Autoscaler) == rollback.Removed {
 		c = c.RestoringReplicas(live)
@@ -238,12 +239,6 @@ func (r *memberRestorer) watchForLateChange(c rollback.Change, live plan.Object)
 			m.LateChangeKey = c.PlanKey
 		}
 	}
-}
-
-// newerChange returns why another rollout keeps an object, or "".
-func (r *memberRestorer) newerChange(c rollback.Change) string {
-	account := r.result.Name
-	return cmp.Or(r.newerChanges[[2]string{account, c.Ref.Key()}], r.newerChanges[[2]string{account, c.PlanKey}])
 }
 
 // tryRestore decides what to do with an object, and does that. It returns the decision and the first failure.

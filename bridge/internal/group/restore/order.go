@@ -1,201 +1,169 @@
 package restore
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file keeps a rollback from undoing other rollouts. A rollback never stops a rollout. It commits its claims and
+// This file keeps a rollback from undoing other changes. A rollback never stops a rollout. It commits its claims and
 // then reads those of other rollouts, as described in package deploy. If it finds a rollout, it leaves that rollout's
 // objects alone. If a rollout finds the rollback, that rollout stops the rollback and waits. A scale or a restart
 // runs next to a rollback instead, because they write different fields.
 
-// otherRolloutsPageSize limits the rollouts that a rollback holds in memory at the same time.
-const otherRolloutsPageSize = 25
-
-// forEachOtherRollout calls visit for the rollouts of the same objects that are running or have ended since the target
-// started. It skips the rollouts of other groups that share no member with the target.
-func (r *rollbackRun) forEachOtherRollout(ctx context.Context, visit func(*journal.Record)) error {
-	keys := maps.Clone(r.detail.ClaimedObjects)
-	maps.Copy(keys, r.target.Detail.ClaimedObjects)
-	for afterID := ""; ; {
-		others, lastID, err := r.loadOtherRollouts(ctx, slices.Sorted(maps.Keys(keys)), afterID)
-		if err != nil {
-			return err
-		}
-		for _, other := range others {
-			// Ignore a repetition of a successful target that changed nothing. It is not a separate change, unless
-			// someone deployed it while the rollback was waiting.
-			if !r.target.State.Outcome.Succeeded() || other.IsUnfinished() || other.ChangedAnything() ||
-				r.report.IsResumed && other.Row.StartedAt > r.existing.Row.StartedAt ||
-				!maps.Equal(other.Detail.ClaimedObjects, r.target.Detail.ClaimedObjects) {
-				visit(other)
+// loadLaterChanges sets r.later. For the given waiting members, it includes the deploys through their own accounts.
+func (r *rollbackRun) loadLaterChanges(ctx context.Context, waiting ...string) (err error) {
+	scope := history.RollbackScope{Target: r.target.Event(&r.report), Claims: r.detail.ClaimedObjects,
+		IsResumed: r.report.IsResumed, HasRestoredDesiredState: r.hasRestoredDesiredState()}
+	if scope.Target.Age += time.Since(r.startedAt); r.existing != nil {
+		scope.StartedAt = time.UnixMilli(r.existing.Row.StartedAt)
+	}
+	r.later, err = r.Journal.LoadLaterChanges(ctx, scope)
+	for i := 0; i < len(waiting) && err == nil; i++ {
+		err = r.Journal.VisitOperations(ctx, waiting[i], r.requestedAt(), func(e *history.Event) {
+			if e.Action == history.Deploy {
+				r.later.Add(e)
 			}
-		}
-		if afterID = lastID; afterID == "" {
-			return nil
-		}
+		})
 	}
+	return err
 }
 
-// loadOtherRollouts returns one page for forEachOtherRollout. lastID is empty after the last page.
-func (r *rollbackRun) loadOtherRollouts(ctx context.Context, keys []string, afterID string) (others []*journal.Record,
-	lastID string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
-	defer cancel()
-	rows, err := r.Journal.ConcurrentRolloutsPage(ctx, keys, r.target.Row.Age+time.Since(r.startedAt), afterID,
-		otherRolloutsPageSize)
-	if err != nil {
-		return nil, "", err
-	}
-	if len(rows) == otherRolloutsPageSize {
-		lastID = rows[len(rows)-1].ID
-	}
-	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool {
-		return row.ID == r.RolloutID || row.Group != r.target.Row.Group && !r.mayShareMember(row)
-	})
-	rollbacks, err := r.Journal.FindRollbacks(ctx, rows)
-	if err != nil {
-		return nil, "", err
-	}
-	for _, row := range rows {
-		other, err := r.Journal.DecodeRecord(ctx, row)
-		if err != nil {
-			return nil, "", err
-		}
-		other.Rollback, others = rollbacks[row.ID], append(others, other)
-	}
-	return others, lastID, nil
+// requestedAt returns when an existing rollback was started, or was last retried by a user.
+func (r *rollbackRun) requestedAt() time.Time {
+	return time.UnixMilli(r.existing.Row.StartedAt).Add(r.report.WaitLimit - rollback.WaitTimeout)
 }
 
-// mayShareMember reports whether another rollout may include a member that the target changed.
-func (r *rollbackRun) mayShareMember(row store.Rollout) bool {
-	var summary struct {
-		Waves [][]string `json:"waves"`
-	}
-	return json.Unmarshal([]byte(row.Plan), &summary) != nil ||
-		slices.ContainsFunc(slices.Concat(summary.Waves...), func(name string) bool { return r.isChanged[name] })
-}
-
-// checkOtherRollouts excludes the members in which a conflicting rollout is running, and sets newerChanges. The live
-// object does not show every newer change, because another rollout may have deployed the same content.
+// checkOtherRollouts excludes the members in which a conflicting rollout is running, and finds the objects that other
+// changes need.
 func (r *rollbackRun) checkOtherRollouts(ctx context.Context) error {
-	r.newerChanges, r.laterDesired = map[[2]string]string{}, newLaterDesiredChanges()
-	r.laterScales, r.hasRunningRollout = map[[2]string]bool{}, map[string]bool{}
-	superseded, own := map[string]string{}, r.target.Detail.ClaimedObjects
-	err := r.forEachOtherRollout(ctx, func(other *journal.Record) {
-		r.laterDesired.addRollout(r.target, other)
-		if !journal.Replaces(other.Row.Verb, r.target.Row.Verb) {
-			r.recordLaterScale(other)
-			return
+	var waiting []string
+	for _, m := range r.report.Members {
+		if r.report.IsResumed && m.State == rollback.MemberPending {
+			waiting = append(waiting, m.Name)
 		}
-		// A running rollout without a recent heartbeat counts too, because it can be resumed without another check.
-		// That does not apply once it has a stop request.
-		running := other.Row.State == string(rollout.Running) && (other.IsRunning() || other.Row.StopReason == "")
-		conflicts := running && plan.ClaimsConflict(own, other.Detail.ClaimedObjects)
-		isNewer := other.Row.StartedAt > r.target.Row.StartedAt
-		name, restored := journal.Describe(other.Row), other.Rollback.RestoredMembers()
-		for _, m := range other.State.Members {
-			if !r.isChanged[m.Name] {
-				continue
-			}
-			succeeded := other.State.Outcome.Succeeded() && m.Changed && m.Phase != rollout.Failed && !restored[m.Name]
-			if conflicts && m.IsParticipant() {
-				superseded[m.Name] = name + " is changing the same resources"
-			}
-			for key, digest := range other.Detail.ClaimedObjects {
-				_, claimed := r.detail.ClaimedObjects[key]
-				redeployed := succeeded && (isNewer || digest != "" && digest == own[key]) &&
-					!r.isSyncOfTarget(other)
-				if claimed && (running && m.IsParticipant() || redeployed) {
-					r.newerChanges[[2]string{m.Name, key}] = name + " also deploys it"
-					r.hasRunningRollout[m.Name] = r.hasRunningRollout[m.Name] || running
-				}
-			}
-		}
-	})
-	if err != nil {
+	}
+	if err := r.loadLaterChanges(ctx, waiting...); err != nil {
 		return err
 	}
 	r.forEachPendingMember(func(m *rollback.MemberResult) {
-		if m.Reason = superseded[m.Name]; m.Reason != "" {
+		if other := r.later.Conflicts[m.Name]; other != nil {
 			m.State, m.ReasonCode = rollback.MemberNotRestored, reasoncode.Superseded
-			m.IsUntouched = !r.interrupted[m.Name]
+			m.Reason, m.IsUntouched = other.Description+" is changing the same resources", !r.interrupted[m.Name]
 		}
 	})
-	if r.laterStages, err = r.findLaterStages(ctx); err != nil {
-		return err
-	}
-	return r.keepReplacementVersions(ctx)
+	return errors.Join(r.findLaterStages(ctx), r.findLaterVersionChanges(ctx))
 }
 
-func (r *rollbackRun) recordLaterScale(other *journal.Record) {
-	if !journal.IsScaleVerb(other.Row.Verb) || other.Row.StartedAt <= r.target.Row.StartedAt {
-		return
+// findLaterStages finds the members that a later stage of a successful target's pipeline has changed or may still
+// change. That stage and the rollback could otherwise each take one version out of service. Both commit their row
+// before they look for the other, so at least one of them finds the other.
+func (r *rollbackRun) findLaterStages(ctx context.Context) error {
+	r.laterStages = map[string]string{}
+	if !r.later.Target.Outcome.Succeeded() || r.later.Target.Pipeline == "" {
+		return nil
 	}
-	restored := other.Rollback.RestoredMembers()
-	for _, name := range other.ChangedMembers() {
-		for key := range other.Detail.ClaimedObjects {
-			if !restored[name] {
-				r.laterScales[[2]string{name, key}] = true
+	return r.visitLaterRollouts(ctx, r.later.Target.Pipeline, []history.Action{history.RunJob, history.Restart},
+		func(e *history.Event, reason string) {
+			for _, name := range e.AffectedMembers() {
+				r.laterStages[name] = reason
 			}
-		}
-	}
+		})
 }
 
-// keepReplacementVersions keeps a versioned ReplicaSet if a later rollout has changed another of its versions. A
+// findLaterVersionChanges keeps a versioned ReplicaSet if a later rollout has changed another of its versions. A
 // blue/green pipeline disables or deletes the old version in a later stage, and the new version is then the only one.
-func (r *rollbackRun) keepReplacementVersions(ctx context.Context) error {
-	// The target has also claimed the name of each versioned object without its version.
-	var versions []string
-	for key := range r.detail.ClaimedObjects {
-		if i := strings.LastIndex(key, "-v"); i > 0 && strings.HasPrefix(key, "replicaset/") {
-			if _, versioned := r.target.Detail.ClaimedObjects[key[:i]]; versioned {
-				versions = append(versions, key)
-			}
-		}
-	}
+func (r *rollbackRun) findLaterVersionChanges(ctx context.Context) error {
+	r.neededVersions = map[history.MemberObject]string{}
+	versions := r.later.VersionedReplicaSets()
 	if len(versions) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
-	defer cancel()
-	rows, err := r.Journal.RecentRollouts(ctx, r.target.Row.Group, journal.MaxRollbackCandidates)
-	if err != nil {
-		return err
-	}
-	rollbacks, err := r.Journal.FindRollbacks(ctx, rows)
-	if err != nil {
-		return err
-	}
-	for _, row := range rows {
-		if row.StartedAt <= r.target.Row.StartedAt || row.Verb == journal.DeployVerb ||
-			row.StartedWaveCount == 0 && row.State != string(rollout.Running) {
-			continue
-		}
+	return r.visitLaterRollouts(ctx, "", []history.Action{history.Deploy}, func(e *history.Event, reason string) {
 		for _, key := range versions {
-			if prefix := key[strings.LastIndex(key, "/")+1:strings.LastIndex(key, "-v")] + "-v"; !strings.Contains(
-				row.Target, " "+prefix) {
-				continue
-			}
-			restored := rollbacks[row.ID].RestoredMembers()
-			for member := range r.isChanged {
-				if !restored[member] {
-					r.newerChanges[[2]string{member, key}] = "roll back the later " + journal.Describe(row) + " first"
+			if e.ChangesVersionOf(key) {
+				for _, name := range e.AffectedMembers() {
+					r.neededVersions[history.MemberObject{Member: name, Key: key}] = reason
 				}
 			}
 		}
+	})
+}
+
+// visitLaterRollouts visits the rollouts of the group or of a pipeline after the target. It ends with the newest,
+// which must be rolled back first.
+func (r *rollbackRun) visitLaterRollouts(ctx context.Context, pipeline string, ignored []history.Action,
+	visit func(e *history.Event, reason string)) error {
+	sources, err := r.Journal.ListSources(ctx, r.target.Row.Group, pipeline)
+	if err != nil {
+		return err
+	}
+	slices.Reverse(sources)
+	return r.Journal.VisitSources(ctx, slices.DeleteFunc(sources, func(s *history.Source) bool {
+		return !s.StartedAt.After(r.later.Target.StartedAt) || slices.Contains(ignored, s.Action)
+	}), func(e *history.Event) bool {
+		visit(e, "roll back the later "+e.Description+" first")
+		return true
+	})
+}
+
+// newerChange returns why another change keeps an object, or "".
+func (r *memberRestorer) newerChange(c rollback.Change) string {
+	id := history.MemberObject{Member: r.result.Name, Key: c.Ref.Key()}
+	planned := history.MemberObject{Member: r.result.Name, Key: c.PlanKey}
+	reason := cmp.Or(r.neededVersions[id], r.neededVersions[planned])
+	if other := cmp.Or(r.later.Redeploys[id], r.later.Redeploys[planned]); other != nil && reason == "" {
+		return other.Description + " also deploys it"
+	}
+	return reason
+}
+
+// mayStopServing reports whether undoing a change can take a version out of service, instead of replacing that version.
+func (r *rollbackRun) mayStopServing(c rollback.Change) bool {
+	return r.later.Target.Action == history.Enable || c.RunsPods() && (c.IsCreation() || c.Intent.OnlyScales())
+}
+
+// reportOtherRollouts reports the members that lack their previous state because of an earlier failed rollout, or
+// because of a later sync. r.later must have been loaded after the last write.
+func (r *rollbackRun) reportOtherRollouts(ctx context.Context) error {
+	group, failures := r.target.Row.Group, history.NewEarlierFailures(r.later.Target)
+	sources, err := r.Journal.ListSources(ctx, group, "")
+	if err == nil {
+		err = r.Journal.VisitSources(ctx, failures.Select(sources), failures.Add)
+	}
+	for i := range r.report.Members {
+		m := &r.report.Members[i]
+		if earlier := failures.ByMember[m.Name]; earlier != nil {
+			m.State, m.NeedsOtherRollback, m.ReasonCode = rollback.MemberNotRestored, true, reasoncode.FailedEarlier
+			step := `run "` + rollback.Command(group, earlier.ID) + `"`
+			if m.OtherRolloutID = earlier.ID; earlier.Rollback.FindMember(m.Name).IsWaiting {
+				step = "its rollback resumes automatically, or " + step
+			}
+			m.Reason = "it still has the change of an earlier rollout that has not succeeded; " + step
+		}
+	}
+	if err != nil || !r.later.Target.Outcome.Succeeded() {
+		return err
+	}
+	syncs := map[string]string{}
+	for id, s := range r.later.Copies() {
+		syncs[id.Member] = max(syncs[id.Member], s.ID)
+	}
+	for _, name := range slices.Sorted(maps.Keys(syncs)) {
+		r.report.Members = append(r.report.Members, rollback.MemberResult{
+			Name: name, State: rollback.MemberNotRestored, NeedsOtherRollback: true, ReasonCode: reasoncode.Superseded,
+			OtherRolloutID: syncs[name],
+			Reason: fmt.Sprintf(`it got the change from a sync; sync the group again, or run "%s"`,
+				rollback.Command(group, syncs[name])),
+		})
 	}
 	return nil
 }

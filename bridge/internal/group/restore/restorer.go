@@ -39,7 +39,6 @@ type Options struct {
 	DesiredState *desired.State
 	Supervisor   *supervise.Supervisor
 	Statuses     *rolloutstatus.Reader
-	Operations   OperationStore
 	HealthPolicy readiness.PolicyFunc
 	Log          *slog.Logger
 }

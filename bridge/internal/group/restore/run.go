@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -46,7 +47,7 @@ type rollbackRun struct {
 	lease            *journal.Lease
 	detail           journal.Detail
 	previousDesired  desired.Snapshot
-	laterDesired     laterDesiredChanges
+	later            *history.LaterChanges
 	// outdatedMu guards isMarkedOutdated, and makes all members wait for markDesiredStateOutdated.
 	outdatedMu       sync.Mutex
 	isMarkedOutdated bool
@@ -54,12 +55,8 @@ type rollbackRun struct {
 	isChanged map[string]bool
 	// interrupted is the set of members in which an earlier attempt may have stopped between two writes.
 	interrupted map[string]bool
-	// newerChanges maps a member and the key of an object to the reason why another rollout keeps the object.
-	newerChanges map[[2]string]string
-	// hasRunningRollout is the set of members in which such a rollout has not ended.
-	hasRunningRollout map[string]bool
-	// laterScales is the set of members and keys of the objects that a later rollout has scaled.
-	laterScales map[[2]string]bool
+	// neededVersions has the reason why a later rollout may depend on a version that the target created.
+	neededVersions map[history.MemberObject]string
 	// laterStages maps a member to the reason why a later stage of the pipeline may depend on the target.
 	laterStages map[string]string
 	// writeCtx is the context of writes. It outlives a stop, because canceling a write would make its result unknown.
@@ -98,7 +95,7 @@ func (rs *Restorer) newRollbackRun(ctx context.Context, req *rollbackRequest, ta
 	r.lease = rs.Journal.NewLease(store.Rollout{
 		ID: journal.RollbackID(target.Row.ID), Group: target.Row.Group, Verb: store.RollbackVerb,
 		Target: target.Row.Target, User: r.report.User, ExecutionHeader: r.detail.Caller.Execution,
-		StartedWaveCount: 1, EncryptedCommand: []byte{},
+		TargetKey: target.Row.TargetKey, StartedWaveCount: 1, EncryptedCommand: []byte{},
 	})
 	r.initMembers()
 	return r
@@ -155,7 +152,7 @@ func (r *rollbackRun) updatePendingMember(i int, fn func(m *rollback.MemberResul
 	}
 	m.Objects = slices.Clone(m.Objects)
 	if fn(&m); m.State == rollback.MemberNotRestored && !r.DryRun {
-		m.Classify(r.report.IsAutomatic, r.hasRunningRollout[m.Name])
+		m.Classify(r.report.IsAutomatic, r.later != nil && r.later.IsRedeploying[m.Name])
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -172,7 +169,10 @@ func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
 	if r.DryRun {
 		r.writeCtx = ctx
 		r.restoreMembers(ctx)
-		err := r.reportOtherRollouts(ctx)
+		err := r.loadLaterChanges(ctx)
+		if err == nil {
+			err = r.reportOtherRollouts(ctx)
+		}
 		r.report.Finish()
 		return &r.report, cmp.Or(err, ctx.Err())
 	}
@@ -246,14 +246,17 @@ func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Repo
 		m.State, m.Reason = rollback.MemberNotRestored, fmt.Sprintf("the rollback was stopped: %v", stopped)
 		m.ReasonCode = reasoncode.RollbackStopped
 	})
+	// Save first, so that a newer rollout keeps waiting until the desired state is restored.
+	if _, err := r.save(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.loadLaterChanges(ctx); err != nil {
+		return nil, err
+	}
 	if err := r.revertSyncedDeliveries(ctx); err != nil {
 		return nil, err
 	}
 	if r.report.CountMembers(rollback.MemberNotRestored) == 0 && !r.hasRestoredDesiredState() {
-		// Save first, so that a newer rollout keeps waiting until the desired state is restored.
-		if _, err := r.save(ctx); err != nil {
-			return nil, err
-		}
 		if err := r.restoreDesiredState(ctx); err != nil {
 			return nil, err
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -45,7 +46,7 @@ func (rs *Restorer) findRollbackTarget(ctx context.Context, visible registry.Vis
 				return nil, fmt.Errorf("the last rollout of group %q included accounts that you cannot see; "+
 					"ask an operator to roll it back; %w", group, ErrCannotRollBack)
 			}
-			if err == nil && r.Row.Verb == journal.SyncVerb && r.Row.User == journal.AutoSyncActor {
+			if err == nil && r.Row.Verb == history.SyncVerb && r.Row.User == journal.AutoSyncActor {
 				// The user may not know of that sync, and expect to roll back the release before it.
 				return nil, fmt.Errorf("the last rollout of group %q is the automatic sync %s; specify that ID, or the "+
 					`ID of a release from "fairlead group show"; %w`, group, r.Row.ID, ErrCannotRollBack)

@@ -14,8 +14,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/job"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/wake"
@@ -104,9 +106,17 @@ func (rs *Restorer) review(ctx context.Context, id string) error {
 	}
 	ctx = call.WithCaller(ctx, existing.Detail.Caller)
 	req := &rollbackRequest{RollbackOptions: RollbackOptions{RolloutID: id}, resumed: map[string]bool{}}
-	r := reviewer{rollbackRun: rs.newRollbackRun(ctx, req, target, existing)}
+	r := rs.newRollbackRun(ctx, req, target, existing)
 	available := r.findAvailableMembers(ctx)
-	if err := r.findLaterChanges(ctx, available); err != nil {
+	report := existing.Summary.Rollback
+	var others []store.Rollout // The rollouts whose rollback a member needs in addition to this one.
+	for _, m := range report.Members {
+		if m.OtherRolloutID != "" {
+			others = append(others, store.Rollout{ID: m.OtherRolloutID, StartedWaveCount: 1})
+		}
+	}
+	otherRollbacks, err := rs.Journal.FindRollbacks(ctx, others)
+	if err = errors.Join(err, r.loadLaterChanges(ctx, available...)); err != nil {
 		return err
 	}
 	// Read this last, because the agent of an available member may have revealed the restore.
@@ -114,12 +124,12 @@ func (rs *Restorer) review(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	if report := existing.Summary.Rollback; r.revise(report, available, restoredAt) {
+	if r.revise(report, otherRollbacks, available, restoredAt) {
 		rs.Log.Warn("incomplete rollback updated", "group", target.Row.Group, "rollout", id, "result", report.Message())
 		return rs.Journal.ReviseReport(ctx, existing.Row, report)
 	}
 	for _, name := range available {
-		if !r.isOtherRunning && !r.isBusy[name] {
+		if !r.later.IsBusy(name) {
 			req.resumed[name] = true
 		}
 	}
@@ -135,31 +145,31 @@ func (rs *Restorer) review(ctx context.Context, id string) error {
 }
 
 // revise updates the members whose result has changed without another attempt, and reports whether there are any.
-func (r *reviewer) revise(report *rollback.Report, available []string, restoredAt int64) (hasChanged bool) {
+func (r *rollbackRun) revise(report *rollback.Report, otherRollbacks map[string]*rollback.Report, available []string,
+	restoredAt int64) (hasChanged bool) {
 	if row := r.existing.Row; row.StopCode == reasoncode.Aborted { // The abort arrived just before the last save.
 		report.Abort(row.StopReason)
 		return true
 	}
-	requestedAt := r.existing.Row.StartedAt + (report.WaitLimit - rollback.WaitTimeout).Milliseconds()
 	for i := range report.Members {
 		m := &report.Members[i]
-		switch other := r.otherRollbacks[m.OtherRolloutID].FindMember(m.Name); {
+		switch other := otherRollbacks[m.OtherRolloutID].FindMember(m.Name); {
 		case !m.IsUnresolved():
 		case other.IsRestored() && !other.NeedsOtherRollback:
 			m.State, m.ReasonCode, m.Reason = other.State, other.ReasonCode, other.Reason
 			m.NeedsOtherRollback, m.OtherRolloutID, hasChanged = false, "", true
-		case r.replacedBy(m.Name) != "":
-			m.EndWait(reasoncode.Superseded, r.replacedBy(m.Name)+" has replaced the change")
+		case r.later.ReplacedBy(m.Name) != nil:
+			m.EndWait(reasoncode.Superseded, describeReplacement(r.later.ReplacedBy(m.Name))+" has replaced the change")
 			m.IsObsolete, hasChanged = true, true
 		case m.IsWaiting && r.existing.Row.Age > report.WaitLimit:
 			m.EndWait(reasoncode.Timeout, fmt.Sprintf("%s; stopped waiting after %.0f hours",
 				cmp.Or(m.Reason, "the agent is not connected"), rollback.WaitTimeout.Hours()))
 			hasChanged = true
-		case m.IsWaiting && restoredAt > 0 && requestedAt <= restoredAt:
+		case m.IsWaiting && restoredAt > 0 && r.requestedAt().UnixMilli() <= restoredAt:
 			m.EndWait(reasoncode.DatabaseRestored,
 				"the database was restored, so the release may have been deployed again; stopped waiting")
 			hasChanged = true
-		case m.AwaitsRollout && !r.isOtherRunning && !r.isBusy[m.Name] && !slices.Contains(available, m.Name):
+		case m.AwaitsRollout && !r.later.IsBusy(m.Name) && !slices.Contains(available, m.Name):
 			m.AwaitsRollout, hasChanged = false, true
 			m.ReasonCode, m.Reason = reasoncode.Unreachable, "the newer rollout has ended; waiting for the cluster"
 		}
@@ -168,8 +178,15 @@ func (r *reviewer) revise(report *rollback.Report, available []string, restoredA
 	return hasChanged
 }
 
+func describeReplacement(s *history.Source) string {
+	if s.Group == "" {
+		return "a direct deploy (operation " + s.ID + ")"
+	}
+	return "the newer rollout " + s.ID
+}
+
 // findAvailableMembers returns the waiting members in which another attempt is due and can make progress.
-func (r *reviewer) findAvailableMembers(ctx context.Context) (names []string) {
+func (r *rollbackRun) findAvailableMembers(ctx context.Context) (names []string) {
 	member.ForEach(r.target.ChangedMembers(), func(i int, name string) {
 		m := r.report.Members[i]
 		if m.IsWaiting && r.existing.Row.HeartbeatAge >= m.ResumeDelay() && len(r.Pool.AgentProcessIDs(name)) > 0 &&
@@ -183,7 +200,7 @@ func (r *reviewer) findAvailableMembers(ctx context.Context) (names []string) {
 }
 
 // probe reports whether a member responds, and is not only waiting for a late change. It adds nothing to the history.
-func (r *reviewer) probe(ctx context.Context, m rollback.MemberResult) bool {
+func (r *rollbackRun) probe(ctx context.Context, m rollback.MemberResult) bool {
 	ctx, cancel := context.WithTimeout(ctx, member.ReadTimeout)
 	defer cancel()
 	changes, _, err := r.loadChanges(ctx, m.Name)

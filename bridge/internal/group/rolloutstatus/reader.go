@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -100,7 +101,7 @@ func (s *Reader) FindStageRollout(ctx context.Context, group, executionID, stage
 			}
 			header = record.Detail.Caller.Execution
 		}
-		if !strings.HasPrefix(header, prefix) || row.Verb == journal.CleanupVerb {
+		if !strings.HasPrefix(header, prefix) || history.ActionOf(row.Verb) == history.Cleanup {
 			continue
 		}
 		list, err := s.decodeStatuses(ctx, []store.Rollout{row})

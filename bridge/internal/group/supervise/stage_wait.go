@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -220,9 +221,12 @@ func (w *StageWait) describeFailure(code reasoncode.Code, event string, r health
 // stopAwaitedRollout stops a rollout that had succeeded. Run then starts its automatic rollback.
 func (s *Supervisor) stopAwaitedRollout(ctx context.Context, r *journal.Record, reason rollout.Problem) error {
 	// A sync must not spread the release. Leave the manifests that a later rollout has stored.
+	later, err := s.Journal.LoadLaterChanges(ctx, history.RollbackScope{Target: r.Event(nil)})
+	if err != nil {
+		return err
+	}
 	for key := range r.Detail.ClaimedObjects {
-		last, err := s.Journal.RolloutsOfObject(ctx, r.Row.Group, key, 1)
-		if len(last) > 0 && last[0].ID == r.Row.ID && r.Detail.ObjectsMarkedOutdated {
+		if r.Detail.ObjectsMarkedOutdated && !later.ReplacedManifests[key] {
 			err = s.DesiredState.MarkGroupObjectStale(ctx, r.Row.Group, key)
 		}
 		if err != nil {

@@ -2,12 +2,11 @@ package syncer
 
 import (
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -15,24 +14,24 @@ import (
 
 // findNewerChange returns why the object is or may be newer than the desired state, or "" if it is older.
 func (it *item) findNewerChange() (_ reasoncode.Code, reason string) {
-	slices.SortStableFunc(it.changes, func(a, b change) int { return b.startedAt.Compare(a.startedAt) })
-	// cutoff is when the desired manifest was stored, or when a sync last wrote it to the member.
+	// cutoff is when the desired manifest was stored, or when a sync or a patch last wrote it to the member.
 	cutoff, wasReceived := it.Object.DeployedAt, false
 	for _, c := range it.changes {
-		if c.isDesired && !journal.IsScaleVerb(c.verb) {
-			if wasReceived = true; c.verb == journal.SyncVerb {
-				cutoff = c.endedAt
+		if it.stored.IsDesired(c) && c.Action != history.Scale {
+			if wasReceived = true; c.Action != history.Deploy {
+				cutoff = c.EndedAt
 			}
 			break
 		}
-		if !c.isDesired && it.isExplainedBy(c) && c.startedAt.After(cutoff) {
-			return reasoncode.Superseded, "changed later by " + c.description
+		if !it.stored.IsDesired(c) && it.isExplainedBy(c) && c.StartedAt.After(cutoff) {
+			return reasoncode.Superseded, "changed later by " + c.Description
 		}
 	}
 	// If a deployed value is old, the member missed a deploy, which also explains the absent fields.
-	missedDeploy := !wasReceived && (it.releaseID != "" || slices.ContainsFunc(it.Writes, func(w diff.Write) bool {
-		return !w.IsEdit && !w.MayBeRemoval
-	}))
+	missedDeploy := !wasReceived && (it.stored.RolloutID != "" ||
+		slices.ContainsFunc(it.Writes, func(w diff.Write) bool {
+			return !w.IsEdit && !w.MayBeRemoval
+		}))
 	for _, w := range it.Writes {
 		isOlder := it.isBefore(w, cutoff)
 		switch {
@@ -47,14 +46,14 @@ func (it *item) findNewerChange() (_ reasoncode.Code, reason string) {
 }
 
 // findManualChange returns why an automatic sync must skip an object that is older than the desired state, or "". It
-// also keeps the edits that precede the missed deploy. findNewerChange must have sorted the changes.
+// also keeps the edits that precede the missed deploy.
 func (it *item) findManualChange(gap delivery.Gap) (_ reasoncode.Code, reason string) {
 	if it.Action == diff.Missing && gap.WasReceived {
 		return reasoncode.Missing, "deleted in the cluster"
 	}
 	// A manual "kubectl apply" has the field manager of a deploy, so only its time or the last rollout's result reveals
 	// it.
-	hasResult := len(it.changes) > 0 && it.changes[0].result != nil
+	hasResult := len(it.changes) > 0 && it.changes[0].FingerprintAfter != nil
 	for _, w := range it.Writes {
 		isComparable := hasResult && !w.IsMetadata &&
 			(it.LiveRef.IsController() || it.LiveRef.HasKind("configMap", "secret"))
@@ -67,28 +66,27 @@ func (it *item) findManualChange(gap delivery.Gap) (_ reasoncode.Code, reason st
 }
 
 // isExplainedBy reports whether a change can be the cause of the difference.
-func (it *item) isExplainedBy(c change) bool {
+func (it *item) isExplainedBy(c history.Change) bool {
 	switch {
 	case it.Action == diff.Missing:
-		return c.verb == "delete" && c == it.changes[0]
-	case journal.IsScaleVerb(c.verb):
+		return c.Action == history.Delete && c.Source == it.changes[0].Source
+	case c.Action == history.Scale:
 		return slices.ContainsFunc(it.Writes, func(w diff.Write) bool { return w.IsReplicas })
 	}
-	return !slices.ContainsFunc(strings.Fields(c.verb), func(word string) bool {
-		return word == "restart" || word == "pause" || word == "resume"
-	})
+	return c.Action != history.Restart && c.Action != history.PauseOrResume
 }
 
 // isRecorded reports whether a field is still as the last rollout left it, of the rollouts that are no newer than the
 // desired state. Unlike the time of the field's manager, this does not change if a later rollout is rolled back.
 func (it *item) isRecorded(w diff.Write) bool {
-	i := slices.IndexFunc(it.changes, func(c change) bool {
-		return !c.startedAt.After(it.Object.DeployedAt) || c.isDesired && (w.IsReplicas || c.verb == journal.SyncVerb)
+	i := slices.IndexFunc(it.changes, func(c history.Change) bool {
+		return !c.StartedAt.After(it.Object.DeployedAt) ||
+			it.stored.IsDesired(c) && (w.IsReplicas || c.Action != history.Scale)
 	})
-	if i < 0 || it.changes[i].result == nil {
+	if i < 0 || it.changes[i].FingerprintAfter == nil {
 		return false
 	}
-	switch result, live := it.changes[i].result, it.Fingerprint; {
+	switch result, live := it.changes[i].FingerprintAfter, it.Fingerprint; {
 	case w.IsReplicas:
 		return it.LiveRef.IsController() && result.Replicas == live.Replicas
 	case it.LiveRef.IsController() && !w.IsMetadata:
@@ -104,7 +102,8 @@ func (it *item) isBefore(w diff.Write, cutoff time.Time) bool {
 	if !w.Time.Equal(cutoff.Truncate(time.Second)) {
 		return !w.Time.IsZero() && w.Time.Before(cutoff)
 	}
-	return !w.IsEdit && (it.releaseID == "" || slices.ContainsFunc(it.changes, func(c change) bool {
-		return (c.isDesired || c.result == nil) && !c.startedAt.After(cutoff) && !c.endedAt.Before(w.Time)
+	return !w.IsEdit && (it.stored.RolloutID == "" || slices.ContainsFunc(it.changes, func(c history.Change) bool {
+		return (it.stored.IsDesired(c) || c.FingerprintAfter == nil) && !c.StartedAt.After(cutoff) &&
+			!c.EndedAt.Before(w.Time)
 	}))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
@@ -100,48 +101,31 @@ type item struct {
 	compare.Difference
 
 	account string
-	changes []change
-	// isRetryRolledBack is true if addRollout last saw a sync that was rolled back, with its earlier attempts.
-	isRetryRolledBack bool
-	// releaseID is the rollout that stored the desired manifest, or "" if the journal does not have it.
-	releaseID string
-	// hasUnknownJobs is true if that rollout had verification Jobs, but did not store them.
-	hasUnknownJobs bool
+	// changes has the recorded changes that are in effect, newest first. stored relates them to the desired state.
+	changes []history.Change
+	stored  *history.Release
 	// problem is why the object stays out of sync.
 	problem rollout.Problem
 }
 
 // findItems returns the items of each account, in the order in which they can be applied.
 func (p *planner) findItems(ctx context.Context, accounts []string) ([][]*item, error) {
-	items, byObject := make([][]*item, len(accounts)), map[string][]*item{}
+	items := make([][]*item, len(accounts))
 	err := p.Comparer.CheckEach(ctx, p.spec, accounts,
 		func(i int) []*compare.DeployedObject { return p.objectsOf(accounts[i]) },
 		func(i int, d compare.Difference) {
 			if d.Changes = nil; d.Action != diff.Unchanged || p.needsChecks(accounts[i], d.Object) {
-				items[i] = append(items[i], &item{Difference: d, account: accounts[i], problem: findObstacle(d)})
+				items[i] = append(items[i], &item{Difference: d, account: accounts[i], problem: findObstacle(d),
+					stored: &history.Release{}})
 			}
 		})
 	if err != nil {
 		return nil, err
 	}
-	for i := range accounts {
-		var unordered []*item
-		for _, it := range items[i] {
-			if it.problem.ReasonCode == "" && !p.overwrite {
-				unordered, byObject[it.Object.Key] = append(unordered, it), append(byObject[it.Object.Key], it)
-			}
-		}
-		if len(unordered) == 0 {
-			continue
-		}
-		if err := p.loadOperations(ctx, unordered); err != nil {
-			return nil, err
-		}
-	}
-	for _, unordered := range byObject {
-		if err := p.loadRollouts(ctx, unordered); err != nil {
-			return nil, err
-		}
+	if err := p.loadHistory(ctx, slices.DeleteFunc(slices.Concat(items...), func(it *item) bool {
+		return it.problem.ReasonCode != "" || p.overwrite
+	})); err != nil {
+		return nil, err
 	}
 	for i, account := range accounts {
 		for _, it := range items[i] {
@@ -227,7 +211,7 @@ func (p *planner) skipNewer(items []*item, gaps map[string]delivery.Gap) {
 
 // release identifies the objects that were deployed together. Without the journal, only their application is known.
 func (it *item) release() string {
-	return it.releaseID + "/" + it.Object.Application()
+	return it.stored.RolloutID + "/" + it.Object.Application()
 }
 
 // planMember returns the plan for the items of one member. A member that was not checked completely is not changed.

@@ -22,11 +22,10 @@ import (
 
 // Syncer rolls out the desired state of a group to the members that lack it.
 type Syncer struct {
-	Directory  *registry.Directory
-	Comparer   *compare.Comparer
-	Journal    *journal.Journal
-	Operations OperationStore
-	Deployer   *deploy.Deployer
+	Directory *registry.Directory
+	Comparer  *compare.Comparer
+	Journal   *journal.Journal
+	Deployer  *deploy.Deployer
 	// Jobs runs the syncs of Start. If the bridge shuts down, their rollouts stop, like that of a canceled command.
 	Jobs *job.Runner
 	Log  *slog.Logger

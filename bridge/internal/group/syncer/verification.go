@@ -36,7 +36,7 @@ func (p *planner) findUnknownJobs(it *item) rollout.Problem {
 	switch hold := p.gaps[it.account][it.Object.Key].Hold; {
 	case lacksFailedJobs(it.Object, hold):
 		return rollout.Problemf(hold.Code, "its verification failed, and "+reason)
-	case it.hasUnknownJobs && p.claim != nil:
+	case it.stored.HadJobs && it.Object.RolloutID() == "" && p.claim != nil:
 		return rollout.Problemf(reasoncode.NotVerified, reason)
 	}
 	return rollout.Problem{}

@@ -1,0 +1,85 @@
+package group
+
+import (
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file tests the changes that reach a member through its own account.
+
+// runDirectly runs a command through a member's account, and records it as the router does.
+func (w *fixture) runDirectly(t *testing.T, member string, c command) {
+	t.Helper()
+	time.Sleep(time.Second)
+	w.edit(member, func(cluster *fakeCluster) {
+		op := c.op()
+		p, err := plan.New([]*linkv1.Operation{op}, "", nil)
+		must.NoError(t, err)
+		var outcome *linkv1.Outcome
+		for _, step := range p.Steps { // The fake cluster applies one manifest at a time.
+			if outcome, _ = cluster.run(step.Op); len(outcome.GetFailures()) > 0 {
+				t.Fatalf("%s: %v", c.args, outcome)
+			}
+		}
+		_, verb, target := operations.VerbAndTarget(t.Context(), op)
+		w.operations = append(w.operations, store.Operation{ID: "direct", Account: member, Verb: verb, Target: target,
+			ObjectKeys: operations.ObjectKeys(op, outcome), Outcome: "succeeded", Started: time.Now().UnixMilli()})
+	})
+}
+
+func customResource(group, value string) string {
+	return `{"apiVersion":"` + group + `/v1","kind":"Gadget","metadata":{"name":"a","namespace":"n"},` +
+		`"data":{"a":"` + value + `"}}`
+}
+
+func TestWaitingRollback_KeepsLaterDirectDeploy(t *testing.T) {
+	config := func(value string) []command { return []command{applyCommand(configMap("a", value))} }
+	gadget := func(value string) []command { return []command{applyCommand(customResource("example.com", value))} }
+	const configKey, gadgetKey = "configmap/n/a", "gadget.example.com/n/a"
+	const namespace = `{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"n"}}`
+	for name, c := range map[string]struct {
+		release           func(value string) []command
+		direct, key, want string
+	}{
+		"one manifest":      {config, configMap("a", "2"), configKey, "2 1 1"},
+		"second manifest":   {config, configMap("other", "1") + configMap("a", "2"), configKey, "2 1 1"},
+		"custom resource":   {gadget, customResource("example.com", "2"), gadgetKey, "2 1 1"},
+		"another API group": {gadget, customResource("example.org", "2"), gadgetKey, "1 1 1"},
+		"part of the release": {func(v string) []command { return append(config(v), applyWeb(v)) },
+			configMap("a", "2"), configKey, "2 1 1"},
+		"shared namespace": {func(v string) []command { return append(config(v), applyCommand(namespace)) },
+			namespace + configMap("other", "1"), configKey, "1 1 1"},
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deployStage(c.release("1")...))
+			w.mustRollOut(t, deployStage(c.release("2")...))
+			w.setOutage("shop-00", accountFrozen)
+			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "1 waiting")
+			w.setOutage("shop-00", noOutage)
+			w.runDirectly(t, "shop-00", applyCommand(c.direct))
+			w.runRollbacks(t, time.Minute)
+			w.expect(t, c.key, c.want, dataField)
+		})
+	}
+}
+
+func TestSync_KeepsDirectChangeWhateverItsTargetSays(t *testing.T) {
+	for name, c := range map[string]command{
+		"second manifest": applyCommand(configMap("other", "1") + workload("Deployment", "web", "hotfix")),
+		"delete":          inNamespace("delete deploy/web"),
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deployStage(applyWeb("1")))
+			w.runDirectly(t, "shop-01", c)
+			w.operations[0].Target = "reworded"
+			w.expectSync(t, "- Superseded -", "through the account")
+		})
+	}
+}

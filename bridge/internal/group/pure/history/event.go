@@ -1,0 +1,177 @@
+// Package history answers questions about the past for rollbacks, syncs, retries, undos and soaks.
+//
+// An Event is a rollout with its rollback, or an operation through a member's own account. Event.Change is the only
+// definition of what an event did to one object in one member, and every question is built on it. Decisions use
+// actions and object keys, never display text. All times come from the database's clock.
+package history
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+)
+
+// Interrupted is the outcome of a rollout whose owner has stopped writing heartbeats. It can still be resumed.
+const Interrupted rollout.Outcome = "interrupted"
+
+// Source is what is known about an event without its members.
+type Source struct {
+	// Group is empty for an operation through a member's own account.
+	ID, Group, Pipeline string
+	// Description names the event in a message.
+	Description        string
+	Action             Action
+	Outcome            rollout.Outcome
+	StartedAt, EndedAt time.Time
+	Age                time.Duration
+	// HasStarted is true once the first wave has started.
+	HasStarted bool
+	// MayContinue is true if the event can change further members without another check for conflicts.
+	MayContinue bool
+	// IsInterruptedSync is true for a sync that has not succeeded only because something interrupted it.
+	IsInterruptedSync bool
+	// Rollback is nil if there is none.
+	Rollback *rollback.Report
+}
+
+// IsUnfinished reports whether the event is running or can be resumed.
+func (s *Source) IsUnfinished() bool { return s.Outcome == rollout.Running || s.Outcome == Interrupted }
+
+// Event is a source with its members and objects. It is not safe for concurrent use.
+type Event struct {
+	*Source
+	State rollout.State
+	// Claims is the union of all members' plan.Plan.ClaimedObjects, with their resolved keys.
+	Claims map[string]string
+	// Details is nil if the event has no fingerprints: it is an operation or a rollout of release 0.2.0, or its
+	// encryption key was retired. Its claims can then be incomplete.
+	Details map[string]*MemberDetail
+	// IsLegacy is true for a rollout of release 0.2.0.
+	IsLegacy bool
+	// IsPartialUndo is true for an undo of only the members that an incomplete rollout changed.
+	IsPartialUndo bool
+	// ChangesManifests is true if the event has marked its objects as outdated in the desired state.
+	ChangesManifests bool
+	// ChangedAnything is false for a repeated deploy.
+	ChangedAnything bool
+	// IsRollbackDue is true if an automatic rollback has yet to start.
+	IsRollbackDue bool
+
+	// planKeys has the claims by object name, without the keys that only resolve a default namespace.
+	planKeys  map[string][]string
+	members   map[string]rollout.Member
+	rollbacks map[string]rollback.MemberResult
+}
+
+// Change is the part of an event that concerns one object in one member. The event may not have reached that member.
+type Change struct {
+	*Source
+	TrackedObject
+	Member rollout.Member
+	// Key is the object's key in the event's plan, and Digest is the value of its claim.
+	Key, Digest string
+	// IsWritten is true if the event, or an earlier attempt that it continues, may have written the object.
+	IsWritten bool
+	// IsRestored is true if the object has its previous state again. IsReverted is true if that took a write.
+	IsRestored, IsReverted bool
+	// IsAmbiguous is true if the event may concern another object instead.
+	IsAmbiguous bool
+}
+
+// IsInEffect reports whether the object may have been written, and was not rolled back.
+func (c Change) IsInEffect() bool { return c.IsWritten && !c.IsRestored }
+
+// HasSucceeded reports whether the change is certainly in effect, and has passed its checks.
+func (c Change) HasSucceeded() bool {
+	return c.IsInEffect() && !c.IsAmbiguous && c.Outcome.Succeeded() && c.Member.Phase != rollout.Failed
+}
+
+func (e *Event) buildIndex() {
+	if e.members != nil {
+		return
+	}
+	e.planKeys, e.members, e.rollbacks = map[string][]string{}, map[string]rollout.Member{},
+		map[string]rollback.MemberResult{}
+	for _, m := range cmp.Or(e.Rollback, &rollback.Report{}).Members {
+		e.rollbacks[m.Name] = m
+	}
+	isResolved, isPlanned := map[string]bool{}, map[string]bool{}
+	for _, m := range e.State.Members {
+		e.members[m.Name] = m
+		for key, t := range e.detail(m.Name).Objects {
+			if isPlanned[key] = true; parseKey(key).Namespace != t.Ref.Namespace {
+				isResolved[t.Ref.Key()] = true
+			}
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(e.Claims)) {
+		if name := parseKey(key).Name; isPlanned[key] || !isResolved[key] {
+			e.planKeys[name] = append(e.planKeys[name], key)
+		}
+	}
+}
+
+func (e *Event) detail(member string) *MemberDetail {
+	return cmp.Or(e.Details[member], &MemberDetail{})
+}
+
+// objectOf returns the object that a key of the event's plan names in a member.
+func (e *Event) objectOf(member, key string) Object {
+	return Object{Ref: parseKey(key), LiveNamespace: e.detail(member).Objects[key].Ref.Namespace}
+}
+
+// Change returns the event's change of an object in a member. It reports false unless the event includes both.
+func (e *Event) Change(member string, o Object) (Change, bool) {
+	e.buildIndex()
+	m, isMember := e.members[member]
+	keys := slices.Concat(e.planKeys[o.Name], e.planKeys[""])
+	i := slices.IndexFunc(keys, func(key string) bool { return e.objectOf(member, key).isSame(o) })
+	isAmbiguous := i < 0 && e.Details == nil
+	if isAmbiguous {
+		i = slices.IndexFunc(keys, func(key string) bool { return e.objectOf(member, key).mayBe(o) })
+	}
+	if !isMember || i < 0 {
+		return Change{}, false
+	}
+	detail, own := e.detail(member), e.objectOf(member, keys[i])
+	t, isTracked := detail.Objects[keys[i]]
+	c := Change{Source: e.Source, TrackedObject: t, Member: m, Key: keys[i], Digest: e.Claims[keys[i]],
+		IsAmbiguous: isAmbiguous}
+	// The claims of a sync do not show what it wrote, because each member has its own plan.
+	c.IsWritten = (m.Changed || e.HasStarted && detail.AppliedByEarlierAttempt) && (isTracked || e.Action != Sync)
+	c.IsReverted = slices.ContainsFunc(e.rollbacks[member].Objects, func(r rollback.ObjectResult) bool {
+		return (r.State == rollback.Restored || r.State == rollback.Removed) && own.isSame(Object{Ref: r.Ref})
+	})
+	c.IsRestored = c.IsReverted || e.rollbacks[member].IsRestored()
+	return c, true
+}
+
+// Changes returns the event's change of an object in each member.
+func (e *Event) Changes(o Object) (changes []Change) {
+	if e.buildIndex(); len(e.planKeys[o.Name]) == 0 {
+		return nil
+	}
+	for _, m := range e.State.Members {
+		if c, found := e.Change(m.Name, o); found {
+			changes = append(changes, c)
+		}
+	}
+	return changes
+}
+
+// ChangesIn returns the event's change of each object in a member.
+func (e *Event) ChangesIn(member string) (changes []Change) {
+	e.buildIndex()
+	for _, name := range slices.Sorted(maps.Keys(e.planKeys)) {
+		for _, key := range e.planKeys[name] {
+			if c, found := e.Change(member, e.objectOf(member, key)); found {
+				changes = append(changes, c)
+			}
+		}
+	}
+	return changes
+}

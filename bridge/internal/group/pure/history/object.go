@@ -1,0 +1,73 @@
+package history
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/proto/cats"
+)
+
+// This file decides whether two references name the same object. A manifest without a namespace goes to the default
+// namespace of each account. Unless a cluster has reported that namespace, it is assumed to be "default".
+
+// Object identifies an object in one member.
+type Object struct {
+	// Ref is the reference in the manifest or the command.
+	plan.Ref
+	// LiveNamespace is the namespace that the cluster assigned, or "" if that is unknown.
+	LiveNamespace string
+}
+
+func (o Object) namespace() string { return cmp.Or(o.Namespace, o.LiveNamespace, "default") }
+
+func (o Object) isSame(other Object) bool {
+	return o.Name == other.Name && isSameKind(o.Kind, other.Kind) &&
+		(o.Namespace == other.Namespace || o.namespace() == other.namespace())
+}
+
+// mayBe reports whether an object that was recorded incompletely can be the other object.
+func (o Object) mayBe(other Object) bool {
+	return (o.Name == "" || o.Name == other.Name) && (o.Kind == "" || isSameKind(o.Kind, other.Kind)) &&
+		(o.Namespace == "" || other.Namespace+other.LiveNamespace == "" || o.Namespace == other.namespace())
+}
+
+// isSameKind also accepts the plural of a custom kind, and its name without the API group.
+func isSameKind(a, b string) bool {
+	if a == b {
+		return true
+	}
+	a, b = plan.NormalizeKind(a), plan.NormalizeKind(b)
+	return strings.EqualFold(a, b) || !cats.Type(a).Native() && !cats.Type(b).Native() &&
+		(plan.ParseKindName(a).Is(b) || plan.ParseKindName(b).Is(a))
+}
+
+// LookupKeys returns the keys under which a rollout may have claimed the object.
+func (o Object) LookupKeys() []string {
+	return []string{plan.Ref{Kind: o.Kind, Name: o.Name}.Key(),
+		plan.Ref{Kind: o.Kind, Namespace: o.namespace(), Name: o.Name}.Key()}
+}
+
+// parseKey is the inverse of plan.Ref.Key.
+func parseKey(key string) (ref plan.Ref) {
+	ref.Kind, key, _ = strings.Cut(key, "/")
+	ref.Namespace, ref.Name, _ = strings.Cut(key, "/")
+	return ref
+}
+
+var versionSuffixPattern = regexp.MustCompile(`-v\d{3,}$`)
+
+// WithoutVersion returns a key without the version that Clouddriver appends to a name.
+func WithoutVersion(key string) string { return versionSuffixPattern.ReplaceAllString(key, "") }
+
+// ManifestKeys returns the keys under which the desired state may have the claimed objects. A stored manifest may not
+// have specified a namespace.
+func ManifestKeys(claims map[string]string) map[string]bool {
+	keys := map[string]bool{}
+	for key := range claims {
+		ref := parseKey(key)
+		keys[key], keys[ref.Kind+"//"+ref.Name] = true, true
+	}
+	return keys
+}
