@@ -4,7 +4,7 @@ package reasoncode
 const (
 	// Progressing means that the rollout is running.
 	Progressing Code = "Progressing"
-	// WaitingForRollout means that an older rollout of the same resources has to stop first.
+	// WaitingForRollout means that an older rollout of the same resources has to end first.
 	WaitingForRollout Code = "WaitingForRollout"
 	// StageWaiting means that the waves have ended, and Orca is waiting for a resource to be healthy.
 	StageWaiting Code = "StageWaiting"

@@ -10,7 +10,7 @@
 //     follows.
 //   - A rollout changes no member and stops no other rollout until it has passed the checks of admission.go and the
 //     dry run.
-//   - Of two rollouts that change the same object in the same member, the older one stops before the newer one starts.
+//   - Of two rollouts that change the same object in the same member, the older one ends before the newer one starts.
 //   - Each step changes a member at most once. The ID of a step follows from the rollout and the member, so the agent's
 //     ledger has the result of a step that is sent again. If it does not, the step is repeated only if it is idempotent
 //     or the live object shows that it did not happen. Otherwise the member fails with an unknown result.

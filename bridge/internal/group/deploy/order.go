@@ -3,6 +3,7 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,6 +23,9 @@ import (
 // commits its claims (the objects that it changes) and then reads the claims of other rollouts, so at least one of two
 // conflicting rollouts detects the conflict. If the newer rollout detects it, the newer rollout requests a stop of the
 // older rollout and waits. If the older rollout detects it, the older rollout stops before it changes anything.
+//
+// A scale or a restart does not stop an older rollout, which autoRollback would revert. It cannot run next to that
+// rollout either, whose later waves would replace the replicas. It therefore waits until that rollout has ended.
 
 // sequencer orders a rollout relative to other rollouts and rollbacks.
 type sequencer struct {
@@ -50,18 +54,39 @@ func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.St
 		changed, conflicts := s.findConflict(ctx, row, members, claims)
 		s.tracker.recordConflictingMembers(changed)
 		newer := cmp.Or(cmp.Compare(row.StartedAt, rows[ownIndex].StartedAt), cmp.Compare(row.ID, s.id)) > 0
-		switch {
+		switch action := history.ActionOf(row.Verb); {
 		case !conflicts:
 		case s.isSync && blocksSync(row):
 			return syncConflictProblem(row), "", nil
-		case newer && row.Verb != history.SyncVerb &&
-			row.Verb != store.RollbackVerb: // These two never supersede a rollout.
+		case !newer && s.waitsFor(row):
+			blockedBy = row.ID
+		case newer && action.WaitsFor(s.action()):
+			if state.StartedWaveCount == 0 && hasOvertaken(row) {
+				blockedBy = row.ID
+			}
+		case newer && action != history.Sync && action != history.Rollback: // These two never supersede a rollout.
 			return rollout.Problemf(reasoncode.Superseded, "%s", supersededReason(row)), "", nil
 		case mayChangeMembers(row):
 			older, blockedBy = append(older, row), row.ID
 		}
 	}
 	return stop, blockedBy, s.requestStops(ctx, older)
+}
+
+// waitsFor reports whether this rollout lets an older one finish. A scale to zero takes a workload out of service, so
+// the older rollout must not spread it further.
+func (s sequencer) waitsFor(older store.Rollout) bool {
+	return older.State == string(rollout.Running) && older.StopReason == "" &&
+		s.action().WaitsFor(history.ActionOf(older.Verb)) && !s.HasStep(func(_ string, step plan.Step) bool {
+		return step.Op.GetScale() != nil && step.Op.GetScale().GetReplicas() == 0
+	})
+}
+
+// hasOvertaken reports whether a newer rollout is running without waiting, because it has committed its claims first.
+func hasOvertaken(newer store.Rollout) bool {
+	var summary journal.Summary
+	return (&journal.Record{Row: newer}).IsRunning() && json.Unmarshal([]byte(newer.Plan), &summary) == nil &&
+		summary.OutcomeCode != reasoncode.WaitingForRollout
 }
 
 // blocksSync reports whether a sync must yield to a conflicting row. A rollback that resumed by itself yields instead.
@@ -148,7 +173,8 @@ func (s sequencer) findHistoryWriters(ctx context.Context) ([]store.Rollout, err
 	if !found {
 		return nil, nil
 	}
-	return s.findOlderRollouts(ctx, s.Members, map[string]string{step.Ref.Key(): ""})
+	older, err := s.findOlderRollouts(ctx, s.Members, map[string]string{step.Ref.Key(): ""})
+	return slices.DeleteFunc(older, s.waitsFor), err
 }
 
 // stopHistoryWriters stops the rollouts of findHistoryWriters, and waits until they can no longer change members.

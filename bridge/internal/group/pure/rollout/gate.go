@@ -109,7 +109,7 @@ func (m *Machine) updateWaitReason(now time.Time) {
 	case m.journal.lastError != "":
 		reason = Problemf(reasoncode.DatabaseUnavailable, "waiting for the database")
 	case m.journal.signals.BlockingRolloutID != "":
-		reason = Problemf(reasoncode.WaitingForRollout, "waiting for the older rollout %s to stop",
+		reason = Problemf(reasoncode.WaitingForRollout, "waiting for the older rollout %s to end",
 			m.journal.signals.BlockingRolloutID)
 		m.gate.hasStalePlans = true
 	case m.journal.signals.PipelineIsPaused:
