@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // startSoakingDeploy deploys version 2 with autoRollback, and returns while its canary soaks.
@@ -29,7 +30,8 @@ func TestRoutineChange_WaitsForRunningDeploy(t *testing.T) {
 	} {
 		for _, isPlannedPerMember := range []bool{false, true} {
 			runWithAutoRollback(t, fmt.Sprint(operation, "/", isPlannedPerMember), func(t *testing.T, w *fixture) {
-				deployed, routine := w.startSoakingDeploy(t, isPlannedPerMember), newStage(operation, inNamespace(args))
+				deployed := w.startSoakingDeploy(t, isPlannedPerMember)
+				routine := newStage(operation, inNamespace(args))
 				w.mustRollOut(t, routine)
 				if problem := <-deployed; problem != "" {
 					t.Errorf("the deploy failed: %s", problem)
@@ -70,5 +72,33 @@ func TestScale_ToZeroStopsRunningDeploy(t *testing.T) {
 		w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=0")))
 		expectText(t, <-deployed, "superseded")
 		w.expect(t, webKey, "0 0 0", replicasField)
+	})
+}
+
+func TestScale_IsNotReplacedByDeployInPreflight(t *testing.T) {
+	runWithAutoRollback(t, "slow dry run", func(t *testing.T, w *fixture) {
+		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetRehearsal().GetOperation().GetApply() != nil {
+				time.Sleep(20 * time.Second)
+			}
+			return nil, "", nil
+		}
+		deployed := w.start(t, deployStage(applyWeb("2")))
+		time.Sleep(time.Second)
+		w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=0")))
+		expectText(t, <-deployed, "superseded", "nothing was changed")
+		w.expect(t, webKey, "0 0 0", replicasField)
+	})
+}
+
+func TestSync_KeepsScaleOfOtherGroupThatWaited(t *testing.T) {
+	runWithAutoRollback(t, "soak", func(t *testing.T, w *fixture) {
+		w.specs = append(w.specs, groupspec.Spec{Name: "other", Accounts: []string{"shop-01"}})
+		deployed := w.startSoakingDeploy(t, false)
+		scale := newStage("Scale", inNamespace("scale deploy/web --replicas=7"))
+		scale.group = "other"
+		w.mustRollOut(t, scale)
+		<-deployed
+		w.expectSync(t, "- Superseded -", "of group other")
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
@@ -221,4 +222,9 @@ func supersedes(success, halted store.RolloutSummary) bool {
 	return success.Verb == halted.Verb || !action.IsRoutine() && action != history.PauseOrResume
 }
 
-func targetKey(r store.RolloutSummary) string { return journal.KeysOf(r.TargetKey, r.Target) }
+// targetKey returns the key of a rollout's main object without the API group, which older bridges did not store.
+func targetKey(r store.RolloutSummary) string {
+	kind, name, _ := strings.Cut(journal.KeysOf(r.TargetKey, r.Target), "/")
+	kind, _, _ = strings.Cut(kind, ".")
+	return kind + "/" + name
+}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
@@ -60,7 +62,9 @@ func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.St
 			return syncConflictProblem(row), "", nil
 		case !newer && s.waitsFor(row):
 			blockedBy = row.ID
-		case newer && action.WaitsFor(s.action()):
+		// A scale that ran during the preflight supersedes this rollout instead, which would replace its replicas.
+		case newer && action.WaitsFor(s.action()) &&
+			(action != history.Scale || row.StartedWaveCount == 0 || state.StartedWaveCount > 0):
 			if state.StartedWaveCount == 0 && hasOvertaken(row) {
 				blockedBy = row.ID
 			}
@@ -107,15 +111,16 @@ func (s sequencer) findConflict(ctx context.Context, row store.Rollout, members 
 	if row.Verb == store.RollbackVerb && s.action().IsRoutine() { // They write different fields.
 		return nil, false
 	}
-	other, err := s.journal.DecodeRecord(ctx, row)
+	other, err := s.journal.DecodeSharedRecord(ctx, row)
 	if err != nil {
 		return members, true
 	}
 	if !plan.ClaimsConflict(claims, other.Detail.ClaimedObjects) {
 		return nil, false
 	}
+	own := sets.New(members...)
 	for _, m := range other.State.Members {
-		if m.IsParticipant() && slices.Contains(members, m.Name) {
+		if m.IsParticipant() && own.Has(m.Name) {
 			if conflicts = true; m.Changed {
 				changed = append(changed, m.Name)
 			}

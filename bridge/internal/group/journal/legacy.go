@@ -59,14 +59,20 @@ const maxLegacyRollouts = 1000
 // ran one command.
 func (j *Journal) visitLegacyRollouts(ctx context.Context, objects []history.Object,
 	visit func(*history.Event) bool) error {
-	names := sets.New[string]()
+	names, keys := sets.New[string](), sets.New[string]()
 	for _, o := range objects {
 		names.Insert(o.Name)
+		keys.Insert(o.LookupKeys()...)
 	}
 	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()
 	rows, err := j.LegacyRollouts(ctx, sets.List(names), maxLegacyRollouts)
+	counts := map[string]int{}
 	for _, row := range rows {
+		key := KeysOf("", row.Target)
+		if counts[key]++; counts[key] > maxHistoryRollouts || !keys.Has(key) {
+			continue
+		}
 		if r, err := j.DecodeRecord(ctx, row); err != nil || !visit(r.Event(nil)) {
 			return err
 		}

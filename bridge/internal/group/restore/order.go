@@ -134,7 +134,7 @@ func (r *rollbackRun) mayStopServing(c rollback.Change) bool {
 // reportOtherRollouts reports the members that lack their previous state because of an earlier failed rollout, or
 // because of a later sync. r.later must have been loaded after the last write.
 func (r *rollbackRun) reportOtherRollouts(ctx context.Context) error {
-	group, failures := r.target.Row.Group, history.NewEarlierFailures(r.later.Target)
+	group, failures := r.target.Row.Group, &history.EarlierFailures{Target: r.later.Target}
 	sources, err := r.Journal.ListSources(ctx, group, "")
 	if err == nil {
 		err = r.Journal.VisitSources(ctx, failures.Select(sources), failures.Add)

@@ -34,7 +34,10 @@ func (p *planner) loadHistory(ctx context.Context, items []*item) error {
 		for _, m := range e.State.Members {
 			for _, it := range byMember[m.Name] {
 				if c, _ := e.Change(m.Name, it.object()); c.IsWritten {
-					it.changes = append(it.changes, c)
+					// Keep only the last repetition of an operation, such as a scheduled scale.
+					it.changes = append(slices.DeleteFunc(it.changes, func(older history.Change) bool {
+						return c.Group == "" && older.Action == c.Action && older.Key == c.Key
+					}), c)
 				}
 			}
 		}

@@ -23,7 +23,7 @@ func (it *item) findNewerChange() (_ reasoncode.Code, reason string) {
 			}
 			break
 		}
-		if !it.stored.IsDesired(c) && it.isExplainedBy(c) && c.StartedAt.After(cutoff) {
+		if !it.stored.IsDesired(c) && it.isExplainedBy(c) && c.IsAfter(cutoff) {
 			return reasoncode.Superseded, "changed later by " + c.Description
 		}
 	}
@@ -70,6 +70,8 @@ func (it *item) isExplainedBy(c history.Change) bool {
 	switch {
 	case it.Action == diff.Missing:
 		return c.Action == history.Delete && c.Source == it.changes[0].Source
+	case c.Action == history.Delete && c.IsAmbiguous: // The object exists, so the delete had other objects.
+		return false
 	case c.Action == history.Scale:
 		return slices.ContainsFunc(it.Writes, func(w diff.Write) bool { return w.IsReplicas })
 	}
@@ -80,7 +82,7 @@ func (it *item) isExplainedBy(c history.Change) bool {
 // desired state. Unlike the time of the field's manager, this does not change if a later rollout is rolled back.
 func (it *item) isRecorded(w diff.Write) bool {
 	i := slices.IndexFunc(it.changes, func(c history.Change) bool {
-		return !c.StartedAt.After(it.Object.DeployedAt) ||
+		return !c.IsAfter(it.Object.DeployedAt) ||
 			it.stored.IsDesired(c) && (w.IsReplicas || c.Action != history.Scale)
 	})
 	if i < 0 || it.changes[i].FingerprintAfter == nil {

@@ -41,6 +41,12 @@ type Source struct {
 // IsUnfinished reports whether the event is running or can be resumed.
 func (s *Source) IsUnfinished() bool { return s.Outcome == rollout.Running || s.Outcome == Interrupted }
 
+// IsAfter reports whether the event took effect after a rollout that ended at the given time. A routine event can start
+// earlier, and wait for that rollout.
+func (s *Source) IsAfter(t time.Time) bool {
+	return s.StartedAt.After(t) || s.Action.IsRoutine() && s.EndedAt.After(t)
+}
+
 // Event is a source with its members and objects. It is not safe for concurrent use.
 type Event struct {
 	*Source
@@ -65,6 +71,8 @@ type Event struct {
 	planKeys  map[string][]string
 	members   map[string]rollout.Member
 	rollbacks map[string]rollback.MemberResult
+	// reverted has the objects that the rollback has restored or removed, by member and name.
+	reverted map[[2]string][]Object
 }
 
 // Change is the part of an event that concerns one object in one member. The event may not have reached that member.
@@ -94,10 +102,15 @@ func (e *Event) buildIndex() {
 	if e.members != nil {
 		return
 	}
-	e.planKeys, e.members, e.rollbacks = map[string][]string{}, map[string]rollout.Member{},
-		map[string]rollback.MemberResult{}
+	e.planKeys, e.members = map[string][]string{}, map[string]rollout.Member{}
+	e.rollbacks, e.reverted = map[string]rollback.MemberResult{}, map[[2]string][]Object{}
 	for _, m := range cmp.Or(e.Rollback, &rollback.Report{}).Members {
 		e.rollbacks[m.Name] = m
+		for _, o := range m.Objects {
+			if id := [2]string{m.Name, o.Ref.Name}; o.State == rollback.Restored || o.State == rollback.Removed {
+				e.reverted[id] = append(e.reverted[id], Object{Ref: o.Ref})
+			}
+		}
 	}
 	isResolved, isPlanned := map[string]bool{}, map[string]bool{}
 	for _, m := range e.State.Members {
@@ -121,7 +134,9 @@ func (e *Event) detail(member string) *MemberDetail {
 
 // objectOf returns the object that a key of the event's plan names in a member.
 func (e *Event) objectOf(member, key string) Object {
-	return Object{Ref: parseKey(key), LiveNamespace: e.detail(member).Objects[key].Ref.Namespace}
+	ref, live := parseKey(key), e.detail(member).Objects[key].Ref
+	return Object{Ref: ref, LiveNamespace: live.Namespace,
+		isClusterScoped: ref.Namespace != "" && live.Name != "" && live.Namespace == ""}
 }
 
 // Change returns the event's change of an object in a member. It reports false unless the event includes both.
@@ -143,9 +158,7 @@ func (e *Event) Change(member string, o Object) (Change, bool) {
 		IsAmbiguous: isAmbiguous}
 	// The claims of a sync do not show what it wrote, because each member has its own plan.
 	c.IsWritten = (m.Changed || e.HasStarted && detail.AppliedByEarlierAttempt) && (isTracked || e.Action != Sync)
-	c.IsReverted = slices.ContainsFunc(e.rollbacks[member].Objects, func(r rollback.ObjectResult) bool {
-		return (r.State == rollback.Restored || r.State == rollback.Removed) && own.isSame(Object{Ref: r.Ref})
-	})
+	c.IsReverted = slices.ContainsFunc(e.reverted[[2]string{member, own.Name}], own.isSame)
 	c.IsRestored = c.IsReverted || e.rollbacks[member].IsRestored()
 	return c, true
 }

@@ -1,7 +1,9 @@
 package history
 
 import (
+	"maps"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
@@ -82,5 +84,26 @@ func TestActionOf_KnowsClouddriverOperations(t *testing.T) {
 		if got := ActionOf(VerbOf("Kubernetes" + class + "Operation")); got != want {
 			t.Errorf("%s: got action %d, want %d", class, got, want)
 		}
+	}
+}
+
+func TestChange_IgnoresNamespaceOfClusterScopedObject(t *testing.T) {
+	e := newEvent("clusterrole/shop/a", "clusterrole//a")
+	e.Details = map[string]*MemberDetail{
+		"a": {Objects: map[string]TrackedObject{"clusterrole/shop/a": {Ref: parseKey("clusterrole//a")}}},
+	}
+	if c, _ := e.Change("a", Object{Ref: parseKey("clusterrole/team/a")}); !c.HasSucceeded() {
+		t.Errorf("got %+v, want a successful change", c)
+	}
+}
+
+func TestLaterChanges_CountsOlderRolloutOnlyForSameManifest(t *testing.T) {
+	older, target := newEvent(), newEvent()
+	older.Claims = map[string]string{"namespace//n": "same", "deployment/n/web": "1"}
+	target.Claims = map[string]string{"namespace//n": "same", "deployment/n/web": "2"}
+	older.HasStarted, target.StartedAt = true, time.Unix(1, 0)
+	later := NewLaterChanges(RollbackScope{Target: target})
+	if later.Add(older); !maps.Equal(later.ReplacedManifests, map[string]bool{"namespace//n": true}) {
+		t.Errorf("got replaced manifests %v, want only the Namespace", later.ReplacedManifests)
 	}
 }

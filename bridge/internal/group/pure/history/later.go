@@ -94,9 +94,14 @@ func (l *LaterChanges) Add(e *Event) {
 
 func (l *LaterChanges) addManifests(e *Event) {
 	switch succeeded := e.Outcome.Succeeded(); {
-	case e.Group != l.Target.Group, e.Action == Sync, e.Action == Restart, !e.HasStarted, e.Rollback.HasUndoneRollout(),
-		// An older rollout can store the same manifest after the target. A routine target has waited for it instead.
-		!e.StartedAt.After(l.Target.StartedAt) && (!succeeded || l.Target.Action.IsRoutine()):
+	case e.Group != l.Target.Group, e.Action == Sync, e.Action == Restart, !e.HasStarted, e.Rollback.HasUndoneRollout():
+	case !e.StartedAt.After(l.Target.StartedAt):
+		// An older rollout can end after the target only if both have the same manifest.
+		same := maps.Clone(e.Claims)
+		maps.DeleteFunc(same, func(key, digest string) bool {
+			return !succeeded || digest == "" || digest != l.Target.Claims[key]
+		})
+		maps.Copy(l.ReplacedManifests, ManifestKeys(same))
 	case e.Action.Replaces(l.Target.Action):
 		maps.Copy(l.ReplacedManifests, ManifestKeys(e.Claims))
 	case succeeded || e.IsUnfinished():
@@ -158,17 +163,16 @@ func (l *LaterChanges) ReplacedBy(member string) (later *Source) {
 // Copies returns the syncs that have copied a reverted object to a member that the target did not change. The target
 // has no previous state for such a member.
 func (l *LaterChanges) Copies() map[MemberObject]*Source {
-	copies, isReverted := map[MemberObject]*Source{}, map[string]bool{}
+	copies, isReverted := maps.Clone(l.lastWrites), map[string]bool{}
+	if maps.DeleteFunc(copies, func(_ MemberObject, s *Source) bool { return !l.copiesTarget(s) }); len(copies) == 0 {
+		return nil
+	}
 	for name := range l.Target.rollbacks {
 		for _, c := range l.Target.ChangesIn(name) {
 			isReverted[c.Key] = isReverted[c.Key] || c.IsReverted
 		}
 	}
-	for id, last := range l.lastWrites {
-		if isReverted[id.Key] && l.copiesTarget(last) {
-			copies[id] = last
-		}
-	}
+	maps.DeleteFunc(copies, func(id MemberObject, _ *Source) bool { return !isReverted[id.Key] })
 	return copies
 }
 

@@ -18,13 +18,16 @@ type Object struct {
 	plan.Ref
 	// LiveNamespace is the namespace that the cluster assigned, or "" if that is unknown.
 	LiveNamespace string
+	// isClusterScoped is true if the cluster has ignored the namespace of the reference.
+	isClusterScoped bool
 }
 
 func (o Object) namespace() string { return cmp.Or(o.Namespace, o.LiveNamespace, "default") }
 
 func (o Object) isSame(other Object) bool {
 	return o.Name == other.Name && isSameKind(o.Kind, other.Kind) &&
-		(o.Namespace == other.Namespace || o.namespace() == other.namespace())
+		(o.Namespace == other.Namespace || o.namespace() == other.namespace() ||
+			o.isClusterScoped || other.isClusterScoped)
 }
 
 // mayBe reports whether an object that was recorded incompletely can be the other object.
