@@ -35,11 +35,11 @@ func TestProblems_IncludeMissingPluginAndUnreadableGroups(t *testing.T) {
 	s, ctx := database.Open(t), t.Context()
 	must.NoError(t, s.CreateGroup(ctx, store.Group{Name: "newer", Definition: `{"name":"newer","unknown":1}`}))
 	must.NoError(t, s.CreateGroup(ctx, store.Group{Name: "shops", Definition: `{"name":"shops","accounts":["*"]}`}))
-	must.NoError(t, s.PutGroupObject(ctx,
+	must.NoError(t, storetest.PutGroupObject(ctx, s,
 		store.GroupObject{Group: "shops", Object: "service/shop/web", EncryptedManifest: []byte("lost key")}))
 	awaitProblem(b, "cannot parse their definitions: newer", true)
 	awaitProblem(b, "cannot be decrypted: service/shop/web", true)
-	must.NoError(t, s.DeleteGroupObject(ctx, "shops", "service/shop/web"))
+	must.NoError(t, storetest.DeleteGroupObject(ctx, s, "shops", "service/shop/web"))
 	awaitProblem(b, "cannot be decrypted", false)
 }
 
@@ -73,21 +73,4 @@ func TestProblems_ReachMetricsWithoutStatusRequest(t *testing.T) {
 		_, text := b.Get("http://" + cfg.Metrics.Address + "/metrics")
 		return strings.Contains(text, `problems{check="groups-available",level="warning",reason="NoMembers"} 1`)
 	})
-}
-
-func TestProblems_OmitDeliveriesThatRolloutHasNotRecordedYet(t *testing.T) {
-	t.Parallel()
-	database := storetest.Start(t).NewDatabase(t)
-	cfg := bridgetest.NewConfig(t, database.DSN)
-	cfg.Accounts.Groups = config.Groups{{Name: "shops", Accounts: []string{"shop-*"}}}
-	b := bridgetest.Run(t, cfg)
-	b.WaitForReady()
-	declareAccount(t, b, "shop-1")
-	s, ctx := database.Open(t), t.Context()
-	must.NoError(t, s.PutGroupObject(ctx,
-		store.GroupObject{Group: "shops", Object: "service/shop/web", EncryptedManifest: []byte("manifest")}))
-	awaitProblem(b, "possibly behind", true)
-	must.NoError(t, s.CreateRollout(ctx, store.Rollout{ID: "1", Group: "shops", State: "running", Plan: "{}",
-		EncryptedCommand: []byte("command"), EncryptedDetail: []byte("detail")}))
-	awaitProblem(b, "possibly behind", false)
 }

@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/faultnet"
@@ -111,7 +112,7 @@ func databaseSlow(c *testCase) fault {
 		inject: func() { c.databaseProxy.SetFaults(faultnet.Faults{Delay: slowDatabaseDelay}) }}
 }
 
-// databaseDistant adds a latency that stalls only a rollout of many manifests. The rollout must finish after the fix.
+// databaseDistant adds a latency to each statement. A rollout of many manifests must succeed despite that latency.
 func databaseDistant(c *testCase) fault {
 	group := c.ownGroup()
 	apply := func() error {
@@ -129,11 +130,11 @@ func databaseDistant(c *testCase) fault {
 	return fault{
 		subject: databaseSubject, account: group,
 		inject: func() {
-			c.databaseProxy.SetFaults(faultnet.Faults{Delay: 7 * time.Millisecond})
+			c.databaseProxy.SetFaults(faultnet.Faults{Delay: 10 * time.Millisecond})
 			rollout.Go(apply)
 		},
 		repair: func() {
-			c.databaseProxy.SetFaults(faultnet.Faults{})
+			defer c.databaseProxy.SetFaults(faultnet.Faults{})
 			must.NoError(c.t, rollout.Wait())
 		},
 	}

@@ -60,7 +60,7 @@ func sharedRows() []row {
 		{"database privileges revoked", databasePrivilegesRevoked, reasoncode.Forbidden, "privilege|grant"},
 		{"database cache tables locked", cacheTablesLocked, reasoncode.CacheLagging, "lock"},
 		{"database slow", databaseSlow, reasoncode.Degraded, "slow|latency"},
-		{"database distant with a large release", databaseDistant, reasoncode.Timeout, "slow"},
+		{"database distant with a large release", databaseDistant, "", ""},
 		{"database down", databaseDown, reasoncode.DatabaseUnavailable, ""},
 		{"database disk full", databaseDiskFull, reasoncode.DatabaseUnavailable, "disk .* is full"},
 		{"Clouddriver stopped", clouddriverStopped, reasoncode.Disconnected, "Clouddriver"},

@@ -31,7 +31,7 @@ func BenchmarkMonitor_Check(b *testing.B) {
 		w.specs = append(w.specs, groupspec.Spec{Name: group, Accounts: []string{"shop-*"}})
 		for j := range keys {
 			keys[j] = fmt.Sprint(webKey, j)
-			must.NoError(b, db.PutGroupObject(ctx,
+			must.NoError(b, storetest.PutGroupObject(ctx, db,
 				store.GroupObject{Group: group, Object: keys[j], EncryptedManifest: make([]byte, 2000)}))
 		}
 		must.NoError(b, state.UpdateDeliveries(ctx, group, func(r *delivery.Record) {

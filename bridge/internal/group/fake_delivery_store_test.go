@@ -4,18 +4,21 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-func (b *fakeBridge) readDelivery(group string) store.GroupDelivery {
-	d := store.GroupDelivery{Content: b.deliveries[group]}
+func (b *fakeBridge) readDelivery(group string, locked ...string) store.GroupDelivery {
+	d := store.GroupDelivery{Content: b.deliveries[group], Objects: map[string]store.GroupObject{}}
 	for _, o := range b.desired {
+		if !slices.Contains(locked, o.Object) {
+			o.EncryptedManifest, o.User = nil, ""
+		}
 		if o.Group == group {
-			d.Objects = append(d.Objects, o)
+			d.Objects[o.Object] = o
 		}
 	}
-	slices.SortFunc(d.Objects, func(x, y store.GroupObject) int { return cmp.Compare(x.Object, y.Object) })
 	return d
 }
 
@@ -33,9 +36,22 @@ func (b *fakeBridge) FindGroupDelivery(ctx context.Context, group string) (d sto
 	return d, err
 }
 
-func (b *fakeBridge) UpdateGroupDelivery(ctx context.Context, group string,
-	update func(store.GroupDelivery) ([]byte, error)) (err error) {
-	queryErr := b.query(ctx, "Deliver", func() { b.deliveries[group], err = update(b.readDelivery(group)) })
+func (b *fakeBridge) UpdateGroupState(ctx context.Context, group string, keys []string,
+	update func(*store.GroupDelivery) error) (err error) {
+	queryErr := b.query(ctx, "Put", func() {
+		d := b.readDelivery(group, keys...)
+		d.UpdatedAt = time.Now().UnixMilli()
+		if err = update(&d); err != nil {
+			return
+		}
+		b.deliveries[group] = d.Content
+		for _, key := range keys {
+			delete(b.desired, [2]string{group, key})
+			if o, exists := d.Objects[key]; exists {
+				b.desired[[2]string{group, key}] = o
+			}
+		}
+	})
 	return cmp.Or(queryErr, err)
 }
 

@@ -303,47 +303,6 @@ func (b *fakeBridge) LegacyMemberResults(ctx context.Context, id string) (parts 
 
 func (*fakeBridge) PruneRollouts(context.Context, time.Duration, int) error { return nil }
 
-func (b *fakeBridge) PutGroupObject(ctx context.Context, o store.GroupObject) error {
-	o.AppliedAt, o.Replicas, o.UntrackedChangeCount = time.Now().UnixMilli(), nil, 0
-	return b.query(ctx, "Put", func() { b.desired[[2]string{o.Group, o.Object}] = o })
-}
-
-func (b *fakeBridge) AddOutdatedGroupObject(ctx context.Context, o store.GroupObject) error {
-	return b.query(ctx, "Outdate", func() {
-		key := [2]string{o.Group, o.Object}
-		o.Replicas, o.UntrackedChangeCount = nil, 1
-		if existing, found := b.desired[key]; found {
-			o = existing
-		}
-		o.AppliedAt = time.Now().UnixMilli()
-		b.desired[key] = o
-	})
-}
-
-func (b *fakeBridge) updateObject(ctx context.Context, name, group, object string,
-	change func(*store.GroupObject)) error {
-	return b.query(ctx, name, func() {
-		if o, found := b.desired[[2]string{group, object}]; found {
-			change(&o)
-			b.desired[[2]string{group, object}] = o
-		}
-	})
-}
-
-func (b *fakeBridge) ScaleGroupObject(ctx context.Context, group, object string, replicas *int32) error {
-	return b.updateObject(ctx, "Scale", group, object, func(o *store.GroupObject) {
-		o.Replicas = replicas
-	})
-}
-
-func (b *fakeBridge) MarkGroupObjectStale(ctx context.Context, group, object string) error {
-	return b.updateObject(ctx, "Outdate", group, object, func(o *store.GroupObject) { o.UntrackedChangeCount++ })
-}
-
-func (b *fakeBridge) DeleteGroupObject(ctx context.Context, group, object string) error {
-	return b.query(ctx, "Delete", func() { delete(b.desired, [2]string{group, object}) })
-}
-
 func (b *fakeBridge) GroupObjects(ctx context.Context, group string, limit int) (list []store.GroupObject, err error) {
 	err = b.query(ctx, "Objects", func() {
 		list = slices.SortedFunc(maps.Values(b.desired), func(a, b store.GroupObject) int {

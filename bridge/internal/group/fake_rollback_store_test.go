@@ -114,25 +114,3 @@ func (b *fakeBridge) FindGroupObjects(ctx context.Context, group string, keys []
 	list, err := b.GroupObjects(ctx, group, math.MaxInt)
 	return slices.DeleteFunc(list, func(o store.GroupObject) bool { return !slices.Contains(keys, o.Object) }), err
 }
-
-func (b *fakeBridge) ReplaceSecret(ctx context.Context, name string, previous, next []byte) (replaced bool, err error) {
-	group, object, _ := strings.Cut(strings.TrimPrefix(name, store.GroupObjectSecretPrefix), "/")
-	err = b.query(ctx, "Replace", func() {
-		o := b.desired[[2]string{group, object}]
-		if replaced = slices.Equal(o.EncryptedManifest, previous); replaced {
-			o.EncryptedManifest = next
-			b.desired[[2]string{group, object}] = o
-		}
-	})
-	return replaced, err
-}
-
-func (b *fakeBridge) RestoreGroupObject(ctx context.Context, o store.GroupObject) error {
-	return b.query(ctx, "Restore", func() {
-		key := [2]string{o.Group, o.Object}
-		if existing, found := b.desired[key]; found {
-			o.Replicas = existing.Replicas
-		}
-		b.desired[key] = o
-	})
-}

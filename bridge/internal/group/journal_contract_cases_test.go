@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/truncate"
@@ -280,49 +281,42 @@ func (c contract) testReopen(ctx context.Context) {
 }
 
 func (c contract) testDesiredObject(ctx context.Context) {
-	three := int32(3)
 	o := store.GroupObject{Group: "shops", Object: "web", EncryptedManifest: []byte("manifest"), User: "user",
-		Replicas: &three, UntrackedChangeCount: 7}
-	expectAfter := func(err error, replicas *int32, untracked int) {
-		c.t.Helper()
-		must.NoError(c.t, err)
-		want := o
-		want.Replicas, want.UntrackedChangeCount = replicas, untracked
-		c.expect([]store.GroupObject{want})(c.FindGroupObjects(ctx, "shops", []string{"web"}))
+		Replicas: new(int32(3)), UntrackedChangeCount: 7}
+	must.NoError(c.t, storetest.PutGroupObject(ctx, c, o))
+	// Neither a failed update nor an update of an object that is not locked has an effect.
+	for key, failure := range map[string]error{"web": errDatabase, "other": nil} {
+		err := c.UpdateGroupState(ctx, "shops", []string{key}, func(d *store.GroupDelivery) error {
+			c.expect(key == "web")(d.Objects["web"].EncryptedManifest != nil, nil)
+			clear(d.Objects)
+			return failure
+		})
+		c.expect(true)(errors.Is(err, failure), nil)
+		c.expect([]store.GroupObject{o})(c.FindGroupObjects(ctx, "shops", []string{"web"}))
 	}
-	expectAfter(c.AddOutdatedGroupObject(ctx, o), nil, 1)
-	expectAfter(c.MarkGroupObjectStale(ctx, "shops", "web"), nil, 2)
-	expectAfter(c.ScaleGroupObject(ctx, "shops", "web", &three), &three, 2)
-	o.EncryptedManifest, o.User = []byte("new manifest"), "other"
-	expectAfter(c.PutGroupObject(ctx, o), nil, 0)
-	expectAfter(c.ScaleGroupObject(ctx, "shops", "web", &three), &three, 0)
-	expectAfter(c.AddOutdatedGroupObject(ctx, o), &three, 0)
-	expectAfter(c.ScaleGroupObject(ctx, "shops", "web", nil), nil, 0)
-	expectAfter(c.RestoreGroupObject(ctx, o), nil, 7)
-	const name = store.GroupObjectSecretPrefix + "shops/web"
-	for _, want := range []bool{true, false} {
-		c.expect(want)(c.ReplaceSecret(ctx, name, o.EncryptedManifest, []byte("x")))
-	}
-	must.NoError(c.t, errors.Join(c.DeleteGroupObject(ctx, "shops", "web"),
-		c.MarkGroupObjectStale(ctx, "shops", "web"), c.ScaleGroupObject(ctx, "shops", "web", &three)))
+	o = store.GroupObject{Group: "shops", Object: "web", EncryptedManifest: []byte("new manifest"), User: "other"}
+	must.NoError(c.t, storetest.PutGroupObject(ctx, c, o))
+	c.expect([]store.GroupObject{o})(c.FindGroupObjects(ctx, "shops", []string{"web"}))
+	must.NoError(c.t, storetest.DeleteGroupObject(ctx, c, "shops", "web"))
 	c.expect([]store.GroupObject{})(c.GroupObjects(ctx, "shops", 9))
 }
 
 func (c contract) testDesiredLists(ctx context.Context) {
 	object := func(group, name string) store.GroupObject {
-		return store.GroupObject{Group: group, Object: name, EncryptedManifest: []byte("manifest"), AppliedAt: 1}
+		return store.GroupObject{Group: group, Object: name, EncryptedManifest: []byte("manifest")}
 	}
 	x, y, z := object("shops", "x"), object("shops", "y"), object("shops", "z")
 	for _, o := range []store.GroupObject{z, y, x, object("other", "x")} {
-		must.NoError(c.t, c.PutGroupObject(ctx, o))
+		must.NoError(c.t, storetest.PutGroupObject(ctx, c, o))
 		c.advanceHour()
 	}
 	c.expect([]store.GroupObject{z, y, x})(c.GroupObjects(ctx, "shops", 9))
 	c.expect([]store.GroupObject{x})(c.FindGroupObjects(ctx, "shops", []string{"x", "unknown"}))
-	must.NoError(c.t, c.AddOutdatedGroupObject(ctx, z))
+	must.NoError(c.t, storetest.PutGroupObject(ctx, c, z))
 	c.expect([]store.GroupObject{x, z})(c.GroupObjects(ctx, "shops", 2))
 	// Restored objects keep their time, which is the same for both.
-	must.NoError(c.t, errors.Join(c.RestoreGroupObject(ctx, z), c.RestoreGroupObject(ctx, x)))
+	x.AppliedAt, z.AppliedAt = 1, 1
+	must.NoError(c.t, errors.Join(storetest.PutGroupObject(ctx, c, z), storetest.PutGroupObject(ctx, c, x)))
 	c.expect([]store.GroupObject{x, z, y})(c.GroupObjects(ctx, "shops", 9))
 	c.expect([]store.GroupObject{x, y})(c.GroupObjects(ctx, "shops", 2))
 }

@@ -56,13 +56,7 @@ type contractStore interface {
 	ReviseRollback(ctx context.Context, r store.Rollout, previousOwner string) (owned bool, err error)
 	ReopenRollback(ctx context.Context, r store.Rollout, previousOwner string) (bool, error)
 
-	PutGroupObject(ctx context.Context, o store.GroupObject) error
-	AddOutdatedGroupObject(ctx context.Context, o store.GroupObject) error
-	RestoreGroupObject(ctx context.Context, o store.GroupObject) error
-	ReplaceSecret(ctx context.Context, name string, previous, encrypted []byte) (bool, error)
-	ScaleGroupObject(ctx context.Context, group, object string, replicas *int32) error
-	MarkGroupObjectStale(ctx context.Context, group, object string) error
-	DeleteGroupObject(ctx context.Context, group, object string) error
+	UpdateGroupState(ctx context.Context, group string, keys []string, update func(*store.GroupDelivery) error) error
 	GroupObjects(ctx context.Context, group string, limit int) ([]store.GroupObject, error)
 	FindGroupObjects(ctx context.Context, group string, keys []string) ([]store.GroupObject, error)
 }

@@ -109,8 +109,14 @@ func TestSync_NeverRollsBackAfterFailedDesiredStateWrite(t *testing.T) {
 	}{"the write is retried": {30 * time.Second, nil}, "the write is lost": {time.Hour, []string{webKey}}} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.mustRollOut(t, deployStage(applyWeb("1")))
-			w.failQueries(c.outage, rejectQuery, "Put")
+			w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+				if op.GetApply() != nil {
+					w.failQueries(c.outage, rejectQuery, "Put")
+				}
+				return nil, "", nil
+			}
 			w.mustRollOut(t, deployStage(applyWeb("2")))
+			w.failQueries(0, noFault)
 			w.expectIdleSync(t, c.outdated...)
 			w.expect(t, webKey, "2 2 2", imageField)
 		})

@@ -16,7 +16,7 @@ var (
 	}
 	findDeliveryStmt = statement{
 		name: "find group delivery", indexName: "PRIMARY",
-		text: `SELECT content FROM fairlead_group_delivery WHERE grp = ?`,
+		text: `SELECT content, updated FROM fairlead_group_delivery WHERE grp = ?`,
 	}
 	saveDeliveryStmt = statement{
 		name: "save group delivery", indexName: "PRIMARY",
@@ -44,8 +44,10 @@ var (
 type GroupDelivery struct {
 	// Content is empty if nothing was recorded.
 	Content []byte
-	// Objects have neither a manifest nor a user.
-	Objects []GroupObject
+	// Objects is indexed by key. Only the objects that UpdateGroupState has locked have a manifest and a user.
+	Objects map[string]GroupObject
+	// UpdatedAt is when the last or current update started, in Unix milliseconds.
+	UpdatedAt int64
 }
 
 // GroupDeliveryRevisions returns a text for each group that changes whenever its GroupDelivery does.
@@ -75,32 +77,8 @@ func (s *Store) FindGroupDelivery(ctx context.Context, group string) (d GroupDel
 	return d, nil
 }
 
-// UpdateGroupDelivery stores the content that update returns. The updates of all bridges run one at a time for each
-// group. update can be called again after a deadlock, and must not block.
-func (s *Store) UpdateGroupDelivery(ctx context.Context, group string,
-	update func(GroupDelivery) ([]byte, error)) error {
-	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
-		if _, err := tx.ExecContext(ctx, lockDeliveryStmt.text, group); err != nil {
-			return err
-		}
-		d, err := readGroupDelivery(ctx, tx, group)
-		if err != nil {
-			return err
-		}
-		content, err := update(d)
-		if err == nil {
-			_, err = tx.ExecContext(ctx, saveDeliveryStmt.text, content, group)
-		}
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("cannot store the deliveries of group %s: %w", group, err)
-	}
-	return nil
-}
-
 func readGroupDelivery(ctx context.Context, tx *sql.Tx, group string) (d GroupDelivery, err error) {
-	err = tx.QueryRowContext(ctx, findDeliveryStmt.text, group).Scan(&d.Content)
+	err = tx.QueryRowContext(ctx, findDeliveryStmt.text, group).Scan(&d.Content, &d.UpdatedAt)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
 		return d, err
 	}
@@ -108,9 +86,13 @@ func readGroupDelivery(ctx context.Context, tx *sql.Tx, group string) (d GroupDe
 	if err != nil {
 		return d, err
 	}
-	d.Objects, err = scanList(rows, func(o *GroupObject) []any {
+	list, err := scanList(rows, func(o *GroupObject) []any {
 		return []any{&o.Object, &o.Replicas, &o.UntrackedChangeCount, &o.AppliedAt}
 	})
+	d.Objects = make(map[string]GroupObject, len(list))
+	for _, o := range list {
+		d.Objects[o.Object] = o
+	}
 	return d, err
 }
 

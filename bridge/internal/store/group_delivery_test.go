@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -31,14 +32,17 @@ func testGroupDelivery(t *testing.T, d *storetest.DB) {
 		}
 	}
 	appendByte := func() error {
-		return s.UpdateGroupDelivery(ctx, "shops", func(row store.GroupDelivery) ([]byte, error) {
-			return append(row.Content, 'x'), nil
+		return s.UpdateGroupState(ctx, "shops", nil, func(row *store.GroupDelivery) error {
+			row.Content = append(row.Content, 'x')
+			return nil
 		})
 	}
-	expectNewRevision(s.PutGroupObject(ctx,
+	expectNewRevision(storetest.PutGroupObject(ctx, s,
 		store.GroupObject{Group: "shops", Object: "a", EncryptedManifest: []byte{1}}))
-	expectNewRevision(s.ScaleGroupObject(ctx, "shops", "a", new(int32(0))))
-	expectNewRevision(s.MarkGroupObjectStale(ctx, "shops", "a"))
+	for _, change := range []string{"scaled = 0", "stale = 1", "told = 1"} { // An older bridge writes only the object.
+		d.Exec(t, "UPDATE fairlead_group_object SET "+change)
+		expectNewRevision(nil)
+	}
 	var bridges errgroup.Group
 	for range 20 {
 		bridges.Go(appendByte)
@@ -49,4 +53,33 @@ func testGroupDelivery(t *testing.T, d *storetest.DB) {
 	expectSizes(s.PruneGroupObjects(ctx, -time.Hour, 10), 0, 0)
 	must.NoError(t, appendByte())
 	expectSizes(s.CreateGroup(ctx, store.Group{Name: "shops", Definition: "{}"}), 0, 0)
+}
+
+func testGroupStateBatches(t *testing.T, d *storetest.DB) {
+	proxy := d.NewFaultProxy(t)
+	s, keys := proxy.DB.Open(t), make([]string, 500)
+	for i := range keys {
+		keys[i] = fmt.Sprint("configmap/n/", i)
+	}
+	// write stores the first objects, and deletes the others.
+	write := func(count int, manifest []byte) error {
+		return s.UpdateGroupState(t.Context(), "shops", keys, func(state *store.GroupDelivery) error {
+			clear(state.Objects)
+			for _, key := range keys[:count] {
+				state.Objects[key] = store.GroupObject{EncryptedManifest: manifest, Replicas: new(int32(count))}
+			}
+			return nil
+		})
+	}
+	for _, c := range []struct{ count, size int }{{500, 1000}, {499, 1000}, {5, 1 << 20}, {0, 0}} {
+		before := len(proxy.Statements())
+		must.NoError(t, write(c.count, make([]byte, c.size)))
+		if n := len(proxy.Statements()) - before; n == 0 || n > 30 {
+			t.Errorf("%+v: got %d statements, want 1 to 30", c, n)
+		}
+		all := d.CountRows(t, "fairlead_group_object", "TRUE")
+		if n := d.CountRows(t, "fairlead_group_object", "scaled = ?", c.count); n != c.count || n != all {
+			t.Errorf("%+v: %d of %d rows are current", c, n, all)
+		}
+	}
 }

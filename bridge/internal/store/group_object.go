@@ -5,8 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-
-	"github.com/fairlead/fairlead/internal/truncate"
+	"slices"
 )
 
 // GroupObjectSecretPrefix, followed by "GROUP/OBJECT", is the secret name of an encrypted manifest in a group's desired
@@ -33,50 +32,6 @@ type GroupObject struct {
 // SecretName returns the name with which the object's manifest is encrypted.
 func (o GroupObject) SecretName() string { return GroupObjectSecretPrefix + o.Group + "/" + o.Object }
 
-// PutGroupObject stores the desired state of a group's object, replacing its previous state.
-func (s *Store) PutGroupObject(ctx context.Context, o GroupObject) error {
-	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_group_object (grp, object, sealed, scaled, stale, user, told)
- VALUES (?, ?, ?, NULL, 0, ?, `+nowExpression+`) ON DUPLICATE KEY UPDATE sealed = VALUES(sealed), scaled = NULL, stale = 0,
- user = VALUES(user), told = VALUES(told)`, o.Group, o.Object, o.EncryptedManifest, truncate.Text(o.User, 255))
-	return wrapGroupObjectError(o, err)
-}
-
-// AddOutdatedGroupObject stores an object with one untracked change. If the object exists, only its AppliedAt changes.
-func (s *Store) AddOutdatedGroupObject(ctx context.Context, o GroupObject) error {
-	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_group_object (grp, object, sealed, scaled, stale, user, told)
- VALUES (?, ?, ?, NULL, 1, ?, `+nowExpression+`) ON DUPLICATE KEY UPDATE told = VALUES(told)`, o.Group, o.Object,
-		o.EncryptedManifest, truncate.Text(o.User, 255))
-	return wrapGroupObjectError(o, err)
-}
-
-func wrapGroupObjectError(o GroupObject, err error) error {
-	if err != nil {
-		return fmt.Errorf("cannot store resource %s of group %s: %w", o.Object, o.Group, err)
-	}
-	return nil
-}
-
-// ScaleGroupObject records the replica count of an object. With nil, the manifest's count applies.
-func (s *Store) ScaleGroupObject(ctx context.Context, group, object string, replicas *int32) error {
-	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_object SET scaled = ? WHERE grp = ? AND object = ?`, replicas,
-		group, object)
-	return wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
-}
-
-// MarkGroupObjectStale records that an object's stored manifest is out of date, by incrementing UntrackedChangeCount.
-// Call it for every change to the object, except when the same manifest is applied to all members of the group.
-func (s *Store) MarkGroupObjectStale(ctx context.Context, group, object string) error {
-	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_object SET stale = stale + 1 WHERE grp = ? AND object = ?`, group,
-		object)
-	return wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
-}
-
-// DeleteGroupObject removes an object from a group's desired state.
-func (s *Store) DeleteGroupObject(ctx context.Context, group, object string) error {
-	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE grp = ? AND object = ?`, group, object)
-	return wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
-}
-
 // GroupObjects returns up to limit of a group's most recently applied objects, oldest first.
 func (s *Store) GroupObjects(ctx context.Context, group string, limit int) (list []GroupObject, err error) {
 	return s.queryGroupObjects(ctx, group, `SELECT object, sealed, scaled, stale, user, told FROM
@@ -86,10 +41,7 @@ func (s *Store) GroupObjects(ctx context.Context, group string, limit int) (list
 
 // queryGroupObjects runs a query whose first parameter is the group.
 func (s *Store) queryGroupObjects(ctx context.Context, group, query string, args ...any) ([]GroupObject, error) {
-	list, err := queryList(ctx, s, query, append([]any{group}, args...), func(o *GroupObject) []any {
-		o.Group = group
-		return []any{&o.Object, &o.EncryptedManifest, &o.Replicas, &o.UntrackedChangeCount, &o.User, &o.AppliedAt}
-	})
+	list, err := queryList(ctx, s, query, append([]any{group}, args...), groupObjectColumns(group))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the resources of group %s: %w", group, err)
 	}
@@ -116,7 +68,7 @@ func (s *Store) EachGroupObject(ctx context.Context, visit func(GroupObject) err
 				continue // The object was deleted after the page was read.
 			}
 			if err != nil {
-				return wrapGroupObjectError(o, err)
+				return fmt.Errorf("cannot read resource %s of group %s: %w", o.Object, o.Group, err)
 			}
 			if err := visit(o); err != nil {
 				return err
@@ -127,4 +79,25 @@ func (s *Store) EachGroupObject(ctx context.Context, visit func(GroupObject) err
 		}
 		last = page[len(page)-1]
 	}
+}
+
+func groupObjectColumns(group string) func(*GroupObject) []any {
+	return func(o *GroupObject) []any {
+		o.Group = group
+		return []any{&o.Object, &o.EncryptedManifest, &o.Replicas, &o.UntrackedChangeCount, &o.User, &o.AppliedAt}
+	}
+}
+
+// FindGroupObjects returns the objects of a group's desired state that have the given keys. The query uses the primary
+// key.
+func (s *Store) FindGroupObjects(ctx context.Context, group string, keys []string) (list []GroupObject, err error) {
+	for batch := range slices.Chunk(keys, maxStatementRows) {
+		query := findGroupObjectsStmt.render(groupObjectTable, "?", len(batch))
+		found, err := s.queryGroupObjects(ctx, group, query, toArgs(batch)...)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, found...)
+	}
+	return list, nil
 }

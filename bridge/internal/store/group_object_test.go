@@ -106,15 +106,11 @@ func testStableGroupObjectsAreKept(t *testing.T, d *storetest.DB) {
 	d.Exec(t, "INSERT INTO fairlead_group_object (grp, object, sealed, stale, user, told) VALUES "+
 		strings.Join(rows, ","))
 	d.Exec(t, "INSERT INTO fairlead_group_object (grp, object, sealed, stale, user, told) VALUES "+
-		"('configured', 'deployment/n/web', '', 0, '', 1), ('added', 'a', 'old', 0, '', 1)")
-	for _, object := range []string{"a", "b"} {
-		must.NoError(t, s.AddOutdatedGroupObject(t.Context(),
-			store.GroupObject{Group: "added", Object: object, EncryptedManifest: []byte("new")}))
-	}
+		"('configured', 'deployment/n/web', '', 0, '', 1)")
 	must.NoError(t, s.PruneGroupObjects(t.Context(), time.Hour, 1000, "configured"))
 	for condition, want := range map[string]int{
-		"grp = 'configured'": 1, "object = 'a' AND sealed = 'old' AND stale = 0": 1, "object = 'b' AND stale = 1": 1,
-		"grp = 'shops'": 2, "grp = 'shops' AND object = 'secret/n/a-v001'": 0, "grp = 'removed'": 0,
+		"grp = 'configured'": 1,
+		"grp = 'shops'":      2, "grp = 'shops' AND object = 'secret/n/a-v001'": 0, "grp = 'removed'": 0,
 		"grp = 'busy'": 900, "grp = 'busy' AND object IN ('deployment/n/web', 'secret/n/a-v999')": 2,
 	} {
 		if n := d.CountRows(t, "fairlead_group_object", condition); n != want {

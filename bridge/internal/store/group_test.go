@@ -116,13 +116,12 @@ func testGroupObjects(t *testing.T, d *storetest.DB) {
 			t.Fatal(err)
 		}
 	}
-	for i, object := range []string{"configmap/n/a", "deployment/n/b", "deployment/n/b", "service/n/c"} {
-		must(s.PutGroupObject(ctx, store.GroupObject{Group: "shops", Object: object, EncryptedManifest: []byte{byte(i)}, User: "ada"}))
-		time.Sleep(2 * time.Millisecond) // give each object a distinct timestamp
+	for i, o := range []store.GroupObject{{Object: "configmap/n/a"}, {Object: "deployment/n/b"},
+		{Object: "deployment/n/b", Replicas: new(int32(5))}, {Object: "service/n/c", UntrackedChangeCount: 1}} {
+		o.Group, o.EncryptedManifest, o.User, o.AppliedAt = "shops", []byte{byte(i)}, "ada", int64(i+1)
+		must(storetest.PutGroupObject(ctx, s, o))
 	}
-	must(s.ScaleGroupObject(ctx, "shops", "deployment/n/b", new(int32(5))))
-	must(s.MarkGroupObjectStale(ctx, "shops", "service/n/c"))
-	must(s.DeleteGroupObject(ctx, "shops", "configmap/n/a"))
+	must(storetest.DeleteGroupObject(ctx, s, "shops", "configmap/n/a"))
 	list, err := s.GroupObjects(ctx, "shops", 10)
 	if err != nil || len(list) != 2 || list[0].Object != "deployment/n/b" || *list[0].Replicas != 5 ||
 		list[0].UntrackedChangeCount != 0 || list[0].EncryptedManifest[0] != 2 || list[1].UntrackedChangeCount != 1 ||

@@ -166,7 +166,7 @@ func testLimitedDeleteRechecks(t *testing.T, d *storetest.DB) {
 	d.Exec(t, "ALTER DATABASE "+d.Name+" SET enable_seqscan = off") // A large table would get a TID scan too.
 	s := d.Open(t)
 	for _, object := range []string{"expired", "renewed"} {
-		must.NoError(t, s.PutGroupObject(t.Context(),
+		must.NoError(t, storetest.PutGroupObject(t.Context(), s,
 			store.GroupObject{Group: "g", Object: object, EncryptedManifest: []byte("x")}))
 	}
 	d.Exec(t, "UPDATE fairlead_group_object SET told = 1")

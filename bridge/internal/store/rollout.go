@@ -180,11 +180,6 @@ func (s *Store) RunningRollouts(ctx context.Context, group string) ([]Rollout, e
 	return s.queryRollouts(ctx, selectNoBlobs, `WHERE state = 'running' AND grp = ? ORDER BY began DESC, id`, group)
 }
 
-// GroupsWithRunningRollouts returns the names of those groups. The query uses the index state_seen_idx.
-func (s *Store) GroupsWithRunningRollouts(ctx context.Context) ([]string, error) {
-	return collectStrings(s.db.QueryContext(ctx, `SELECT DISTINCT grp FROM fairlead_group_change WHERE state = 'running'`))
-}
-
 // AbandonedRollouts returns the running rollouts whose owner has written nothing for longer than timeout.
 func (s *Store) AbandonedRollouts(ctx context.Context, timeout time.Duration) ([]Rollout, error) {
 	return s.queryRollouts(ctx, selectNoBlobs, `WHERE state = 'running' AND seen < `+nowExpression+` - ?`, timeout.Milliseconds())

@@ -41,6 +41,7 @@ func TestStore_WithRealServer(t *testing.T) {
 		"operations are filtered by execution, application and group":       testOperationFilters,
 		"the execution filter uses its index":                               testExecutionFilterUsesIndex,
 		"deliveries are updated atomically":                                 testGroupDelivery,
+		"the objects of a group are written in batches":                     testGroupStateBatches,
 		"every method has valid SQL":                                        testEveryMethod,
 		"an upsert can have a key twice":                                    testRepeatedKeys,
 		"a NUL byte does not fail a batch":                                  testNULInBatch,

@@ -11,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -31,26 +30,6 @@ func listBehind(ctx context.Context, groups *group.Groups) ([]*adminv1.BehindMem
 		}
 	}
 	return slices.Concat(lists[false], lists[true]), err
-}
-
-// listBehindProblems is like listBehind, but omits the members that are unknown while their group has a running
-// rollout. A rollout records who received its manifests only after it has stored them.
-func listBehindProblems(ctx context.Context, groups *group.Groups, db *store.Store) ([]*adminv1.BehindMembers, error) {
-	isUnrecorded := func(b *adminv1.BehindMembers) bool {
-		return b.GetUnknown() && b.GetReasonCode() != string(reasoncode.DatabaseRestored)
-	}
-	list, err := listBehind(ctx, groups)
-	if err != nil || !slices.ContainsFunc(list, isUnrecorded) {
-		return list, err
-	}
-	busyGroups, err := db.GroupsWithRunningRollouts(ctx)
-	if err != nil {
-		return list, err
-	}
-	list, err = listBehind(ctx, groups) // The rollout may have ended before the query.
-	return slices.DeleteFunc(list, func(b *adminv1.BehindMembers) bool {
-		return isUnrecorded(b) && slices.Contains(busyGroups, b.GetGroup())
-	}), err
 }
 
 // addBehind sets Group.behind. If the check fails, every group is unknown.
@@ -73,8 +52,8 @@ func (g *GroupsHandler) addBehind(ctx context.Context, groups []*adminv1.Group) 
 }
 
 // BehindWarnings returns the warnings about the members of the visible groups that are or may be behind.
-func BehindWarnings(ctx context.Context, groups *group.Groups, db *store.Store) (warnings []doctor.Finding, err error) {
-	list, err := listBehindProblems(ctx, groups, db)
+func BehindWarnings(ctx context.Context, groups *group.Groups) (warnings []doctor.Finding, err error) {
+	list, err := listBehind(ctx, groups)
 	for _, b := range list[:min(len(list), maxWarnings)] {
 		warnings = append(warnings, doctor.Finding{Code: behindCode(b), Fix: b.GetFix(),
 			Text: fmt.Sprintf("group %q: %s", b.GetGroup(), rolloutview.DescribeBehind(b))})

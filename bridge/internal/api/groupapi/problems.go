@@ -52,7 +52,7 @@ func (g *GroupsHandler) ListGroupProblems(ctx context.Context, r *connect.Reques
 		}
 	}
 	if r.Msg.GetAccount() == "" {
-		if response.Behind, err = listBehindProblems(ctx, g.Groups, g.Store); err != nil {
+		if response.Behind, err = listBehind(ctx, g.Groups); err != nil {
 			return nil, respond.Unavailable(err)
 		}
 		for _, s := range VisibleStates(ctx, g.Groups) {

@@ -55,7 +55,7 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 		return groups
 	}
 	warnings, err := groupapi.RolloutWarnings(ctx, s.Groups, s.Store)
-	behind, behindErr := groupapi.BehindWarnings(ctx, s.Groups, s.Store)
+	behind, behindErr := groupapi.BehindWarnings(ctx, s.Groups)
 	groups.RolloutFindings = slices.Concat(groups.RolloutFindings, warnings, behind)
 	if err = cmp.Or(err, behindErr); err != nil {
 		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{Code: reasoncode.RequestFailed,

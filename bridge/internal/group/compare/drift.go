@@ -159,6 +159,7 @@ func (cr *Comparer) LoadDeployedObjects(ctx context.Context, visible registry.Vi
 		}
 		objects = append(objects, o)
 	}
+	slices.SortStableFunc(objects, func(a, b *DeployedObject) int { return a.CompareOrder(b.Object) })
 	objects = withoutUnusedVersions(objects)
 	causes := cr.DesiredState.ExplainOutdated(ctx, visible, spec.Name, outdatedKeys)
 	for _, o := range objects {

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
@@ -58,9 +57,6 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 	}
 	defer releaseSlot()
 	signals.ProgressSaveDelay = s.load.progressSaveDelay(len(a.State.Members) * len(s.tracker.claimedObjects()))
-	if err := s.prepareRollback(ctx, a.State); err != nil {
-		return signals, err
-	}
 	if err := s.updateDesiredState(ctx, a.State); err != nil {
 		return signals, err
 	}
@@ -183,33 +179,34 @@ func (s *saver) encodeJournalRow(state rollout.State) error {
 // updateDesiredState is idempotent and runs before each journal write. A rollout therefore cannot start or succeed
 // until the desired state is updated.
 func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) error {
-	if s.isSync || state.StartedWaveCount == 0 {
+	if state.StartedWaveCount == 0 {
 		return nil
 	}
-	i := slices.IndexFunc(state.Members, func(m rollout.Member) bool {
-		return m.Changed && m.Phase != rollout.Failed && !s.Plans[m.Name].PlanningFailed()
-	})
-	var steps []plan.Step
-	if i >= 0 {
-		steps = s.Plans[state.Members[i].Name].Steps
+	update := s.newUpdate(state)
+	if err := s.prepareRollback(ctx, update); err != nil || s.isSync {
+		return err
+	}
+	// A scale, restart, pause or resume leaves the stored manifests valid, and so does a failure before any change.
+	wasOutdated := update.Detail.ObjectsMarkedOutdated
+	isOutdated := (wasOutdated || s.HasStep(func(_ string, step plan.Step) bool {
+		return !step.IsRoutine() && step.Op.GetRolloutPause() == nil && step.Op.GetRolloutResume() == nil
+	})) && (state.Outcome == rollout.Running || state.Outcome.Succeeded() || len(state.ChangedNames()) > 0)
+	var err error
+	if isOutdated && !wasOutdated {
+		err = update.MarkOutdated(ctx)
+	} else if wasOutdated && !isOutdated {
+		// Only the owner knows that no member was changed.
+		if err = s.lease.Renew(ctx); err == nil {
+			err = update.Cancel(ctx)
+		}
+	}
+	if err != nil {
+		return err
 	}
 	s.tracker.mu.Lock()
-	outdated := s.tracker.detail.ObjectsMarkedOutdated
+	s.tracker.detail.ObjectsMarkedOutdated = isOutdated
 	s.tracker.mu.Unlock()
-	update := s.desiredState.NewUpdate(s.Set, s.lease.Row.User)
-	// A scale, restart, pause or resume leaves the stored manifest valid.
-	keepsManifest := !s.HasStep(func(_ string, step plan.Step) bool {
-		return !step.IsRoutine() && step.Op.GetRolloutPause() == nil && step.Op.GetRolloutResume() == nil
-	})
-	if !outdated && !keepsManifest {
-		if err := update.MarkOutdated(ctx, s.tracker.claimedObjects()); err != nil {
-			return err
-		}
-		s.tracker.mu.Lock()
-		s.tracker.detail.ObjectsMarkedOutdated = true
-		s.tracker.mu.Unlock()
-	}
-	if err := update.RecordVerificationStage(ctx, s.id, state); err != nil || !state.Outcome.Succeeded() {
+	if err := update.RecordVerificationStage(ctx); err != nil || !state.Outcome.Succeeded() {
 		return err
 	}
 	// Write a heartbeat first, so that a newer rollout keeps waiting for this rollout. If a newer rollout has already
@@ -220,36 +217,34 @@ func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) err
 	if signals, err := s.journal.RolloutSignals(ctx, s.id); err != nil || signals.StopReason != "" {
 		return err
 	}
+	return update.Commit(ctx)
+}
+
+func (s *saver) newUpdate(state rollout.State) *desired.Update {
 	s.tracker.mu.Lock()
-	deleted := maps.Clone(s.tracker.detail.DeletedObjects)
-	s.tracker.mu.Unlock()
-	if err := update.Commit(ctx, s.id, state, steps, s.tracker.claimedObjects(),
-		slices.Sorted(maps.Keys(deleted))); err != nil {
-		return err
-	}
-	return update.RecordDeliveries(ctx, s.id, state, steps, deleted)
+	defer s.tracker.mu.Unlock()
+	d := s.tracker.detail
+	d.ClaimedObjects, d.DeletedObjects = maps.Clone(d.ClaimedObjects), maps.Clone(d.DeletedObjects)
+	d.Members = maps.Clone(d.Members)
+	return &desired.Update{Set: s.Set, State: s.desiredState, RolloutID: s.id, User: s.lease.Row.User, Rollout: state,
+		Detail: d}
 }
 
 // prepareRollback stores the previous desired state when the first wave starts. It must run before the rollout changes
 // the desired state. The row also tells every bridge that the rollout must be rolled back if it stops.
-func (s *saver) prepareRollback(ctx context.Context, state rollout.State) error {
-	s.tracker.mu.Lock()
-	detail := &s.tracker.detail
-	prepared, automatic, outdated := detail.RollbackPrepared, detail.AutoRollback, detail.ObjectsMarkedOutdated
-	s.tracker.mu.Unlock()
-	if prepared || state.StartedWaveCount == 0 {
+func (s *saver) prepareRollback(ctx context.Context, update *desired.Update) (err error) {
+	if update.Detail.RollbackPrepared {
 		return nil
 	}
-	var keys []string
-	if !s.isSync && !outdated {
-		keys = slices.Sorted(maps.Keys(desired.Keys(s.tracker.claimedObjects())))
-	}
-	previous, err := s.desiredState.NewUpdate(s.Set, s.lease.Row.User).Begin(ctx, keys)
-	if err != nil {
-		return err
+	var previous desired.Snapshot
+	if !s.isSync && !update.Detail.ObjectsMarkedOutdated {
+		if previous, err = update.Begin(ctx); err != nil {
+			return err
+		}
 	}
 	// Use a new writer for each attempt, so that the first row that was committed is kept.
-	row := store.PreviousState{RolloutID: s.id, Group: s.Spec.Name, Writer: rand.Text(), RollbackPending: automatic}
+	row := store.PreviousState{RolloutID: s.id, Group: s.Spec.Name, Writer: rand.Text(),
+		RollbackPending: update.Detail.AutoRollback}
 	if err = s.journal.Previous.Store(ctx, row, previous); errors.Is(err, rollback.ErrTooLarge) {
 		// A rollback then only marks the desired state as outdated.
 		err = s.journal.Previous.Store(ctx, row, desired.Snapshot{})

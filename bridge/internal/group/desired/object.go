@@ -1,13 +1,13 @@
 package desired
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
@@ -17,15 +17,16 @@ import (
 )
 
 // Decode decodes a row. If only its template is invalid, it returns both the object and an error.
-func (s *State) Decode(ctx context.Context, spec *groupspec.Spec,
-	row store.GroupObject) (*Object, error) {
-	op, r, err := s.decryptRow(row)
+func (s *State) Decode(ctx context.Context, spec *groupspec.Spec, row store.GroupObject) (*Object, error) {
+	content, err := s.Encrypter.Decrypt(row.SecretName(), row.EncryptedManifest)
 	if err != nil {
 		return nil, err
 	}
-	op, isTemplate := unwrapTemplate(op)
-	op.Caller = nil
-	p, err := plan.New([]*linkv1.Operation{op}, "", member.CallerOf(ctx))
+	r, err := decodeRelease(content)
+	if err != nil {
+		return nil, err
+	}
+	p, err := plan.New([]*linkv1.Operation{r.op}, "", member.CallerOf(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -34,33 +35,10 @@ func (s *State) Decode(ctx context.Context, spec *groupspec.Spec,
 	}
 	o := &Object{Key: row.Object, Plan: p, Step: p.Steps[0], Replicas: row.Replicas,
 		DeployedAt: time.UnixMilli(row.AppliedAt), release: r}
-	if isTemplate {
+	if r.isTemplate {
 		o.template, err = substitution.Parse(p, spec)
 	}
 	return o, err
-}
-
-// decryptRow returns the operation of a row as it is stored, and its release.
-func (s *State) decryptRow(row store.GroupObject) (*linkv1.Operation, release, error) {
-	content, err := s.Encrypter.Decrypt(encryptionContext(row.Group, row.Object), row.EncryptedManifest)
-	if err != nil {
-		return nil, release{}, err
-	}
-	op := &linkv1.Operation{}
-	if err := proto.Unmarshal(content, op); err != nil {
-		return nil, release{}, err
-	}
-	r, err := decodeRelease(op)
-	return op, r, err
-}
-
-// encryptOperation returns an operation as it is stored. It is encrypted, because it may contain a Secret.
-func (s *State) encryptOperation(name string, op *linkv1.Operation) ([]byte, error) {
-	content, err := proto.Marshal(op)
-	if err != nil {
-		return nil, err
-	}
-	return s.Encrypter.Encrypt(name, content)
 }
 
 // Object is one object of the desired state.
@@ -127,4 +105,14 @@ func (s *State) render(ctx context.Context, spec *groupspec.Spec, template *subs
 	}
 	account, _ := s.Directory.Accounts.Find(ctx, name)
 	return template.Render(values.Lookup(name, account.Labels))
+}
+
+// Version returns the version of the object's desired state.
+func (o *Object) Version() delivery.Version {
+	return delivery.NewVersion(o.DeployedAt.UnixMilli(), o.Replicas)
+}
+
+// CompareOrder orders objects as they were applied.
+func (o *Object) CompareOrder(other *Object) int {
+	return cmp.Or(o.DeployedAt.Compare(other.DeployedAt), o.release.Position-other.release.Position)
 }

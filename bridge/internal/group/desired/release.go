@@ -11,12 +11,10 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -27,12 +25,14 @@ import (
 // release replace that caller, so none sends the values of other members to an agent.
 const releaseField = 1000
 
-const applicationAnnotation = "moniker.spinnaker.io/application"
-
-// release is what a sync needs to repeat a deploy, in addition to the manifest.
+// release is what a sync needs to repeat the deploy of one object. Release 0.4.0 stored only its operation.
 type release struct {
 	stage
 
+	op         *linkv1.Operation
+	isTemplate bool
+	// Position orders the objects of one rollout, which have the same time.
+	Position  int    `json:"position,omitempty"`
 	RolloutID string `json:"rollout"`
 	// PipelineID is the pipeline execution of that rollout, if it had one.
 	PipelineID string `json:"pipeline,omitempty"`
@@ -56,87 +56,42 @@ func (r release) stages() []stage { return append([]stage{r.stage}, r.Later...) 
 // executionID identifies the deploys that a verification stage tests together.
 func (r release) executionID() string { return cmp.Or(r.PipelineID, r.RolloutID) }
 
-func (r release) attachTo(op *linkv1.Operation) error {
-	content, err := json.Marshal(r)
+// putRelease stores a row with a release. A template is stored as a dry run, so that a bridge that does not support
+// substitution cannot apply its placeholders.
+func (tx transaction) putRelease(row store.GroupObject, r release) error {
+	op := proto.CloneOf(r.op)
+	if op.Caller = nil; r.isTemplate {
+		op = plan.AsDryRun(op)
+	}
+	fields, jsonErr := json.Marshal(r)
 	op.Caller = &linkv1.Caller{}
 	op.GetCaller().ProtoReflect().SetUnknown(
-		protowire.AppendBytes(protowire.AppendTag(nil, releaseField, protowire.BytesType), content))
-	return err
+		protowire.AppendBytes(protowire.AppendTag(nil, releaseField, protowire.BytesType), fields))
+	content, err := proto.Marshal(op)
+	return errors.Join(jsonErr, err, tx.put(row, content))
 }
 
-// decodeRelease returns the zero release for an operation that release 0.4.0 or earlier has stored.
-func decodeRelease(op *linkv1.Operation) (r release, err error) {
-	fields := op.GetCaller().ProtoReflect().GetUnknown()
-	if number, _, n := protowire.ConsumeTag(fields); number == releaseField {
-		content, _ := protowire.ConsumeBytes(fields[n:])
+// releaseOf returns a release without a manifest if the row is missing or unusable.
+func (tx transaction) releaseOf(key string) release {
+	r, _ := decodeRelease(tx.snapshot(key).Manifest)
+	return r
+}
+
+func (r release) manifest() plan.Object {
+	manifest, _ := plan.Decode(plan.Manifests(r.op))
+	return manifest
+}
+
+func decodeRelease(content []byte) (release, error) {
+	r := release{op: &linkv1.Operation{}}
+	err := proto.Unmarshal(content, r.op)
+	fields := r.op.GetCaller().ProtoReflect().GetUnknown()
+	if number, _, n := protowire.ConsumeTag(fields); err == nil && number == releaseField {
+		content, _ = protowire.ConsumeBytes(fields[n:])
 		err = json.Unmarshal(content, &r)
 	}
-	return r, err
-}
-
-// releaseBuilder describes the release of each object of a successful rollout.
-type releaseBuilder struct {
-	*Update
-
-	rolloutID, pipelineID string
-	jobs                  []plan.Step
-	// hasWorkloads is true if the Jobs belong only to the workloads. A shared Namespace or ConfigMap would otherwise
-	// keep the Jobs of a workload that was replaced long ago.
-	hasWorkloads bool
-	// missedLabels has the labels of the members that missed the rollout. It is nil if the values are unknown.
-	missedLabels map[string]map[string]string
-}
-
-func (u *Update) newReleaseBuilder(ctx context.Context, rolloutID string, state rollout.State,
-	steps []plan.Step) releaseBuilder {
-	b := releaseBuilder{Update: u, rolloutID: rolloutID, missedLabels: map[string]map[string]string{},
-		pipelineID:   journal.PipelineID(call.CallerOf(ctx).Execution),
-		hasWorkloads: slices.ContainsFunc(steps, func(s plan.Step) bool { return s.Ref.IsController() })}
-	for _, m := range state.Members {
-		if !m.HasSucceeded() {
-			account, _ := u.state.Directory.Accounts.Find(ctx, m.Name)
-			b.missedLabels[m.Name] = account.Labels
-		}
-		if p := u.Plans[m.Name].Unsubstituted(); p != nil && (m.HasSucceeded() || b.jobs == nil) {
-			b.jobs = p.Verifications
-		}
-	}
-	if u.Values != nil && !u.Values.Matches(func(member string) substitution.Lookup {
-		return u.state.Directory.LookupFor(ctx, u.Spec, member)
-	}) {
-		b.missedLabels = nil
-	}
-	return b
-}
-
-// releaseOf returns the release of a step without any values of a member.
-func (b releaseBuilder) releaseOf(step plan.Step) (release, error) {
-	p := &plan.Plan{Steps: []plan.Step{step}}
-	if step.Ref.IsController() || !b.hasWorkloads {
-		p.Verifications = b.jobs
-	}
-	s, err := b.stageOf(p)
-	return release{stage: s, RolloutID: b.rolloutID, PipelineID: b.pipelineID}, err
-}
-
-// stageOf returns the Jobs of a plan, and the values that the plan uses.
-func (b releaseBuilder) stageOf(p *plan.Plan) (r stage, err error) {
-	for _, job := range p.Verifications {
-		op, err := job.VerificationCommand()
-		if err != nil {
-			return r, err
-		}
-		content, err := proto.Marshal(op)
-		if r.Jobs = append(r.Jobs, content); err != nil {
-			return r, err
-		}
-	}
-	if b.Values == nil {
-		return r, nil
-	}
-	template, err := substitution.Parse(p, b.Spec)
-	if r.HasPlaceholders = template != nil; r.HasPlaceholders && b.missedLabels != nil {
-		r.Values = substitution.NewDefinitions(b.Spec, template.References(), b.missedLabels)
+	if op := r.op.GetRehearsal().GetOperation(); op != nil {
+		r.op, r.isTemplate = op, true
 	}
 	return r, err
 }
@@ -146,7 +101,7 @@ func (b releaseBuilder) stageOf(p *plan.Plan) (r stage, err error) {
 func (o *Object) RolloutID() string { return o.release.RolloutID }
 
 // Application returns the object's Spinnaker application, or "" if it was deployed without Spinnaker.
-func (o *Object) Application() string { return o.Step.Manifest.Annotation(applicationAnnotation) }
+func (o *Object) Application() string { return o.Step.Manifest.Annotation(plan.ApplicationAnnotation) }
 
 // HasJobs reports whether the object's release has verification Jobs.
 func (o *Object) HasJobs() bool { return len(o.release.Jobs)+len(o.release.Later) > 0 }

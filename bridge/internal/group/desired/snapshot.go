@@ -1,9 +1,16 @@
 package desired
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"errors"
+	"slices"
+	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -27,32 +34,95 @@ type SnapshotObject struct {
 	AppliedAt            int64  `json:"appliedAt"`
 }
 
-// snapshot returns the objects of a group that have the given keys.
-func (s *State) snapshot(ctx context.Context, group string, keys []string) (Snapshot, error) {
-	previous := Snapshot{Keys: keys}
-	rows, err := s.FindGroupObjects(ctx, group, previous.Keys)
-	if err != nil {
-		return previous, err
+// find returns the zero SnapshotObject if the key was not in the desired state.
+func (s Snapshot) find(key string) (o SnapshotObject) {
+	if i := slices.IndexFunc(s.Objects, func(o SnapshotObject) bool { return o.Key == key }); i >= 0 {
+		o = s.Objects[i]
 	}
-	for _, o := range rows {
-		// Omit a manifest that cannot be decrypted. It is unusable, and must not prevent the deploy that replaces it.
-		if manifest, err := s.Encrypter.Decrypt(encryptionContext(o.Group, o.Object),
-			o.EncryptedManifest); err == nil {
-			previous.Objects = append(previous.Objects, SnapshotObject{Key: o.Object, Manifest: manifest,
-				Replicas: o.Replicas, UntrackedChangeCount: o.UntrackedChangeCount, User: o.User,
-				AppliedAt: o.AppliedAt})
-		}
-	}
-	return previous, nil
+	return o
 }
 
-// Restore stores an object of a snapshot again.
-func (s *State) Restore(ctx context.Context, group string, o SnapshotObject) error {
-	ciphertext, err := s.Encrypter.Encrypt(encryptionContext(group, o.Key), o.Manifest)
-	if err != nil {
+// Begin returns the rollout's objects and their deliveries, before the rollout changes them.
+func (u *Update) Begin(ctx context.Context) (s Snapshot, err error) {
+	keys, steps := u.keys(), u.deployedSteps()
+	err = u.State.update(ctx, u.Spec.Name, keys, func(tx transaction) error {
+		s = Snapshot{Keys: keys, Deliveries: tx.record.Begin(keys, steps, time.Now())}
+		for _, key := range keys {
+			if o := tx.snapshot(key); o.Key != "" {
+				s.Objects = append(s.Objects, o)
+			}
+		}
+		return nil
+	})
+	return s, err
+}
+
+// snapshot treats a row that cannot be decrypted as missing, so that it does not prevent the deploy that replaces it.
+func (tx transaction) snapshot(key string) SnapshotObject {
+	if o, exists := tx.Objects[key]; exists {
+		if manifest, err := tx.state.Encrypter.Decrypt(o.SecretName(), o.EncryptedManifest); err == nil {
+			return SnapshotObject{Key: key, Manifest: manifest, Replicas: o.Replicas, User: o.User,
+				UntrackedChangeCount: o.UntrackedChangeCount, AppliedAt: o.AppliedAt}
+		}
+	}
+	return SnapshotObject{}
+}
+
+// restore reverts a row to its snapshot, except for the replicas of an existing row.
+func (tx transaction) restore(key string, o SnapshotObject) error {
+	if row, exists := tx.Objects[key]; exists {
+		o.Replicas = row.Replicas
+	}
+	if tx.remove(key); o.Key == "" {
+		return nil
+	}
+	return tx.put(store.GroupObject{Object: key, Replicas: o.Replicas, User: o.User, AppliedAt: o.AppliedAt,
+		UntrackedChangeCount: o.UntrackedChangeCount}, o.Manifest)
+}
+
+// Cancel undoes MarkOutdated for a rollout that has changed no member. It leaves the objects that another rollout has
+// marked or stored since.
+func (u *Update) Cancel(ctx context.Context) error {
+	var previous Snapshot
+	_, err := u.State.Journal.Previous.Load(ctx, u.RolloutID, "", &previous)
+	if err != nil && !errors.Is(err, journal.ErrStateUnreadable) {
 		return err
 	}
-	return s.RestoreGroupObject(ctx, store.GroupObject{Group: group, Object: o.Key,
-		EncryptedManifest: ciphertext, Replicas: o.Replicas, UntrackedChangeCount: o.UntrackedChangeCount, User: o.User,
-		AppliedAt: o.AppliedAt})
+	return u.State.update(ctx, u.Spec.Name, previous.Keys, func(tx transaction) (err error) {
+		for _, key := range previous.Keys {
+			o, current := previous.find(key), tx.snapshot(key)
+			if current.UntrackedChangeCount == o.UntrackedChangeCount+1 &&
+				(bytes.Equal(o.Manifest, current.Manifest) || o.Key == "" && tx.releaseOf(key).RolloutID == "") {
+				err = cmp.Or(err, tx.restore(key, o))
+			}
+		}
+		return err
+	})
+}
+
+// Restore reverts the objects of a completely rolled back rollout, except those that a later rollout has replaced.
+func (s *State) Restore(ctx context.Context, r *journal.Record, previous Snapshot, later *history.LaterChanges) error {
+	restored := map[string]bool{}
+	for _, name := range r.ChangedMembers() {
+		restored[name] = true
+	}
+	keys := slices.DeleteFunc(slices.Clone(previous.Keys), func(key string) bool {
+		return later.ReplacedManifests[key]
+	})
+	return s.update(ctx, r.Row.Group, keys, func(tx transaction) (err error) {
+		for id, sync := range later.Copies() { // A sync that is running or has crashed has recorded nothing.
+			tx.record.RecordSyncWrite(sync.StartedAt.UnixMilli(), id.Member, id.Key)
+		}
+		for _, key := range keys {
+			o, keepsScale := previous.find(key), later.ScaledManifests[key]
+			if o.Key != "" && !keepsScale {
+				tx.edit(key, func(row *store.GroupObject) { row.Replicas = o.Replicas })
+			}
+			if r.Detail.ObjectsMarkedOutdated {
+				err = cmp.Or(err, tx.restore(key, o))
+			}
+			tx.record.Restore(previous.Deliveries, key, restored, keepsScale)
+		}
+		return err
+	})
 }

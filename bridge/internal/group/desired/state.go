@@ -3,11 +3,16 @@ package desired
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -23,20 +28,12 @@ const (
 // Store stores the last deployed manifest of each object of a group, which Sync applies. It is implemented
 // by store.Store.
 type Store interface {
-	PutGroupObject(ctx context.Context, o store.GroupObject) error
-	AddOutdatedGroupObject(ctx context.Context, o store.GroupObject) error
-	ScaleGroupObject(ctx context.Context, group, object string, replicas *int32) error
-	MarkGroupObjectStale(ctx context.Context, group, object string) error
-	DeleteGroupObject(ctx context.Context, group, object string) error
+	UpdateGroupState(ctx context.Context, group string, keys []string, update func(*store.GroupDelivery) error) error
 	GroupObjects(ctx context.Context, group string, limit int) ([]store.GroupObject, error)
 	PruneGroupObjects(ctx context.Context, age time.Duration, limit int, activeGroups ...string) error
 	FindGroupObjects(ctx context.Context, group string, keys []string) ([]store.GroupObject, error)
-	RestoreGroupObject(ctx context.Context, o store.GroupObject) error
-	ReplaceSecret(ctx context.Context, name string, previous, encrypted []byte) (replaced bool, err error)
-
 	GroupDeliveryRevisions(ctx context.Context) (map[string]string, error)
 	FindGroupDelivery(ctx context.Context, group string) (store.GroupDelivery, error)
-	UpdateGroupDelivery(ctx context.Context, group string, update func(store.GroupDelivery) ([]byte, error)) error
 	LastRestore(ctx context.Context) (int64, error)
 }
 
@@ -50,19 +47,42 @@ type State struct {
 	Log       *slog.Logger
 }
 
-func encryptionContext(group, object string) string {
-	return store.GroupObjectSecretPrefix + group + "/" + object
+// RestoredAt returns when the database was last restored from a backup, in Unix milliseconds, or 0.
+func (s *State) RestoredAt(ctx context.Context) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	return s.LastRestore(ctx)
 }
 
-// Keys returns the keys under which the desired state may have the claimed objects. A stored manifest may
-// not have specified a namespace.
-func Keys(claims map[string]string) map[string]bool {
-	keys := map[string]bool{}
-	for key := range claims {
-		keys[key] = true
-		if parts := strings.SplitN(key, "/", 3); len(parts) == 3 {
-			keys[parts[0]+"//"+parts[2]] = true
+// ClustersOf returns the identities of a group's members.
+func (s *State) ClustersOf(spec *groupspec.Spec) (clusters []delivery.Cluster) {
+	all, _ := s.Directory.Accounts.List()
+	for _, m := range registry.MembersOf(spec, all) {
+		clusters = append(clusters, ClusterOf(m))
+	}
+	return clusters
+}
+
+// ClusterOf returns the identity of a member.
+func ClusterOf(account call.Account) delivery.Cluster {
+	c := delivery.Cluster{Name: account.Declaration.GetName()}
+	for _, identifier := range account.Declaration.GetCluster() {
+		if uid, isUID := strings.CutPrefix(identifier, "uid:"); isUID {
+			c.UID = uid
 		}
 	}
-	return keys
+	return c
+}
+
+// RefOf returns the object that has a key.
+func RefOf(key string) plan.Ref {
+	kind, rest, _ := strings.Cut(key, "/")
+	namespace, name, _ := strings.Cut(rest, "/")
+	return plan.Ref{Kind: plan.NormalizeKind(kind), Namespace: namespace, Name: name}
+}
+
+// EquivalentKeys returns a key, and the other key that the object probably has if it is in the default namespace.
+func EquivalentKeys(key string) []string {
+	return slices.Compact([]string{strings.Replace(key, "/default/", "//", 1),
+		strings.Replace(key, "//", "/default/", 1)})
 }

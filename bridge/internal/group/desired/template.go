@@ -1,36 +1,18 @@
 package desired
 
 import (
-	"context"
 	"encoding/json"
-	"maps"
-	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
-	"github.com/fairlead/fairlead/bridge/internal/store"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // This file stores manifests with placeholders in the desired state, and substitutes them again for a member.
 
-// wrapTemplate returns the stored form of an operation with placeholders, which is a dry run of the operation. A bridge
-// that does not support substitution therefore cannot apply the placeholders to a cluster.
-func wrapTemplate(op *linkv1.Operation) *linkv1.Operation { return plan.AsDryRun(op) }
-
-// unwrapTemplate returns the operation that a stored operation represents, and whether it is a template.
-func unwrapTemplate(stored *linkv1.Operation) (op *linkv1.Operation, isTemplate bool) {
-	if op := stored.GetRehearsal().GetOperation(); op != nil {
-		return op, true
-	}
-	return stored, false
-}
-
 // desiredStep returns a step of a member's plan without any values of that member. It returns the zero Step if there is
 // no such step, and the object then stays outdated.
-func (u *Update) desiredStep(state rollout.State, step plan.Step) (_ plan.Step, isTemplate bool, err error) {
+func (u *Update) desiredStep(step plan.Step) (_ plan.Step, isTemplate bool, err error) {
 	if u.Values == nil {
 		return step, false, nil
 	}
@@ -39,7 +21,7 @@ func (u *Update) desiredStep(state rollout.State, step plan.Step) (_ plan.Step, 
 	// fields can hold values of that member, so store a manifest only if all members agree on it.
 	var shared plan.Step
 	checked := map[*plan.Plan]bool{nil: true}
-	for _, m := range state.Members {
+	for _, m := range u.Rollout.Members {
 		p := u.Plans[m.Name].Unsubstituted()
 		if !m.Changed || checked[p] {
 			continue
@@ -61,33 +43,26 @@ func (u *Update) desiredStep(state rollout.State, step plan.Step) (_ plan.Step, 
 	return shared, substitution.StepHasPlaceholder(shared), err
 }
 
-// mayHaveSelectorValues reports whether Clouddriver may have copied a member's values from the selector of a live
-// Service into a step's manifest. The current members can agree on such a value although a later member has another.
-func (u *Update) mayHaveSelectorValues(ctx context.Context, steps []plan.Step, step plan.Step) (bool, error) {
-	if u.Values == nil {
-		return false, nil
-	}
-	services := map[string]string{}
+// findSelectorSources returns the keys of the live Services from whose selectors Clouddriver may have copied a member's
+// values into a step's manifest. The current members can agree on such a value although a later member has another.
+func (c commit) findSelectorSources(step plan.Step) (keys []string) {
 	for _, name := range diff.TrafficServices(step.Manifest) {
 		key := plan.Ref{Kind: "service", Namespace: step.Ref.Namespace, Name: name}.Key()
 		// Clouddriver takes the selector of a Service in the same stage from its manifest, with the placeholders.
-		if (&plan.Plan{Steps: steps}).FindManifestStep(key).Op == nil {
-			services[key] = ""
+		if c.Values != nil && c.plan.FindManifestStep(key).Op == nil {
+			keys = append(keys, key, plan.Ref{Kind: "service", Name: name}.Key())
 		}
 	}
-	if len(services) == 0 {
-		return false, nil
-	}
-	rows, err := u.state.FindGroupObjects(ctx, u.Spec.Name,
-		slices.Sorted(maps.Keys(Keys(services))))
-	return slices.ContainsFunc(rows, func(row store.GroupObject) bool {
-		service, err := u.state.Decode(ctx, u.Spec, row)
-		if err != nil || row.UntrackedChangeCount > 0 {
-			return true // The selector is unknown.
-		}
-		selector, err := json.Marshal(service.Step.Manifest.NestedObject("spec", "selector"))
-		return err != nil || substitution.HasPlaceholder(selector)
-	}), err
+	return keys
+}
+
+// mayHaveSelectorValues reports whether a stored Service has a selector with placeholders, or an unknown one.
+func (tx transaction) mayHaveSelectorValues(key string) bool {
+	row, exists := tx.Objects[key]
+	service := tx.releaseOf(key).manifest()
+	selector, err := json.Marshal(service.NestedObject("spec", "selector"))
+	return exists && (err != nil || service == nil || row.UntrackedChangeCount > 0 ||
+		substitution.HasPlaceholder(selector))
 }
 
 // withReplicasOf returns step with the spec.replicas of another step's manifest. It returns the zero Step if the other

@@ -1,76 +1,79 @@
 package desired
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/glob"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Update writes the changes of one rollout to the desired state.
+// Update writes the changes of one rollout to the desired state. Each of its methods writes in one transaction.
 type Update struct {
 	*planset.Set
 
-	state *State
-	user  string
-	// failedStages has the failures that Commit has kept for RecordDeliveries, by key.
-	failedStages map[string][]delivery.FailedStage
+	State           *State
+	RolloutID, User string
+	Rollout         rollout.State
+	// Detail must not change while the Update is in use.
+	Detail journal.Detail
 }
 
-// NewUpdate returns the update for a user's rollout of the given plans.
-func (s *State) NewUpdate(plans *planset.Set, user string) *Update {
-	return &Update{Set: plans, state: s, user: user, failedStages: map[string][]delivery.FailedStage{}}
+// keys returns the keys of the objects that the rollout may change.
+func (u *Update) keys() []string {
+	return slices.Sorted(maps.Keys(history.ManifestKeys(u.Detail.ClaimedObjects)))
 }
 
-// MarkOutdated marks every object that the rollout changes as outdated.
-func (u *Update) MarkOutdated(ctx context.Context, claims map[string]string) error {
-	for _, key := range slices.Sorted(maps.Keys(Keys(claims))) {
-		if err := u.state.MarkGroupObjectStale(ctx, u.Spec.Name, key); err != nil {
-			return err
-		}
-	}
-	return u.addOutdatedObjects(ctx)
-}
-
-// addOutdatedObjects adds the objects that the rollout deploys for the first time to the desired state, as outdated. A
-// drift check therefore reports them even if their manifests are never stored.
-func (u *Update) addOutdatedObjects(ctx context.Context) error {
-	added := map[string]bool{}
-	for _, member := range u.Members {
-		p := u.Plans[member].Plan
-		if p == nil {
-			continue
-		}
-		for _, step := range p.Steps {
-			key := step.Ref.Key()
-			if step.Manifest == nil || added[key] || step.Ref.IsJobOrPod() || len(key) > maxObjectKeyLength ||
-				step.Manifest.NestedObject("metadata")["generateName"] != nil {
-				continue
-			}
-			added[key] = true
-			op, err := identityOperation(step)
-			if err != nil {
-				return err
-			}
-			row, err := u.newDesiredRow(key, op)
-			if err != nil {
-				return err
-			}
-			if err := u.state.AddOutdatedGroupObject(ctx, row); err != nil {
-				return err
+// deployedSteps returns a step for each object whose manifest belongs in the desired state, by key.
+func (u *Update) deployedSteps() map[string]plan.Step {
+	steps := map[string]plan.Step{}
+	for _, p := range u.Plans {
+		for i := 0; !p.PlanningFailed() && i < len(p.Steps); i++ {
+			if step := p.Steps[i]; isStorable(step) {
+				steps[step.Ref.Key()] = step
 			}
 		}
 	}
-	return nil
+	return steps
+}
+
+func isStorable(step plan.Step) bool {
+	return step.Manifest != nil && !step.Ref.IsJobOrPod() && len(step.Ref.Key()) <= maxObjectKeyLength &&
+		(step.Op.GetCreate() == nil || step.Manifest.NestedObject("metadata")["generateName"] == nil)
+}
+
+// MarkOutdated marks every object that the rollout changes as outdated. It also adds the new objects, so that a drift
+// check reports them even if their manifests are never stored.
+func (u *Update) MarkOutdated(ctx context.Context) error {
+	keys, steps := u.keys(), u.deployedSteps()
+	return u.State.update(ctx, u.Spec.Name, keys, func(tx transaction) (err error) {
+		for key, step := range steps {
+			if _, exists := tx.Objects[key]; !exists {
+				op, opErr := identityOperation(step)
+				err = cmp.Or(err, opErr, tx.putRelease(store.GroupObject{Object: key, User: u.User}, release{op: op}))
+			}
+			tx.edit(key, func(row *store.GroupObject) { row.AppliedAt = tx.UpdatedAt })
+		}
+		for _, key := range keys {
+			tx.markOutdated(key)
+		}
+		return err
+	})
 }
 
 // identityOperation returns an apply whose manifest only identifies a step's object and its version. It is never sent,
@@ -87,77 +90,153 @@ func identityOperation(step plan.Step) (*linkv1.Operation, error) {
 		plan.Object{"apiVersion": step.Manifest["apiVersion"], "kind": step.Manifest["kind"], "metadata": metadata})
 }
 
-// Commit writes the changes of a successful rollout to the desired state. An object that was patched or
-// rolled back stays outdated. deleted has the keys of the deleted objects.
-func (u *Update) Commit(ctx context.Context, rolloutID string, state rollout.State, steps []plan.Step,
-	claims map[string]string, deleted []string) error {
-	for _, key := range deleted {
-		if err := u.state.DeleteGroupObject(ctx, u.Spec.Name, key); err != nil {
-			return err
-		}
-	}
-	record, err := u.state.LoadDeliveries(ctx, u.Spec.Name)
-	if err != nil {
-		return err
-	}
-	releases := u.newReleaseBuilder(ctx, rolloutID, state, steps)
-	for _, step := range steps {
-		var err error
-		switch key := step.Ref.Key(); {
-		case step.Op.GetScale() != nil && len(steps) == 1:
-			err = u.storeReplicas(ctx, claims, step)
-		case step.Manifest != nil && step.Op.GetCreate() == nil && !step.Ref.IsJobOrPod() &&
-			len(key) <= maxObjectKeyLength:
-			var hasValues bool
-			if hasValues, err = u.mayHaveSelectorValues(ctx, steps, step); err == nil && !hasValues {
-				err = u.storeManifest(ctx, state, releases, record, step)
-			}
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+// commit describes a rollout that has ended. It has everything that a transaction needs from other packages.
+type commit struct {
+	*Update
+
+	delivery   delivery.Rollout
+	pipelineID string
+	// plan is the plan of a member that has the change, and is empty if there is none.
+	plan *plan.Plan
+	jobs []plan.Step
+	// missedLabels has the labels of the members that missed the rollout. It is nil if the values are unknown.
+	missedLabels map[string]map[string]string
 }
 
-// storeReplicas stores the result of a scale. A manifest without a namespace is probably in the default namespace.
-func (u *Update) storeReplicas(ctx context.Context, claims map[string]string, step plan.Step) (err error) {
-	for key := range Keys(claims) {
-		if _, isClaimed := claims[key]; isClaimed || step.Ref.Namespace == "default" {
-			err = errors.Join(err,
-				u.state.ScaleGroupObject(ctx, u.Spec.Name, key, new(step.Op.GetScale().GetReplicas())))
+func (u *Update) newCommit(ctx context.Context) commit {
+	caller := call.CallerOf(ctx)
+	c := commit{Update: u, pipelineID: journal.PipelineID(caller.Execution), plan: &plan.Plan{},
+		missedLabels: map[string]map[string]string{}}
+	for _, m := range slices.Backward(u.Rollout.Members) {
+		if !m.HasSucceeded() {
+			account, _ := u.State.Directory.Accounts.Find(ctx, m.Name)
+			c.missedLabels[m.Name] = account.Labels
 		}
+		p := u.Plans[m.Name].Plan
+		if p != nil && (m.HasSucceeded() || c.jobs == nil) {
+			c.jobs = p.Unsubstituted().Verifications
+		}
+		if p != nil && m.Changed && m.Phase != rollout.Failed {
+			c.plan = p
+		}
+	}
+	if u.Values != nil && !u.Values.Matches(func(member string) substitution.Lookup {
+		return u.State.Directory.LookupFor(ctx, u.Spec, member)
+	}) {
+		c.missedLabels = nil
+	}
+	var declarations []*linkv1.Account
+	all, _ := u.State.Directory.Accounts.List()
+	for _, m := range registry.MembersOf(u.Spec, all) {
+		if _, isPlanned := u.Plans[m.Declaration.GetName()]; isPlanned {
+			declarations = append(declarations, m.Declaration)
+		}
+	}
+	d := delivery.NewDeployer(caller.User, caller.Access, declarations)
+	// Without Fiat, the list has every account of the installation that the user can deploy to.
+	d.Accounts = slices.DeleteFunc(d.Accounts, func(name string) bool { return !glob.MatchAny(u.Spec.Accounts, name) })
+	d.IsTeam = caller.IsTeam
+	c.delivery = delivery.Rollout{ID: u.RolloutID, Members: u.Rollout.Members, Deployer: d}
+	return c
+}
+
+// Commit stores the changes of a successful rollout, and which members have received them. It is idempotent.
+func (u *Update) Commit(ctx context.Context) error {
+	c, keys := u.newCommit(ctx), u.keys()
+	for _, step := range c.plan.Steps {
+		keys = append(keys, c.findSelectorSources(step)...)
+	}
+	return u.State.update(ctx, u.Spec.Name, keys, func(tx transaction) error {
+		for key, existed := range u.Detail.DeletedObjects {
+			c.storeDelete(tx, key, existed)
+		}
+		for i, step := range c.plan.Steps {
+			if isStorable(step) {
+				if err := c.storeDeploy(tx, step, i); err != nil {
+					return err
+				}
+			}
+			for _, key := range EquivalentKeys(step.Ref.Key()) {
+				switch op := step.Op; {
+				case op.GetPatch() != nil, op.GetRolloutUndo() != nil:
+					tx.record.RecordPatch(c.delivery, key)
+				}
+			}
+		}
+		if steps := c.plan.Steps; len(steps) == 1 && steps[0].Op.GetScale() != nil {
+			c.storeScale(tx, steps[0])
+		}
+		return nil
+	})
+}
+
+// storeScale stores the replicas of a scale. A manifest without a namespace is probably in the default namespace.
+func (c commit) storeScale(tx transaction, step plan.Step) {
+	for _, key := range c.keys() {
+		if _, isClaimed := c.Detail.ClaimedObjects[key]; isClaimed || step.Ref.Namespace == "default" {
+			tx.edit(key, func(row *store.GroupObject) { row.Replicas = new(step.Op.GetScale().GetReplicas()) })
+			tx.record.RecordScale(c.delivery, key)
+		}
+	}
+}
+
+// storeDelete removes an object. existed is true if a member had it.
+func (c commit) storeDelete(tx transaction, deletedKey string, existed bool) {
+	tx.remove(deletedKey)
+	keys := slices.DeleteFunc(EquivalentKeys(deletedKey), func(k string) bool { return tx.record.Entries[k] == nil })
+	if len(keys) == 0 && existed && !RefOf(deletedKey).IsJobOrPod() {
+		keys = []string{deletedKey}
+	}
+	for _, key := range keys {
+		tx.record.RecordDelete(c.delivery, key, time.Now())
+	}
+}
+
+// storeDeploy records the deploy of an object. The object stays outdated unless its manifest suits every member.
+func (c commit) storeDeploy(tx transaction, step plan.Step, position int) error {
+	key, r := step.Ref.Key(), release{RolloutID: c.RolloutID, PipelineID: c.pipelineID, Position: position}
+	shared, isTemplate, err := c.desiredStep(step)
+	var failed []delivery.FailedStage
+	if err == nil && shared.Op != nil && step.Op.GetCreate() == nil &&
+		!slices.ContainsFunc(c.findSelectorSources(step), tx.mayHaveSelectorValues) {
+		p := &plan.Plan{Steps: []plan.Step{shared}}
+		// A shared Namespace or ConfigMap must not keep the Jobs of a workload that was replaced long ago.
+		if len(c.jobs) > 0 && (deploysWorkload(step) || !slices.ContainsFunc(c.plan.Steps, deploysWorkload)) {
+			p.Verifications = c.jobs
+		}
+		r.op, r.isTemplate = shared.Op, isTemplate
+		r.Later, failed = c.keepFailedStages(tx, shared)
+		r.stage, err = c.stageOf(p)
+		err = cmp.Or(err, tx.putRelease(store.GroupObject{Object: key, User: c.User, AppliedAt: tx.UpdatedAt}, r))
+	}
+	tx.record.RecordDeploy(c.delivery, key, step.Manifest.IsVersioned())
+	for _, s := range failed {
+		tx.record.RecordVerification(delivery.Verification{Jobs: s.Jobs,
+			Rollout: delivery.Rollout{ID: s.RolloutID, Members: c.Rollout.Members}}, key)
 	}
 	return err
 }
 
-// storeManifest stores a step's operation in the desired state.
-func (u *Update) storeManifest(ctx context.Context, state rollout.State, releases releaseBuilder,
-	record *delivery.Record, step plan.Step) error {
-	step, isTemplate, err := u.desiredStep(state, step)
-	if step.Op == nil || err != nil {
-		return err
-	}
-	op := proto.CloneOf(step.Op)
-	if op.Caller = nil; isTemplate {
-		op = wrapTemplate(op)
-	}
-	r, err := releases.releaseOf(step)
-	if err == nil {
-		r.Later, err = releases.keepFailedStages(ctx, record, step)
-	}
-	if err = errors.Join(err, r.attachTo(op)); err != nil {
-		return err
-	}
-	row, err := u.newDesiredRow(step.Ref.Key(), op)
-	if err != nil {
-		return err
-	}
-	return u.state.PutGroupObject(ctx, row)
-}
+func deploysWorkload(step plan.Step) bool { return step.Manifest != nil && step.Ref.IsController() }
 
-// newDesiredRow returns the row that stores an operation.
-func (u *Update) newDesiredRow(key string, op *linkv1.Operation) (store.GroupObject, error) {
-	encrypted, err := u.state.encryptOperation(encryptionContext(u.Spec.Name, key), op)
-	return store.GroupObject{Group: u.Spec.Name, Object: key, User: u.user, EncryptedManifest: encrypted}, err
+// stageOf returns the Jobs of a plan, and the values that the plan uses.
+func (c commit) stageOf(p *plan.Plan) (r stage, err error) {
+	for _, job := range p.Verifications {
+		op, err := job.VerificationCommand()
+		if err != nil {
+			return r, err
+		}
+		content, err := proto.Marshal(op)
+		if r.Jobs = append(r.Jobs, content); err != nil {
+			return r, err
+		}
+	}
+	if c.Values == nil {
+		return r, nil
+	}
+	template, err := substitution.Parse(p, c.Spec)
+	if r.HasPlaceholders = template != nil; r.HasPlaceholders && c.missedLabels != nil {
+		r.Values = substitution.NewDefinitions(c.Spec, template.References(), c.missedLabels)
+	}
+	return r, err
 }

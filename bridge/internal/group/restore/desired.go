@@ -2,14 +2,14 @@ package restore
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 )
 
-// This file restores the group's desired state after a complete rollback.
+// This file updates the group's desired state and its deliveries.
 
 // hasRestoredDesiredState reports whether an earlier run of the rollback has already restored the desired state.
 func (r *rollbackRun) hasRestoredDesiredState() bool {
@@ -21,55 +21,35 @@ func (r *rollbackRun) hasRestoredDesiredState() bool {
 func (r *rollbackRun) markDesiredStateOutdated(ctx context.Context) error {
 	r.outdatedMu.Lock()
 	defer r.outdatedMu.Unlock()
-	if r.isMarkedOutdated || !r.target.Detail.ObjectsMarkedOutdated || r.hasRestoredDesiredState() {
+	if r.isMarkedOutdated || r.hasRestoredDesiredState() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
-	defer cancel()
-	for _, key := range slices.Sorted(maps.Keys(desired.Keys(r.target.Detail.ClaimedObjects))) {
-		if r.later.ReplacedManifests[key] {
-			continue
-		}
-		if err := r.DesiredState.MarkGroupObjectStale(ctx, r.target.Row.Group, key); err != nil {
-			return err
-		}
-	}
-	r.isMarkedOutdated = true
-	return nil
+	err := r.DesiredState.Withdraw(ctx, r.target, r.later.ReplacedManifests)
+	r.isMarkedOutdated = err == nil
+	return err
 }
 
-// restoreDesiredState restores the desired state of the objects that no later rollout of the group has replaced.
-func (r *rollbackRun) restoreDesiredState(ctx context.Context) error {
-	for _, key := range r.previousDesired.Keys {
-		if r.later.ReplacedManifests[key] {
-			continue
-		}
-		if err := r.restoreDesiredObject(ctx, key); err != nil {
-			return err
-		}
-	}
-	return r.restoreDeliveries(ctx)
-}
-
-func (r *rollbackRun) restoreDesiredObject(ctx context.Context, key string) error {
-	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
-	defer cancel()
-	i := slices.IndexFunc(r.previousDesired.Objects, func(o desired.SnapshotObject) bool { return o.Key == key })
-	group, changedManifest := r.target.Row.Group, r.target.Detail.ObjectsMarkedOutdated
-	switch {
-	case i < 0 && changedManifest:
-		return r.DesiredState.DeleteGroupObject(ctx, group, key)
-	case i < 0:
+// recordDeliveries records what the rollback has removed. If the target is a sync, its members are behind again.
+func (r *rollbackRun) recordDeliveries(ctx context.Context) error {
+	target := r.target.Row
+	if r.hasRestoredDesiredState() {
 		return nil
 	}
-	o := r.previousDesired.Objects[i]
-	if !r.later.ScaledManifests[key] { // Otherwise, the members keep the replicas of the later scale.
-		if err := r.DesiredState.ScaleGroupObject(ctx, group, key, o.Replicas); err != nil {
-			return err
+	return r.DesiredState.UpdateDeliveries(ctx, target.Group, func(record *delivery.Record) {
+		for _, m := range r.report.Members {
+			for _, o := range m.Objects {
+				if record.Entries[o.Ref.Key()] == nil { // The manifest left the namespace to the account.
+					o.Ref.Namespace = ""
+				}
+				for _, key := range desired.EquivalentKeys(o.Ref.Key()) {
+					isRemoved := o.State == rollback.Removed
+					if target.Verb == history.SyncVerb && (isRemoved || o.State == rollback.Restored) {
+						record.RevertSync(target.ID, target.StartedAt, m.Name, key)
+					} else if isRemoved {
+						record.RecordRemoval(m.Name, key)
+					}
+				}
+			}
 		}
-	}
-	if !changedManifest {
-		return nil
-	}
-	return r.DesiredState.Restore(ctx, group, o)
+	})
 }

@@ -253,11 +253,11 @@ func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Repo
 	if err := r.loadLaterChanges(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.revertSyncedDeliveries(ctx); err != nil {
+	if err := r.recordDeliveries(ctx); err != nil {
 		return nil, err
 	}
 	if r.report.CountMembers(rollback.MemberNotRestored) == 0 && !r.hasRestoredDesiredState() {
-		if err := r.restoreDesiredState(ctx); err != nil {
+		if err := r.DesiredState.Restore(ctx, r.target, r.previousDesired, r.later); err != nil {
 			return nil, err
 		}
 	} else if err := r.markDesiredStateOutdated(ctx); err != nil {

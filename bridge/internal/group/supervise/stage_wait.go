@@ -225,13 +225,8 @@ func (s *Supervisor) stopAwaitedRollout(ctx context.Context, r *journal.Record, 
 	if err != nil {
 		return err
 	}
-	for key := range r.Detail.ClaimedObjects {
-		if r.Detail.ObjectsMarkedOutdated && !later.ReplacedManifests[key] {
-			err = s.DesiredState.MarkGroupObjectStale(ctx, r.Row.Group, key)
-		}
-		if err != nil {
-			return err
-		}
+	if err := s.DesiredState.Withdraw(ctx, r, later.ReplacedManifests); err != nil {
+		return err
 	}
 	r.State.Outcome = rollout.Stopped
 	r.State.SetReason(reason)

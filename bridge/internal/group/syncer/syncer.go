@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -202,8 +203,9 @@ func (p *planner) newResult(accounts []string, items [][]*item, unrepeatable []u
 		r.ErrorCode = outcome.OutcomeCode()
 	}
 	for _, o := range p.outdated {
-		r.OutdatedKeys, r.OutdatedCauses[o.Key] = append(r.OutdatedKeys, o.Key), o.Problem
+		r.OutdatedCauses[o.Key] = o.Problem
 	}
+	r.OutdatedKeys = slices.Sorted(maps.Keys(r.OutdatedCauses))
 	for i, account := range accounts {
 		var objects []OutOfSyncObject
 		for _, it := range items[i] {

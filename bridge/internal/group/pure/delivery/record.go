@@ -88,7 +88,8 @@ type Object struct {
 	IsOutdated bool
 }
 
-// Init prepares a new or decoded record for use with the group's desired state.
+// Init prepares a new or decoded record for use with the group's desired state. The caller updates objects before it
+// records a change.
 func (r *Record) Init(objects map[string]Object) {
 	if r.Entries == nil || r.Deployers == nil {
 		r.Entries, r.Deployers = map[string]*Entry{}, map[string]Deployer{}

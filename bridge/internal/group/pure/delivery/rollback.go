@@ -3,6 +3,7 @@ package delivery
 import (
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -14,8 +15,8 @@ type Snapshot struct {
 }
 
 // Begin runs before a rollout changes the desired state, and returns the entries that its rollback restores. deployed
-// is the set of keys for which the rollout has a manifest.
-func (r *Record) Begin(keys []string, deployed map[string]bool, now time.Time) Snapshot {
+// has the steps with a manifest, by key.
+func (r *Record) Begin(keys []string, deployed map[string]plan.Step, now time.Time) Snapshot {
 	s := Snapshot{Entries: map[string]*Entry{}, Deployers: map[string]Deployer{}, Generation: r.Generation}
 	for _, key := range keys {
 		e := r.Entries[key]
@@ -24,7 +25,7 @@ func (r *Record) Begin(keys []string, deployed map[string]bool, now time.Time) S
 			e = r.adopt(key)
 		case e != nil:
 			e = &Entry{AbsentSince: now, Flags: e.Flags}
-		case deployed[key]:
+		case deployed[key].Op != nil:
 			e = &Entry{AbsentSince: now}
 		default:
 			continue
@@ -89,5 +90,14 @@ func (r *Record) RevertSync(id string, startedAt int64, member, key string) {
 		e.forget(slot)
 	default:
 		e.markBehind(slot, Hold{Code: reasoncode.RolledBack, RolloutID: id})
+	}
+}
+
+// RecordRemoval records that a rollback has removed an object from a member. If the member has missed a later deploy,
+// the object's absence is then no edit.
+func (r *Record) RecordRemoval(member, key string) {
+	if slot, found := r.slots[member]; found && r.Entries[key].has(slot, received) &&
+		!r.Entries[key].has(slot, hasManifest) {
+		r.Entries[key].set(slot, received|stranded, false)
 	}
 }

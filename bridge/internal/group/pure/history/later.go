@@ -94,7 +94,8 @@ func (l *LaterChanges) Add(e *Event) {
 
 func (l *LaterChanges) addManifests(e *Event) {
 	switch succeeded := e.Outcome.Succeeded(); {
-	case e.Group != l.Target.Group, e.Action == Sync, e.Action == Restart, !e.HasStarted, e.Rollback.HasUndoneRollout():
+	case e.Group != l.Target.Group, e.Action == Sync, e.Action == Restart, !e.HasStarted, e.Rollback.HasUndoneRollout(),
+		!e.ChangesManifests && len(e.State.ChangedNames()) == 0:
 	case !e.StartedAt.After(l.Target.StartedAt):
 		// An older rollout can end after the target only if both have the same manifest.
 		same := maps.Clone(e.Claims)
