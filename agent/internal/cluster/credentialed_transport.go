@@ -41,6 +41,8 @@ type credentialedTransport struct {
 	dialer        *connrotation.Dialer
 	// replaced is closed when the account switches to a transport with new credentials.
 	replaced chan struct{}
+	// hasNoReplacement is true if a reload has found no other credentials, and these are still being rejected.
+	hasNoReplacement atomic.Bool
 }
 
 // transportSet holds an account's current transport and its previous transports. New credentials create a new
@@ -64,9 +66,50 @@ type transportSet struct {
 // watches end, which takes at most ten minutes. Credentials rarely change this many times in ten minutes.
 const maxPreviousTransports = 8
 
-// RoundTrip implements http.RoundTripper.
+// credentialsReloadTimeout is how long a rejected request waits for new credentials from a file or a secret store.
+const credentialsReloadTimeout = 2 * time.Second
+
+// RoundTrip implements http.RoundTripper. After a 401, it repeats the request once with refreshed credentials. That is
+// safe for a write too, because the API server authenticates a request before it handles it.
 func (r *transportSet) RoundTrip(request *http.Request) (*http.Response, error) {
-	response, err := r.current.Load().authTransport.RoundTrip(request)
+	used := r.current.Load()
+	response, err := r.send(used, request)
+	if err != nil || response.StatusCode != http.StatusUnauthorized {
+		used.hasNoReplacement.Store(false)
+		return response, err
+	}
+	hasBody := request.Body != nil && request.Body != http.NoBody
+	if hasBody && request.GetBody == nil || !r.awaitRefresh(request.Context(), used) {
+		return response, nil
+	}
+	_ = response.Body.Close()
+	if request = request.Clone(request.Context()); hasBody {
+		if request.Body, err = request.GetBody(); err != nil {
+			return nil, err
+		}
+	}
+	return r.send(r.current.Load(), request)
+}
+
+// awaitRefresh reports whether another request may have other credentials than a rejected one.
+func (r *transportSet) awaitRefresh(ctx context.Context, rejected *credentialedTransport) bool {
+	if c := rejected.access.RESTConfig; c.ExecProvider != nil || c.WrapTransport != nil {
+		return true // client-go has discarded the token of an exec plugin or a token source.
+	}
+	if r.onUnauthorized != nil && !rejected.hasNoReplacement.Load() {
+		select {
+		case <-rejected.replaced:
+		case <-ctx.Done():
+		case <-time.After(credentialsReloadTimeout):
+			rejected.hasNoReplacement.Store(true)
+		}
+	}
+	return r.current.Load() != rejected
+}
+
+func (r *transportSet) send(t *credentialedTransport, request *http.Request) (*http.Response, error) {
+	// Send a copy, because an exec plugin's transport adds its token to the request, and never replaces a token.
+	response, err := t.authTransport.RoundTrip(utilnet.CloneRequest(request))
 	if r.metrics != nil {
 		r.metrics.observeRequest(response, err)
 	}

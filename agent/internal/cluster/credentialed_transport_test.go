@@ -21,6 +21,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/credentials"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 // newTokenEchoServer starts a TLS server that responds with the request's bearer token, or with 401 if the token is
@@ -312,5 +313,45 @@ func TestCheckIdentity_DetectsReplacedOrRestoredCluster(t *testing.T) {
 				t.Error("wrong InheritIdentity result, want", detectedAt < 0)
 			}
 		})
+	}
+}
+
+func TestUnauthorized_RepeatsRequestOnceWithNewCredentials(t *testing.T) {
+	var requests atomic.Int64
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if requests.Add(1); r.Header.Get("Authorization") != "Bearer new" || string(body) != "manifest" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	defer server.Close()
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	for _, source := range []string{"exec plugin", "file"} {
+		for next, want := range map[string]int{"new": http.StatusOK, "revoked": http.StatusUnauthorized} {
+			t.Run(source+"/"+next, func(t *testing.T) {
+				var c *Cluster
+				opts := Options{Access: newAccess(server.URL, ca, "old"),
+					OnUnauthorized: func() { must.NoError(t, c.UpdateCredentials(newAccess(server.URL, ca, next))) }}
+				if source == "exec plugin" {
+					const version = "client.authentication.k8s.io/v1"
+					const script = `token=$1; mkdir "$0/ran" 2>/dev/null && token=old
+						printf '{"apiVersion":"%s","kind":"ExecCredential","status":{"token":"%s"}}' $2 $token`
+					opts = Options{Access: newAccess(server.URL, ca, "")}
+					opts.Access.RESTConfig.ExecProvider = &api.ExecConfig{APIVersion: version, Command: "sh",
+						Args:            []string{"-c", script, t.TempDir(), next, version},
+						InteractiveMode: api.NeverExecInteractiveMode}
+				}
+				c = newTestCluster(t, config.Account{}, opts)
+				request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, server.URL,
+					strings.NewReader("manifest"))
+				must.NoError(t, err)
+				response, err := c.connection.transports.RoundTrip(request)
+				must.NoError(t, err)
+				defer response.Body.Close()
+				if n := requests.Swap(0); response.StatusCode != want || n != 2 {
+					t.Errorf("got status %d after %d requests, want %d after 2", response.StatusCode, n, want)
+				}
+			})
+		}
 	}
 }
