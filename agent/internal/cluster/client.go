@@ -73,6 +73,10 @@ func (c *Client) newResolver() *kindResolver {
 // take any amount of time.
 func (c *Client) DisableRequestTimeout() { c.noRequestTimeout = true }
 
+// EnableReadRetries makes later reads retry server errors. A change needs this for the reads that are part of it,
+// because its caller cannot tell which request failed, and must not repeat the change.
+func (c *Client) EnableReadRetries() { c.transport.RetryReads = true }
+
 // EnableDryRun makes all later mutating requests server-side dry runs.
 func (c *Client) EnableDryRun() { c.transport.DryRun = true }
 

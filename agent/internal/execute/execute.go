@@ -142,6 +142,9 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 	if !isShortRead(op) {
 		r.DisableRequestTimeout()
 	}
+	if !isReadOnly(op) {
+		r.EnableReadRetries()
+	}
 	err = r.dispatch(op)
 	limitCauseAges(r.causes, r.stage.waitingSince)
 	outcome = &linkv1.Outcome{

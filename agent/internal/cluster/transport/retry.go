@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/backoff"
 )
 
 // An overloaded API server rejects requests with 429 and Retry-After (API Priority and Fairness). A plain retry would
@@ -20,6 +22,8 @@ const (
 	minThrottleDelay = 50 * time.Millisecond
 	// maxDrainBytes limits how much of a 429 body is read so that the connection can be reused.
 	maxDrainBytes = 64 << 10
+	// readRetryDelay is the delay before a failed read is repeated. It doubles for each of the maxReadRetries.
+	readRetryDelay, maxReadRetries = 200 * time.Millisecond, 4
 )
 
 // roundTripWithRetry waits for a slot in the ConcurrencyLimiter, sends req, and retries on 429.
@@ -75,4 +79,24 @@ func throttleDelay(resp *http.Response, jitter func(time.Duration) time.Duration
 	retryAfter := time.Duration(seconds) * time.Second
 	// Jitter spreads out agents that were throttled together.
 	return max(minThrottleDelay, retryAfter/10+jitter(retryAfter/5+1)), true
+}
+
+type sendFunc = func(*http.Request) (*http.Response, error)
+
+// withReadRetries repeats a read after a server error. client-go itself repeats a read whose response has Retry-After,
+// or whose connection was reset.
+func withReadRetries(send sendFunc) sendFunc {
+	return func(req *http.Request) (*http.Response, error) {
+		for retries := 0; ; retries++ {
+			resp, err := send(req)
+			if err != nil || resp.StatusCode < http.StatusInternalServerError || retries == maxReadRetries ||
+				resp.Header.Get("Retry-After") != "" {
+				return resp, err
+			}
+			_ = resp.Body.Close()
+			if err := backoff.Sleep(req.Context(), readRetryDelay<<retries); err != nil {
+				return nil, err
+			}
+		}
+	}
 }

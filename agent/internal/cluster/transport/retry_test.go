@@ -5,6 +5,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -173,6 +174,28 @@ func TestTransport_Returns429AfterRetryTimeout(t *testing.T) {
 		if resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("Retry-After") != "" ||
 			time.Since(start) > throttleRetryTimeout {
 			t.Errorf("%d after %s, Retry-After %q", resp.StatusCode, time.Since(start), resp.Header.Get("Retry-After"))
+		}
+	})
+}
+
+// failingServer is a fake API server that counts its requests, and responds to each with status 500.
+type failingServer struct{ requests int }
+
+func (s *failingServer) RoundTrip(*http.Request) (*http.Response, error) {
+	s.requests++
+	return &http.Response{StatusCode: http.StatusInternalServerError, Body: http.NoBody}, nil
+}
+
+func TestTransport_RetriesOnlyReadsAfterServerError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for method, want := range map[string]int{http.MethodGet: 1 + maxReadRetries, http.MethodPatch: 1} {
+			server := &failingServer{}
+			tr := Transport{Context: t.Context(), Next: server, RateLimiter: rate.NewLimiter(rate.Inf, 0),
+				RetryReads: true}
+			resp, err := tr.RoundTrip(httptest.NewRequestWithContext(t.Context(), method, "/", nil))
+			if err != nil || resp.Body.Close() != nil || server.requests != want {
+				t.Errorf("%s: got %d requests and the error %v, want %d requests", method, server.requests, err, want)
+			}
 		}
 	})
 }

@@ -32,6 +32,8 @@ type Transport struct {
 	CreatedCount *atomic.Uint32
 	// DryRun makes every mutating request a server-side dry run.
 	DryRun bool
+	// RetryReads repeats a GET request after a server error.
+	RetryReads bool
 	// headers and userAgentSuffix are added to every request; see SetCaller. The start of the user agent must not
 	// change, because the API server derives the field manager from it.
 	headers         http.Header
@@ -68,6 +70,9 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		req.Header.Set("User-Agent", req.Header.Get("User-Agent")+t.userAgentSuffix)
 	}
 	start := time.Now()
+	if t.RetryReads && req.Method == http.MethodGet {
+		send = withReadRetries(send)
+	}
 	resp, err := send(req.WithContext(ctx))
 	if t.TotalWaitNanos != nil {
 		t.TotalWaitNanos.Add(int64(time.Since(start)))
