@@ -35,13 +35,16 @@ func (r *execution) get(op *linkv1.Get) error {
 		Namespace: r.namespaceFor(mapping, op.GetNamespace()),
 		Name:      op.GetName(),
 	}
-	if err := info.Get(); err != nil { // If the namespace does not exist, info.Get reports the missing namespace.
-		return err
+	err = info.Get() // If the namespace does not exist, info.Get reports the missing namespace.
+	version := op.GetWaitAfterVersion()
+	if err == nil && op.GetWaitMs() > 0 && version != "" && info.ResourceVersion == version {
+		err = r.awaitNextVersion(info, waitTimeoutForGet(op))
 	}
-	if op.GetWaitMs() > 0 && info.ResourceVersion != "" && info.ResourceVersion == op.GetWaitAfterVersion() {
-		if err := r.awaitNextVersion(info, waitTimeoutForGet(op)); err != nil {
-			return err
-		}
+	if apierrors.IsNotFound(err) && version != "" && mapping.Resource.GroupResource().String() == "jobs.batch" {
+		info.Object, err = r.findFinishedJob(info, version, err)
+	}
+	if err != nil {
+		return err
 	}
 	r.keepManagedFields = op.GetManagedFields()
 	if u, ok := info.Object.(*unstructured.Unstructured); ok {

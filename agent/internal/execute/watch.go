@@ -37,11 +37,12 @@ func waitTimeoutForGet(op *linkv1.Get) time.Duration {
 func (r *execution) awaitNextVersion(info *resource.Info, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(r.ctx, timeout)
 	defer cancel()
-	event, err := r.nextChange(ctx, info, info.ResourceVersion)
+	isNew := func(o *unstructured.Unstructured) bool { return o.GetResourceVersion() != info.ResourceVersion }
+	event, err := r.nextEvent(ctx, info, info.ResourceVersion, isNew)
 	if apierrors.IsResourceExpired(err) || apierrors.IsGone(err) {
 		// The API server's history no longer reaches back to the object's last change, which is common in a busy
 		// cluster. Watch from the current state instead.
-		event, err = r.nextChange(ctx, info, "")
+		event, err = r.nextEvent(ctx, info, "", isNew)
 	}
 	switch {
 	case err != nil:
@@ -58,9 +59,10 @@ func (r *execution) awaitNextVersion(info *resource.Info, timeout time.Duration)
 	return info.Get()
 }
 
-// nextChange watches from fromVersion and returns the first event that deletes the object in info or changes its
-// version.
-func (r *execution) nextChange(ctx context.Context, info *resource.Info, fromVersion string) (watch.Event, error) {
+// nextEvent watches from fromVersion and returns the first event that deletes the object in info or has a matching
+// object.
+func (r *execution) nextEvent(ctx context.Context, info *resource.Info, fromVersion string,
+	matches func(*unstructured.Unstructured) bool) (watch.Event, error) {
 	w, err := r.watchObject(ctx, info, fromVersion)
 	if err != nil {
 		return watch.Event{}, err
@@ -78,7 +80,7 @@ func (r *execution) nextChange(ctx context.Context, info *resource.Info, fromVer
 			case event.Type == watch.Error || !isObject:
 				return watch.Event{}, apierrors.FromObject(event.Object)
 			case event.Type == watch.Bookmark:
-			case event.Type == watch.Deleted || object.GetResourceVersion() != info.ResourceVersion:
+			case event.Type == watch.Deleted || matches(object):
 				return event, nil
 			}
 		}

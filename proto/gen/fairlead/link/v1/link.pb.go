@@ -5962,7 +5962,7 @@ type Get struct {
 	Name      string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// If the object still has this resourceVersion, the agent watches it for up to wait_ms and returns it as soon as it
 	// changes. After wait_ms it returns the unchanged object. Agents of 0.2.0 and earlier ignore both fields and respond
-	// immediately.
+	// immediately. For a Job that finished and was deleted after this version, agents after 0.4.0 return its last state.
 	WaitAfterVersion string `protobuf:"bytes,4,opt,name=wait_after_version,json=waitAfterVersion,proto3" json:"wait_after_version,omitempty"`
 	WaitMs           uint32 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	// If the object is a workload that is not healthy, the agent also reports why in Outcome.causes. A failure to find
