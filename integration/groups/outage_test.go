@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -62,12 +63,68 @@ func TestGroup_SurvivesOutages(t *testing.T) {
 			test(f)
 		})
 	}
+	run("transient", testTransientErrors)
+	run("timeout", testTimeoutWithHungDatabase)
 	run("killed", testRollbackWithKilledAgent)
 	run("skipped", testRollbackWithSkippedMember)
 	run("hung", testRollbackWithAgentHungInWrite)
 	run("unreachable", testRollbackWithUnreachableServer)
 	run("takeover", testRollbackWithKilledBridge)
 	run("database", testDatabaseOutage)
+}
+
+// testTransientErrors fails each read and dry run of a deploy in turn, including the read within the apply.
+func testTransientErrors(f outageFixture) {
+	defer f.fault.Store(nil)
+	for name, fail := range map[string]func(http.ResponseWriter){
+		"etcd": func(w http.ResponseWriter) {
+			w.Header().Set("Content-Type", "application/json")
+			w.WriteHeader(http.StatusInternalServerError)
+			_, _ = io.WriteString(w, `{"apiVersion":"v1","kind":"Status","status":"Failure","code":500,`+
+				`"message":"etcdserver: leader changed"}`)
+		},
+		"gateway":   func(w http.ResponseWriter) { http.Error(w, "no upstream", http.StatusServiceUnavailable) },
+		"throttled": func(w http.ResponseWriter) { http.Error(w, "slow down", http.StatusTooManyRequests) },
+		"reset":     func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
+	} {
+		for failing, hasFailed := int64(1), true; hasFailed; failing++ {
+			var reads, writes atomic.Int64
+			f.fault.Store(new(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+				switch {
+				case !strings.HasSuffix(r.URL.Path, "/configmaps/settings"):
+				case r.Method != http.MethodGet && !r.URL.Query().Has("dryRun"):
+					writes.Add(1)
+				case reads.Add(1) == failing:
+					fail(w)
+					return
+				}
+				next.ServeHTTP(w, r)
+			}))
+			version := fmt.Sprint(name, failing)
+			f.change(syncSettings(`"v":"`+version+`"`), "apply -f -", 0)
+			f.expectVersions(version + " " + version)
+			if hasFailed = reads.Load() >= failing; writes.Load() != 1 {
+				f.t.Errorf("%s: got %d writes, want 1", version, writes.Load())
+			}
+		}
+	}
+}
+
+func testTimeoutWithHungDatabase(f outageFixture) {
+	f.fault.Store(new(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.Method == http.MethodPatch && !r.URL.Query().Has("dryRun") {
+			f.fault.Store(nil)
+			if err := f.env.Pause("mysql", 0); err != nil {
+				f.t.Error(err)
+			}
+		}
+		next.ServeHTTP(w, r)
+	}))
+	output, err := io.ReadAll(f.start(syncSettings(`"v":"3"`), "kubectl timeout --timeout 30s -- -n timeout apply -f -"))
+	must.NoError(f.t, errors.Join(err, f.env.Resume("mysql", 0)))
+	if !strings.Contains(string(output), "no response, as with a lock or a full disk") {
+		f.t.Errorf("the error does not name the database: %s", output)
+	}
 }
 
 // testRollbackWithKilledAgent follows the runbook FairleadRollbackIncomplete.

@@ -101,7 +101,7 @@ func TestRollout_ConcurrentRolloutsUseHalfOfAnAccount(t *testing.T) {
 			}
 		}
 		for _, ended := range stuck {
-			expectText(t, <-ended, "not healthy after 1m0s: deployment a")
+			expectText(t, <-ended, "not healthy after 1m0s (readinessTimeout): deployment a")
 		}
 		if runner.maxRunning != maxOperations/2 {
 			t.Errorf("an account had %d operations at once, want %d", runner.maxRunning, maxOperations/2)

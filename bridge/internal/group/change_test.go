@@ -141,7 +141,7 @@ func TestChange_WaitsForPreviousWaveToBeReady(t *testing.T) {
 			return nil, "", nil
 		}
 		if _, problem := w.run(t, op, true); len(w.changed) != 1 || !strings.Contains(problem,
-			"shop-00: not healthy after 1m0s: deployment web: 1 of 2 pods are ready") {
+			"shop-00: not healthy after 1m0s (readinessTimeout): deployment web: 1 of 2 pods are ready") {
 			t.Errorf("changed %v: %s", w.changed, problem)
 		}
 		ready, w.changed = "2", nil

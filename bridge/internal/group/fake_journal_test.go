@@ -33,6 +33,8 @@ const (
 	// rejectQuery fails without an effect, and ambiguousCommit fails after the commit.
 	rejectQuery
 	ambiguousCommit
+	// hangQuery blocks until the query is canceled.
+	hangQuery
 )
 
 // fakeDatabase holds the tables of the journal and the desired state. The fixture's mutex guards it.
@@ -76,6 +78,12 @@ func (b *fakeBridge) query(ctx context.Context, name string, run func()) error {
 	f := noFault
 	if b.fault != nil {
 		f = b.fault(name)
+	}
+	if f == hangQuery {
+		b.mu.Unlock()
+		defer b.mu.Lock()
+		<-ctx.Done()
+		return ctx.Err()
 	}
 	if f != rejectQuery {
 		run()

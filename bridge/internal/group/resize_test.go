@@ -9,7 +9,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestSoak_ExcusesOnlyRestartThatResizeCaused(t *testing.T) {
+func TestRollout_ExcusesOnlyRestartThatResizeCaused(t *testing.T) {
 	const resize, minute = "Container app resize requires restart", "2000-01-01T00:00:"
 	// The container's previous run lasted from second 10 to second 20.
 	for name, test := range map[string]struct {
@@ -25,7 +25,7 @@ func TestSoak_ExcusesOnlyRestartThatResizeCaused(t *testing.T) {
 		"liveness probe":              {"Container app failed liveness probe", "Error", 19, 1, false},
 		"resize of another container": {"Container proxy resize requires restart", "Error", 19, 1, false},
 	} {
-		runWithSoak(t, name, func(t *testing.T, w *fixture) {
+		prepare := func(w *fixture) {
 			w.servePods()
 			listPods := w.intercept
 			w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
@@ -36,15 +36,36 @@ func TestSoak_ExcusesOnlyRestartThatResizeCaused(t *testing.T) {
 					minute, test.second), nil
 			}
 			w.putPod("web-abc", 0)
-			time.AfterFunc(20*time.Second, func() {
-				w.withLock(func() {
-					pod := w.clusters["shop-00"].objects["pod/n/web-abc-x"]
-					pod["spec"] = fromJSON(`{"containers":[{"name":"app","resizePolicy":[{"restartPolicy":"RestartContainer"}]}]}`)
-					pod["status"] = fromJSON(fmt.Sprintf(`{"containerStatuses":[{"name":"app","restartCount":%d,"lastState":
+		}
+		restart := func(w *fixture) {
+			w.withLock(func() {
+				pod := w.clusters["shop-00"].objects["pod/n/web-abc-x"]
+				pod["spec"] = fromJSON(`{"containers":[{"name":"app","resizePolicy":[{"restartPolicy":"RestartContainer"}]}]}`)
+				pod["status"] = fromJSON(fmt.Sprintf(`{"containerStatuses":[{"name":"app","restartCount":%d,"lastState":
 						{"terminated":{"reason":%q,"startedAt":"%[3]s10Z","finishedAt":"%[3]s20Z"}}}]}`,
-						test.restarts, test.exitReason, minute))
-				})
+					test.restarts, test.exitReason, minute))
 			})
+		}
+		runWithSoak(t, name+" after the last wave", func(t *testing.T, w *fixture) {
+			prepare(w)
+			w.mustRollOut(t, deployWebWithSelector().inPipeline("pipeline:stage:3"))
+			restart(w)
+			list := w.intercept
+			w.reportRestart("shop-00")
+			get := w.intercept
+			w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+				if op.GetGet() != nil {
+					return get(member, op)
+				}
+				return list(member, op)
+			}
+			if health := w.pollAs(t, waitTask, "deployment web"); (health == nil) != test.succeeds {
+				t.Errorf("got the health %v", health)
+			}
+		})
+		runWithSoak(t, name, func(t *testing.T, w *fixture) {
+			prepare(w)
+			time.AfterFunc(20*time.Second, func() { restart(w) })
 			if test.succeeds {
 				w.mustRollOut(t, deployWebWithSelector())
 			} else {

@@ -40,6 +40,8 @@ type Checker struct {
 	Detail *journal.MemberDetail
 	// IsNewRevision reports whether the workload with the given key has a pod template that has yet to prove itself.
 	IsNewRevision func(key string) bool
+	// ProgressResetsTimeout is true if the timeout counts only the time since a workload last made progress.
+	ProgressResetsTimeout bool
 	// OnEarlyFailure is called for a failure that Clouddriver would not have reported yet.
 	OnEarlyFailure, OnSoakFailure func()
 
@@ -77,6 +79,8 @@ type objectStatus struct {
 
 func (o objectStatus) hasFailed() bool { return o.result != nil && o.result.Code != rollout.Success }
 
+func (o objectStatus) isHealthy() bool { return o.result != nil && o.result.Code == rollout.Success }
+
 // failsBefore reports whether fail-after expires for the object before t. A zero t means never.
 func (o objectStatus) failsBefore(t time.Time) bool {
 	return !o.failsAt.IsZero() && (t.IsZero() || o.failsAt.Before(t))
@@ -104,36 +108,70 @@ func (c *Checker) WaitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 	}
 	// Keep the reads out of the history, which already has the dry run and the change of each object.
 	c.Client = c.Client.ForPolling().WithRepeatedReads()
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	problem := rollout.Problemf(reasoncode.Timeout, "the resource could not be read")
 	c.OnEarlyFailure = sync.OnceFunc(c.OnEarlyFailure) // Several concurrent reads can find a failure.
-	for verify := a.VerifyAllObjects; ctx.Err() == nil; verify = true {
-		pending, o := c.readWorstStatus(ctx, slices.DeleteFunc(slices.Clone(c.steps), func(s checkedStep) bool {
-			return !verify && !s.needsHealthCheck || c.Detail.Objects[s.Ref.Key()].RanToCompletion
-		}))
-		if o.result != nil {
-			return *o.result
+	problem, since := rollout.Problemf(reasoncode.Timeout, "the resource could not be read"), time.Now()
+	for verify := a.VerifyAllObjects; ctx.Err() == nil && time.Since(since) < timeout; verify = true {
+		if r := c.checkObjects(ctx, since.Add(timeout), verify, func(p rollout.Problem) {
+			if p != problem {
+				problem = p
+				report(p)
+			}
+		}); r != nil {
+			return *r
 		}
-		// Watch the progressing objects in turn for up to WatchTimeout, and then read all objects again.
-		for until := time.Now().Add(WatchTimeout); o.result == nil && ctx.Err() == nil; {
-			if o.problem != problem {
-				problem = o.problem
-				report(problem)
+		for _, t := range c.Detail.Objects {
+			if c.ProgressResetsTimeout && t.ProgressedAt.After(since) {
+				since = t.ProgressedAt
 			}
-			if !time.Now().Before(until) {
-				break
-			}
-			if o = c.awaitChange(ctx, pending[0].Step, o, until); o.result != nil && !o.hasFailed() {
-				pending, o = c.readWorstStatus(ctx, pending[1:])
-			}
-		}
-		// A success is final only if there is no other object to read again.
-		if o.hasFailed() || o.result != nil && len(c.steps) == 1 {
-			return *o.result
 		}
 	}
-	return rollout.Result{Problem: problem.WithPrefix("not healthy after " + timeout.String() + ": ")}
+	prefix := "not healthy after " + timeout.String()
+	if c.ProgressResetsTimeout {
+		prefix += " without progress"
+	}
+	return rollout.Result{Problem: problem.WithPrefix(prefix + " (readinessTimeout): ")}
+}
+
+// checkObjects reads the objects, and watches the progressing ones in turn for up to WatchTimeout. It returns nil if
+// the objects must be read again.
+func (c *Checker) checkObjects(ctx context.Context, deadline time.Time, verifyAll bool,
+	report func(rollout.Problem)) *rollout.Result {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	pending, o := c.readWorstStatus(ctx, slices.DeleteFunc(slices.Clone(c.steps), func(s checkedStep) bool {
+		return !verifyAll && !s.needsHealthCheck || c.Detail.Objects[s.Ref.Key()].RanToCompletion
+	}))
+	for until := time.Now().Add(WatchTimeout); o.result == nil && ctx.Err() == nil; {
+		if report(o.problem); !time.Now().Before(until) {
+			break
+		}
+		if o = c.awaitChange(ctx, pending[0].Step, o, until); o.isHealthy() {
+			pending, o = c.readWorstStatus(ctx, pending[1:])
+		}
+		if o.isHealthy() && len(c.steps) > 1 { // The other objects may have changed during the wait.
+			return nil
+		}
+	}
+	return o.result
+}
+
+// recordProgress records when a workload has more updated, available pods than ever before. A pod that becomes ready
+// again, or a new pod that crashes, is therefore not progress.
+func recordProgress(t *journal.TrackedObject, live plan.Object) {
+	count := live.NestedObject("status").IntField
+	// No status has that number, so assume that all old pods are available.
+	pods := count("availableReplicas") - (count("replicas") - count("updatedReplicas"))
+	switch {
+	case live.UnobservedVersion() != "":
+		return
+	case t.Ref.HasKind("daemonSet"):
+		pods = count("numberAvailable") - (count("currentNumberScheduled") - count("updatedNumberScheduled"))
+	case t.Ref.HasKind("replicaSet", "job"): // They have no old pods.
+		pods = count("availableReplicas") + count("succeeded")
+	}
+	if t.MaxUpdatedPods == nil || pods > *t.MaxUpdatedPods {
+		t.MaxUpdatedPods, t.ProgressedAt = &pods, time.Now()
+	}
 }
 
 // selectSteps returns the steps whose objects the health check reads.
@@ -163,7 +201,7 @@ func (c *Checker) needsHealthCheck(ctx context.Context, step plan.Step) bool {
 	}
 	// A patch or a scale has no manifest, so only the live object shows whether it has opted in. If the object cannot
 	// be read, assume that it has.
-	live, a := c.Client.GetObject(ctx, c.MemberName, member.NewGet(step.Ref))
+	live, a := c.Client.Get(ctx, c.MemberName, step.Ref)
 	return !a.OK() || policy.ShouldWaitFor(live)
 }
 
@@ -210,7 +248,7 @@ func (c *Checker) awaitChange(ctx context.Context, step plan.Step, last objectSt
 func (c *Checker) readHealth(ctx context.Context, step plan.Step, afterVersion string,
 	wait time.Duration) objectStatus {
 	key, o := step.Ref.Key(), c.readObjectStatus(ctx, step, afterVersion, wait)
-	switch isHealthy := o.result != nil && o.result.Code == rollout.Success; {
+	switch isHealthy := o.isHealthy(); {
 	case o.live == nil || !isHealthy && (o.result != nil || !c.Detail.WasHealthy):
 		return o
 	case !c.Detail.WasHealthy: // A container may restart until all of the member's objects are healthy.
@@ -242,7 +280,8 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 	}
 	get := member.NewGet(t.Ref)
 	get.Diagnose, get.ManagedFields = t.Ref.IsWorkload(), !t.Ref.IsWorkload()
-	if afterVersion != "" && wait > 0 {
+	get.WaitAfterVersion = t.JobVersion
+	if afterVersion != "" && wait > 0 && (t.JobVersion != "" || !t.Ref.HasKind("job")) {
 		// Round up, so that the agent does not respond just before a fail-after limit expires.
 		get.WaitAfterVersion, get.WaitMs = afterVersion, uint32((wait + time.Millisecond - 1).Milliseconds())
 	}
@@ -256,10 +295,10 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 		reason := t.Ref.String() + ": " + a.ToProblem(nil, step.MayTouchSecret).Reason
 		return objectStatus{problem: rollout.Problem{ReasonCode: a.ReasonCode(), Reason: reason}}
 	}
+	defer func() { c.Detail.Objects[key] = t }()
 	current := a.Decoder.ContentFingerprint(live)
 	if t.FingerprintAfter == nil { // Release 0.2.0 stored no fingerprint after a change, so use the current one.
 		t.FingerprintAfter = new(live.Fingerprint())
-		c.Detail.Objects[key] = t
 	}
 	finalResult := func(verdict rollout.ResultCode, format string, args ...any) objectStatus {
 		result := &rollout.Result{Code: verdict}
@@ -281,6 +320,7 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 	case step.Op.GetRolloutPause() != nil:
 		return finalResult(rollout.Success, "")
 	}
+	recordProgress(&t, live)
 	// A cause that is older than the rollout gets the full fail-after limit, even if no pipeline started the rollout.
 	for _, cause := range a.Outcome.GetCauses() {
 		cause.AgeMs = min(cause.GetAgeMs(), uint64(time.Since(c.Detail.FirstCheckAt).Milliseconds()))
@@ -288,7 +328,7 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 	status := c.Policy.For(c.MemberName).Assess(live, a.Outcome.GetCauses())
 	if status.TimeUntilHealthy > 0 {
 		status.TimeUntilHealthy = c.limitUptimeWait(&t, a.Outcome, status.TimeUntilHealthy)
-		if c.Detail.Objects[key] = t; status.TimeUntilHealthy <= 0 {
+		if status.TimeUntilHealthy <= 0 {
 			status = c.Policy.For(c.MemberName).Assess(live, nil)
 		}
 	}
@@ -305,7 +345,6 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 		t.RanToCompletion = t.Ref.HasKind("job") || t.Ref.HasKind("pod") &&
 			live.NestedObject("status").StringField("phase") == "Succeeded"
 		t.Soak = withHealthyState(t.Soak, live)
-		c.Detail.Objects[key] = t
 		return finalResult(rollout.Success, "")
 	case health.Failed:
 		if status.OverridesClouddriver {
@@ -314,7 +353,7 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 		return objectStatus{result: &rollout.Result{Code: rollout.Failure, Problem: problem}}
 	}
 	o := objectStatus{live: live, problem: problem, restartCount: a.Outcome.RestartCount,
-		resourceVersion: live.NestedObject("metadata").StringField("resourceVersion")}
+		resourceVersion: live.ResourceVersion()}
 	if status.TimeUntilFailure > 0 {
 		o.failsAt = time.Now().Add(status.TimeUntilFailure)
 	}

@@ -51,8 +51,8 @@ func (c *Checker) checkSoakedPods(ctx context.Context, key string, o objectStatu
 	}
 	ready := map[string]bool{}
 	for _, pod := range pods {
-		if hasCondition(pod, "Ready") && !isDisrupted(pod) {
-			ready[uidOf(pod)] = true
+		if pod.HasCondition("Ready") && !isDisrupted(pod) {
+			ready[pod.UID()] = true
 		}
 	}
 	c.updateSoak(key, func(s *journal.SoakedObject) { s.ReadyPodUIDs, s.PodsListedAt = ready, time.Now() })
@@ -88,7 +88,7 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]p
 		// A terminated pod may be left from an older revision, whose restarts the agent's count does not include.
 		isActive := status.StringField("phase") != "Failed" && status.StringField("phase") != "Succeeded"
 		for _, container := range slices.Concat(status.ListField("containerStatuses"), sidecarStatuses(pod)) {
-			id, count := uidOf(pod)+"/"+container.StringField("name"), container.IntField("restartCount")
+			id, count := pod.UID()+"/"+container.StringField("name"), container.IntField("restartCount")
 			switch hasRestarted := isActive && t.Soak.Restarts != nil && count > t.Soak.Restarts[id]; {
 			case resized[container.StringField("name")]:
 				restarts[id] = count
@@ -105,11 +105,20 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]p
 	return pods, success
 }
 
+// WasOnlyResized reports whether in-place resizes explain all restarts of a workload since its rollout has ended.
+func WasOnlyResized(ctx context.Context, client member.Client, account string, t journal.TrackedObject,
+	live plan.Object) bool {
+	c := Checker{Client: client, MemberName: account,
+		Detail: &journal.MemberDetail{Objects: map[string]journal.TrackedObject{"": t}}}
+	_, r := c.readPods(ctx, "", objectStatus{live: live})
+	return r.Code == rollout.Success && c.Detail.Objects[""].Soak.RestartCount() > t.Soak.RestartCount()
+}
+
 // findResizes returns the containers of a pod that have restarted for an in-place resize. Like a drained pod, such a
 // pod need not stay ready.
 func (c *Checker) findResizes(ctx context.Context, key string, pod plan.Object) (map[string]bool, member.Result) {
 	soak, a := c.Detail.Objects[key].Soak, member.Success(c.MemberName)
-	found := podresize.Find(pod, func(container string) int64 { return soak.Restarts[uidOf(pod)+"/"+container] },
+	found := podresize.Find(pod, func(container string) int64 { return soak.Restarts[pod.UID()+"/"+container] },
 		func(selector string) []byte {
 			a = c.Client.List(ctx, c.MemberName, pod.Ref().Namespace,
 				rollback.Query{Kind: "event", FieldSelector: selector}, limits.ObjectBytes)
@@ -117,7 +126,7 @@ func (c *Checker) findResizes(ctx context.Context, key string, pod plan.Object) 
 		})
 	if found.IsDisrupted {
 		ready := maps.Clone(soak.ReadyPodUIDs)
-		delete(ready, uidOf(pod))
+		delete(ready, pod.UID())
 		c.updateSoak(key, func(s *journal.SoakedObject) { s.ReadyPodUIDs = ready })
 	}
 	return found.Containers, a
@@ -126,7 +135,7 @@ func (c *Checker) findResizes(ctx context.Context, key string, pod plan.Object) 
 // countRemainingPods returns how many of the pods with the given UIDs still exist and are not being disrupted.
 func countRemainingPods(uids map[string]bool, pods []plan.Object) (n int64) {
 	for _, pod := range pods {
-		if uids[uidOf(pod)] && !isDisrupted(pod) {
+		if uids[pod.UID()] && !isDisrupted(pod) {
 			n++
 		}
 	}
@@ -135,15 +144,7 @@ func countRemainingPods(uids map[string]bool, pods []plan.Object) (n int64) {
 
 // isDisrupted reports whether the cluster ends a pod, as in a drain, a preemption or a node shutdown. A pod that is
 // evicted for exceeding its own limits does not have this condition.
-func isDisrupted(pod plan.Object) bool { return hasCondition(pod, "DisruptionTarget") }
-
-func hasCondition(pod plan.Object, conditionType string) bool {
-	return slices.ContainsFunc(pod.NestedObject("status").ListField("conditions"), func(c plan.Object) bool {
-		return c.StringField("type") == conditionType && c.StringField("status") == "True"
-	})
-}
-
-func uidOf(o plan.Object) string { return o.NestedObject("metadata").StringField("uid") }
+func isDisrupted(pod plan.Object) bool { return pod.HasCondition("DisruptionTarget") }
 
 // sidecarStatuses returns the statuses of the init containers that keep running. The other init containers do not
 // count, because a pod that is added during the soak may retry them.
@@ -183,7 +184,7 @@ func (c *Checker) listPods(ctx context.Context, workload plan.Object) (pods []pl
 	}
 	pods, a = c.Client.ListObjects(ctx, c.MemberName, plan.Ref{Kind: "pod", Namespace: ref.Namespace}, selector)
 	return slices.DeleteFunc(append([]plan.Object{}, pods...), func(pod plan.Object) bool {
-		return !isPodOf(pod, ref) || pod.NestedObject("metadata")["deletionTimestamp"] != nil
+		return !isPodOf(pod, ref) || pod.IsTerminating()
 	}), a
 }
 

@@ -131,7 +131,7 @@ func (c *Checker) soakObject(ctx context.Context, step plan.Step, duration time.
 			return r
 		}
 		previous := version
-		version = o.live.NestedObject("metadata").StringField("resourceVersion")
+		version = o.live.ResourceVersion()
 		done := !time.Now().Before(end) || c.Detail.Objects[key].RanToCompletion
 		if r := c.checkSoakedPods(ctx, key, o, done && isLast); r.Code != rollout.Success {
 			return r

@@ -253,6 +253,9 @@ func (ap applier) recordFingerprint(ctx context.Context, step plan.Step, detail 
 		t.Ref, t.Application = live.Ref(), live.Application()
 	}
 	t.GenerationAfter, t.UnobservedVersion = live.Generation(), live.UnobservedVersion()
+	if t.Ref.HasKind("job") && !live.IsTerminating() {
+		t.JobVersion = live.ResourceVersion()
+	}
 	detail.Objects[step.Ref.Key()] = t
 	return capture.ObjectRead{Object: live, Content: result.Output}, member.Success(result.Member)
 }

@@ -263,7 +263,7 @@ func (c *coordinator) machineConfig(ctx context.Context) rollout.Config {
 		PlannedWave: c.plannedWave, AutoRollback: c.tracker.rollsBackAutomatically(),
 	}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
-		cfg.Deadline = deadline.Add(-deadlineMargin)
+		cfg.Deadline = deadline.Add(-rollout.DeadlineMargin)
 	}
 	if c.skipLastWaveHealthCheck && !cfg.AutoRollback { // A failure that only Orca sees would not be rolled back.
 		cfg.LastWaveHealthTimeout = 0

@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -18,8 +19,8 @@ import (
 // This file runs the state machine and dispatches its actions.
 
 const (
-	// deadlineMargin is how long before its caller's deadline a rollout stops, so that the caller gets the result.
-	deadlineMargin = 5 * time.Second
+	// lateSaveTimeout is the least time that a save gets, because an Apply can last until the deadline of the caller.
+	lateSaveTimeout = 2 * time.Second
 	// applyQueueTimeout is how long an Apply waits for capacity before it returns to the state machine, which may have
 	// to verify the earlier waves again.
 	applyQueueTimeout = 5 * time.Second
@@ -83,7 +84,7 @@ func (c *coordinator) runStateMachine(ctx context.Context, m *rollout.Machine) (
 			return executionResult{}, ctx.Err()
 		case errors.Is(ctx.Err(), context.Canceled):
 			m.Stop(rollout.Problemf(reasoncode.Canceled, "the command was canceled"))
-		case hasDeadline && time.Until(deadline) < deadlineMargin:
+		case hasDeadline && time.Until(deadline) < rollout.DeadlineMargin:
 			m.StopAtDeadline()
 		}
 		m.SetMaxConcurrent(c.load.maxMembersPerRollout())
@@ -161,7 +162,7 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 		d.preflight.diff.fold(a.State)
 		d.writesInFlight++
 		d.actionGoroutines.Go(func() {
-			signals, err := d.saver.save(d.workCtx, a)
+			signals, err := d.save(ctx, a)
 			d.sendEvent(func() {
 				d.writesInFlight--
 				if d.saveFailed = err != nil; d.saveFailed {
@@ -175,6 +176,20 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 			})
 		})
 	}
+}
+
+// save runs a Save, which outlasts the cancellation of ctx, but hardly its deadline.
+func (d *actionDriver) save(ctx context.Context, a rollout.Save) (rollout.Signals, error) {
+	saveCtx, cancel := d.workCtx, func() {}
+	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
+		saveCtx, cancel = context.WithTimeout(saveCtx, max(time.Until(deadline), lateSaveTimeout))
+	}
+	defer cancel()
+	signals, err := d.saver.save(saveCtx, a)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf(`no response, as with a lock or a full disk (see "fairlead doctor"): %w`, err)
+	}
+	return signals, err
 }
 
 // apply runs an Apply when its member has capacity. The action is admitted as a whole, before it asks whether it may
@@ -204,7 +219,8 @@ func (d *actionDriver) apply(ctx context.Context, a rollout.Apply) rollout.Resul
 func (d *actionDriver) newChecker(account string) *check.Checker {
 	return &check.Checker{Client: d.client, MemberName: account, Policy: d.HealthPolicy, Plan: d.Plans[account],
 		Detail: d.tracker.memberDetail(account), IsNewRevision: d.tracker.isNewRevision,
-		OnEarlyFailure: d.Checker.CountRolloutFailure, OnSoakFailure: d.soakFailures.Inc}
+		OnEarlyFailure: d.Checker.CountRolloutFailure, OnSoakFailure: d.soakFailures.Inc,
+		ProgressResetsTimeout: d.Spec.LastWaveSettle > 0} // A timeout that a user has set limits the total time.
 }
 
 // goMemberAction starts a dry run or an apply, and counts it toward the load of the bridge while it runs.

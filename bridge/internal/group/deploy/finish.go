@@ -136,7 +136,7 @@ func (c *coordinator) rollBackIfStopped(ctx context.Context, res executionResult
 	}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-deadlineMargin))
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-rollout.DeadlineMargin))
 		defer cancel()
 	}
 	report, err := c.Restorer.RollBackAutomatically(ctx, c.id, job.Progress{Group: c.Spec.Name, Send: c.onProgress})

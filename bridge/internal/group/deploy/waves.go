@@ -96,7 +96,7 @@ func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePla
 		}
 		result.Waves = append(result.Waves, rollout.PlannedWave{WaveSettings: settings, Members: wave.Members})
 	}
-	if totalSoak > 0 && p.timeout != 0 && totalSoak >= p.timeout-deadlineMargin {
+	if totalSoak > 0 && p.timeout != 0 && totalSoak >= p.timeout-rollout.DeadlineMargin {
 		return rollout.WavePlan{}, reasoncode.SoakTooLong.Wrap(fmt.Errorf(
 			"the soak times add up to %s, but the command times out after %s; "+
 				`use a longer --timeout with "fairlead kubectl", set a shorter soak in the group's waves, or upgrade a `+

@@ -168,7 +168,7 @@ func (c Client) admitWatch(ctx context.Context, member string, get *linkv1.Get) 
 			return c, get, release
 		}
 	}
-	get.WaitAfterVersion, get.WaitMs = "", 0
+	get.WaitMs = 0
 	return c, get, func() {}
 }
 

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/check"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
@@ -49,10 +51,16 @@ func (q *Reader) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 	case err != nil && r.AutoRollback:
 		return member.GroupFailure(r, err), nil, nil
 	case wait != nil && wait.HasFailed():
-		return wait.WriteFailure(output)
+		return wait.WriteResult(output)
 	}
 	status := q.checkMembers(ctx, r, members, op, holdTimeout, wait)
 	if wait != nil {
+		if (status.object == nil || status.health != nil) && wait.HasCompleted() { // It is deleted or being deleted.
+			return wait.WriteResult(output)
+		}
+		wait.WasOnlyResized = func(account string, t journal.TrackedObject, live plan.Object) bool {
+			return check.WasOnlyResized(ctx, q.Pool.Client(r.Name).ForPolling(), account, t, live)
+		}
 		if status.health, err = wait.Observe(ctx, status.readings, status.application, status.health); err != nil {
 			return member.GroupFailure(r, err), nil, nil
 		}
@@ -84,7 +92,7 @@ func (q *Reader) checkMembers(ctx context.Context, r *groupspec.Spec, members []
 	holdTimeout time.Duration, wait *supervise.StageWait) mergedStatus {
 	adapt := func(account string, op *linkv1.Operation) *linkv1.Operation {
 		op = q.Checker.WithDiagnosis(account, op)
-		wait.SetNamespace(account, op.GetGet())
+		wait.AdaptRead(account, op.GetGet())
 		return op
 	}
 	found, disconnected, failure, release := q.readMembers(ctx, q.Pool.Client(r.Name).ForPolling(), r, members, op,

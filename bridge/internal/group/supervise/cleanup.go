@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 const (
@@ -27,18 +28,12 @@ const (
 
 // RunCleanup marks rollouts without an owner as interrupted and deletes old rollouts, until ctx is done.
 func (s *Supervisor) RunCleanup(ctx context.Context) error {
-	ticker := time.NewTicker(CleanupInterval)
-	defer ticker.Stop()
-	for {
+	for range wake.NowAndEvery(ctx, CleanupInterval) {
 		if err := s.CleanUpJournal(ctx); err != nil && ctx.Err() == nil {
 			s.Log.Debug("failed to clean up the rollout journal", "error", err.Error())
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
 	}
+	return nil
 }
 
 // waitsForPlugin reports whether a rollout lacks a heartbeat only until Clouddriver resumes its task or has computed

@@ -36,6 +36,8 @@ type StageWait struct {
 
 	supervisor *Supervisor
 	ref        plan.Ref
+	// WasOnlyResized reports whether in-place resizes explain the restarts in a member. Observe requires it.
+	WasOnlyResized func(member string, t journal.TrackedObject, live plan.Object) bool
 }
 
 // FindStageWait returns nil unless the caller is a later task of a stage whose rollout had succeeded.
@@ -75,19 +77,31 @@ func (w *StageWait) findObject(member string) (journal.TrackedObject, bool) {
 	return w.Detail.Members[member].FindObject(plan.Ref{Kind: w.ref.Kind, Name: w.ref.Name}.Key())
 }
 
-// SetNamespace directs a read of the awaited object to a member's copy. w may be nil.
-func (w *StageWait) SetNamespace(member string, get *linkv1.Get) {
+// AdaptRead directs a read of the awaited object to a member's copy. w may be nil.
+func (w *StageWait) AdaptRead(member string, get *linkv1.Get) {
 	if w == nil {
 		return
 	}
 	if t, tracked := w.findObject(member); tracked {
-		get.Namespace = t.Ref.Namespace
+		if get.Namespace = t.Ref.Namespace; !t.RanToCompletion {
+			get.WaitAfterVersion = t.JobVersion
+		}
 	}
 }
 
 // HasFailed reports whether the rollout has stopped, so that its stage must fail.
 func (w *StageWait) HasFailed() bool {
 	return w.Row.State != string(rollout.Running) && !w.State.Outcome.Succeeded()
+}
+
+// HasCompleted reports whether the awaited object is a Job or a Pod that the rollout has seen complete in every member
+// that has succeeded. That result is final, even if the object has been deleted since.
+func (w *StageWait) HasCompleted() bool {
+	return w.State.CountMembers(rollout.Healthy) > 0 && !slices.ContainsFunc(w.State.Members,
+		func(m rollout.Member) bool {
+			t, _ := w.findObject(m.Name)
+			return m.HasSucceeded() && !t.RanToCompletion
+		})
 }
 
 // application returns the Spinnaker application of the awaited object.
@@ -101,16 +115,19 @@ func (w *StageWait) application() string {
 	return w.ApplicationOf(t)
 }
 
-// WriteFailure responds to a poll of a stage that has failed. It writes a placeholder, because the rollback may have
-// removed the object, and Orca waits for a missing object until its timeout. Orca also keeps waiting if Fiat denies the
-// read, so the placeholder has the object's application.
-func (w *StageWait) WriteFailure(output io.Writer) (*linkv1.Outcome, *clouddriverv1.Health, error) {
+// WriteResult responds to a poll if HasFailed or HasCompleted. It writes a placeholder, because a rollback or a TTL may
+// have removed the object, and Orca waits for a missing object until its timeout. Orca also keeps waiting if Fiat
+// denies the read, so the placeholder has the object's application.
+func (w *StageWait) WriteResult(output io.Writer) (_ *linkv1.Outcome, report *clouddriverv1.Health, _ error) {
 	application := w.application()
 	placeholder, err := plan.EncodeJSON(plan.Object{"apiVersion": "meta.k8s.io/v1", "kind": "PartialObjectMetadata",
 		"metadata": map[string]any{"name": w.ref.Name, "namespace": w.ref.Namespace,
 			"annotations": map[string]any{plan.ApplicationAnnotation: application}}})
 	_, _ = output.Write(placeholder) // A write error means that the caller has disconnected.
-	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, w.failedHealth(application, nil), err
+	if w.HasFailed() {
+		report = w.failedHealth(application, nil)
+	}
+	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, report, err
 }
 
 // failedHealth returns the health of an object in an application after the rollout has stopped. cause may be nil.
@@ -191,7 +208,7 @@ func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]
 		case err != nil || !t.FingerprintAfter.Matches(live.ContentFingerprint()): // It has someone else's change.
 		case r.State == health.Failed:
 			failures[r.Account] = w.describeFailure(r.ReasonCode(), "failed after the last wave", r, live)
-		case hasRestarted:
+		case hasRestarted && !w.WasOnlyResized(r.Account, t, live):
 			restarted[r.Account] = w.describeFailure(reasoncode.ContainerRestarted,
 				"a container restarted after the last wave", r, live)
 			fallthrough

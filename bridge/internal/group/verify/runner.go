@@ -114,7 +114,7 @@ func (j *jobRun) poll(ctx context.Context) rollout.Result {
 	case !read.OK():
 		return pending(read.ToProblem(nil, false).WithPrefix("cannot be read: "))
 	case live != nil:
-		j.wasCreated, j.resourceVersion = true, live.NestedObject("metadata").StringField("resourceVersion")
+		j.wasCreated, j.resourceVersion = true, live.ResourceVersion()
 		return j.assess(ctx, live, read.Outcome.GetCauses())
 	case j.wasCreated:
 		return rollout.Result{

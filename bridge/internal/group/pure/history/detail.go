@@ -52,6 +52,9 @@ type TrackedObject struct {
 	FingerprintAfter    *plan.Fingerprint `json:"after,omitempty"`
 	// GenerationAfter is metadata.generation at the time of FingerprintAfter, or 0 if it is unknown.
 	GenerationAfter int64 `json:"generation,omitempty"`
+	// JobVersion is the resourceVersion of a Job after the change. With it, an agent finds the result of the Job even
+	// after its deletion. It is empty if the Job was already being deleted, because that result is an earlier run's.
+	JobVersion string `json:"jobVersion,omitempty"`
 	// RanToCompletion is true once a Job or a Pod has completed. Deleting the object after that is not a failure.
 	RanToCompletion bool         `json:"finished,omitempty"`
 	Soak            SoakedObject `json:"soak,omitzero"`
@@ -60,6 +63,9 @@ type TrackedObject struct {
 	// UnobservedVersion is the resourceVersion after the change, if the object's controller had not yet seen that
 	// change. The first health check clears it.
 	UnobservedVersion string `json:"-"`
+	// MaxUpdatedPods is the most pods that have been updated and available, or nil. ProgressedAt is when it last rose.
+	MaxUpdatedPods *int64    `json:"-"`
+	ProgressedAt   time.Time `json:"-"`
 }
 
 // SoakedObject is what a rollout remembers about an object from the time when it was healthy.

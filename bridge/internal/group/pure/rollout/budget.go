@@ -64,16 +64,20 @@ func (b Budget) LimitWait(now time.Time, wait time.Duration) time.Duration {
 }
 
 // StopAtDeadline stops a rollout whose command has timed out.
-func (m *Machine) StopAtDeadline() {
+func (m *Machine) StopAtDeadline() { m.Stop(m.timeoutProblem()) }
+
+func (m *Machine) timeoutProblem() Problem {
 	problem, soaked := Problemf(reasoncode.Timeout, "the command timed out"), time.Duration(0)
 	for _, wave := range m.state.Waves {
 		soaked += wave.Soak - wave.SoakLeft
 	}
-	if soaked >= time.Second {
+	if m.journal.lastError != "" {
+		problem.Reason += " while the database was unavailable: " + m.journal.lastError
+	} else if soaked >= time.Second {
 		problem.Reason += fmt.Sprintf(" (the soak took %s; use a longer --timeout, or set a shorter soak)",
 			soaked.Round(time.Second))
 	}
-	m.Stop(problem)
+	return problem
 }
 
 // addWarning adds a warning to the rollout, unless it is already there.

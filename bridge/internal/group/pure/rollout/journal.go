@@ -22,6 +22,8 @@ const (
 	// if the rollout has never been written to the journal.
 	JournalOutageTimeout = 5 * time.Minute
 	firstWriteTimeout    = time.Minute
+	// DeadlineMargin is how long before its caller's deadline a rollout stops, so that it can still save its result.
+	DeadlineMargin = 5 * time.Second
 )
 
 // journalState tracks which version of the state has been saved. Every change of the state increments version.
@@ -72,7 +74,8 @@ func (m *Machine) saveOrFinish(now time.Time) []Action {
 		return nil
 	}
 	// Do not retry the save of a rejected rollout. It changed nothing, so its caller need not wait for the database.
-	gaveUp := j.isUnavailable(now) || m.state.Outcome == Rejected && j.lastError != ""
+	isOutOfTime := !m.cfg.Deadline.IsZero() && now.Sub(m.cfg.Deadline) >= DeadlineMargin-heartbeatInterval
+	gaveUp := j.isUnavailable(now) || j.lastError != "" && (m.state.Outcome == Rejected || isOutOfTime)
 	if m.state.Outcome != Running && (j.savedVersion == j.version || gaveUp) {
 		switch {
 		case j.savedVersion == j.version:
@@ -87,6 +90,10 @@ func (m *Machine) saveOrFinish(now time.Time) []Action {
 			m.state.Outcome = Stopped
 			m.state.SetReason(Problemf(reasoncode.DatabaseUnavailable,
 				"the failed members cannot be recorded: %s", j.lastError))
+		case m.state.Outcome == Complete:
+			m.addWarning("the success of the rollout cannot be recorded: " + j.lastError)
+		case m.state.ReasonCode == reasoncode.Timeout:
+			m.state.SetReason(m.timeoutProblem())
 		}
 		m.finished = true
 		return []Action{Finish{State: m.State()}}
