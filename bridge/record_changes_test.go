@@ -87,7 +87,8 @@ func recordChanges(t *testing.T, b *bridgetest.Bridge, folder string) {
 		run(0, "shops", secret, apply),
 		run(0, "shops", deployment, apply),
 		run(0, "shops", "", "--namespace=shop scale deployment web --replicas=3"),
-		run(0, "shops", manifest("v1", "ConfigMap", "patched", `"data":{"a":"1"}`), apply),
+		run(0, "shops", manifest("v1", "ConfigMap", "patched", `"data":{"b":"1"}`), apply+" --server-side=true"),
+		// A field that is added after a server-side apply leaves the manifest outdated.
 		run(0, "shops", "", `--namespace=shop patch configMap patched --type merge --patch {"data":{"a":"2"}}`),
 		run(0, "shops", overQuota, apply),                                  // partial
 		run(1, "banks", overQuota, apply),                                  // stopped in wave 2 of 3

@@ -207,6 +207,9 @@ func testDriftReportsOutdatedState(t *testing.T, x terminal, name string) {
 	x.expect(t, "", "kubectl "+name+" -- -n "+name+" scale deployment/web --replicas=1", 0)
 	x.expect(t, "", "group drift "+name, 0, "No drift")
 	x.expect(t, "", "kubectl "+name+" -- -n "+name+` patch configmap settings -p {"data":{"level":"warn"}}`, 0)
+	x.expect(t, "", "group drift "+name, 0, "No drift")
+	x.expect(t, "", "kubectl "+name+" -- -n "+name+
+		` patch deployment web --type json -p [{"op":"remove","path":"/spec/revisionHistoryLimit"}]`, 0)
 	x.expect(t, "", "group drift "+name, 6, "3 clusters: not checked: rollout", "(patch) changed it without a manifest",
 		"!No drift")
 }

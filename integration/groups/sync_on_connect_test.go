@@ -137,7 +137,7 @@ func TestSyncOnConnect_CopiesOnlyVerifiedReleaseOfOtherMembers(t *testing.T) {
 
 	f.change("", `patch deployment web -p `+
 		`{"spec":{"template":{"spec":{"containers":[{"name":"app","image":"web:2"}]}}}}`, 0)
-	f.expect(t, "", "group sync verified", 0, "3 of 3 clusters already in sync", "skipped 1 outdated resource")
+	f.expect(t, "", "group sync verified", 0, "3 of 3 clusters already in sync", "!outdated")
 	f.direct("", "set image deployment/web app=web:3")
 	f.expect(t, "", "group sync verified", 1, "cannot be synced")
 }

@@ -22,7 +22,7 @@ func TestSync_AgreesWithDrift(t *testing.T) {
 	x := newTerminal(t, env)
 	for name, test := range map[string]func(syncFixture){
 		"joins": testSyncOfNewMember, "newer": testSyncKeepsNewerDeploys, "edits": testSyncKeepsEdits,
-		"autoscaled": testSyncKeepsAutoscaledReplicas, "ports": testSyncOfSecondProtocol,
+		"autoscaled": testSyncKeepsAutoscaledReplicas, "ports": testSyncOfSecondProtocol, "patched": testSyncOfPatch,
 	} {
 		for side, apply := range map[string]string{"client": "apply -f -", "server": "apply --server-side=true -f -"} {
 			t.Run(name+"-"+side, func(t *testing.T) {
@@ -135,4 +135,33 @@ func testSyncOfSecondProtocol(f syncFixture) {
 	}
 	f.direct("", "delete service web")
 	f.sync("", 0, "created")
+}
+
+func testSyncOfPatch(f syncFixture) {
+	manifests := syncSettings(`"a":"1"`) + rollbackWorkload("Deployment", "1", `"minReadySeconds":1,`, "") +
+		`{"apiVersion":"networking.k8s.io/v1","kind":"NetworkPolicy","metadata":{"name":"web","labels":{"a":"1"}}}`
+	patch := func(accounts, value string) {
+		f.setGroup(f.name, accounts)
+		f.change("", `patch deployment web -p {"spec":{"minReadySeconds":`+value+`}}`, 0)
+		f.change("", `patch networkpolicy web -p {"metadata":{"labels":{"a":"`+value+`"}}}`, 0)
+		f.setGroup(f.name, "*")
+	}
+	f.deployWithoutFirst(manifests)
+	patch(f.env.Clusters[1].Account, "2")
+	f.sync("", 0, "created", "!outdated")
+	patch("*", "3")
+	patch(f.env.Clusters[1].Account, "4")
+	f.sync("", 0, "updated")
+	f.expectField("deployment/web", ".spec.minReadySeconds", "4")
+
+	f.change("", `patch configmap settings -p {"data":{"a":"2","added":"1"}}`, 0)
+	if strings.Contains(f.apply, "--server-side") {
+		f.expectDrift(6, "not checked")
+		return
+	}
+	f.direct("", "delete configmap settings")
+	f.sync("", 0, "created")
+	f.expectField("configmap/settings", ".data", `{"a":"2","added":"1"}`)
+	f.change(manifests, f.apply, 0)
+	f.expectField("configmap/settings", ".data", `{"a":"1","added":"1"}`)
 }

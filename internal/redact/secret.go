@@ -15,7 +15,7 @@ import (
 
 // secretKindPattern matches "kind: Secret" in YAML or JSON, even if the Secret is embedded in another resource, such as
 // a template.
-var secretKindPattern = regexp.MustCompile(`kind["']?\s*:\s*["']?Secret\b`)
+var secretKindPattern = regexp.MustCompile(`kind\\*["']?\s*:\s*\\*["']?Secret\b`)
 
 // MayTouchSecret reports whether op may read or write a Secret. It returns true if the kind cannot be determined.
 func MayTouchSecret(op *linkv1.Operation) bool {

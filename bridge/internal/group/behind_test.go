@@ -127,7 +127,7 @@ func TestBehind_CountsMissedScalePatchAndDelete(t *testing.T) {
 		w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=5")))
 		w.expectBehind(t, "- Behind -")
 		w.sync(t)
-		w.rollOutWithout(t, "shop-02", newStage("Patch", appendArg()))
+		w.rollOutWithout(t, "shop-02", patchLiveObject("x"))
 		w.expectBehind(t, "- - Outdated", "missed a patch of")
 		w.rollOutWithout(t, "shop-01", newStage("Delete", inNamespace("delete deployment/web")))
 		w.addMember()

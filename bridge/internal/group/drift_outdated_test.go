@@ -10,7 +10,7 @@ import (
 
 func TestDrift_NamesCauseOfOutdatedState(t *testing.T) {
 	patch := func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, newStage("Patch", inNamespace(`patch deployment web --type merge --patch {"spec":{"a":1}}`)))
+		w.mustRollOut(t, patchLiveObject("x"))
 	}
 	for name, c := range map[string]struct {
 		change func(*testing.T, *fixture)

@@ -249,6 +249,9 @@ func (c *fakeCluster) delete(op *linkv1.Delete) *linkv1.Outcome {
 func (c *fakeCluster) collectGarbage(owner plan.Object, orphan bool) {
 	for key, o := range c.objects {
 		switch owners := o.NestedObject("metadata").ListField("ownerReferences"); {
+		case owner.Ref().HasKind("namespace") && o.Ref().Namespace == owner.Ref().Name,
+			owner.Ref().HasKind("customResourceDefinition") && o.StringField("kind") == "Widget":
+			delete(c.objects, key)
 		case len(owners) == 0 || owners[0]["uid"] != owner.NestedObject("metadata")["uid"]:
 		case orphan:
 			c.objects[key] = fromJSON(toJSON(o)) // A dry run shares the objects with the cluster.

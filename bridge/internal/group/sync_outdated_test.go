@@ -28,7 +28,7 @@ func TestSync_NamesCauseOfOutdatedState(t *testing.T) {
 }
 
 func TestSync_FailsForOutdatedResourceOnlyIfClustersDiffer(t *testing.T) {
-	patch := func() *stage { return newStage("Patch", appendArg()) }
+	patch := func() *stage { return patchLiveObject("x") }
 	for name, c := range map[string]struct {
 		want   string
 		change func(*testing.T, *fixture)
@@ -41,8 +41,7 @@ func TestSync_FailsForOutdatedResourceOnlyIfClustersDiffer(t *testing.T) {
 		}},
 		"patched with values": {"- - -", func(t *testing.T, w *fixture) {
 			w.setValues("small", "big")
-			w.mustRollOut(t, newStage("Patch", inNamespace(
-				`patch deployment web --type merge --patch {"spec":{"template":{"image":"`+tagPlaceholder+`"}}}`)))
+			w.mustRollOut(t, patchLiveObject(tagPlaceholder))
 		}},
 		"missed the patch": {"- Outdated -", func(t *testing.T, w *fixture) { w.rollOutWithout(t, "shop-01", patch()) }},
 		"joined later": {"- - - Outdated", func(t *testing.T, w *fixture) {
@@ -71,7 +70,7 @@ func TestSync_FailsForOutdatedResourceOnlyIfClustersDiffer(t *testing.T) {
 func TestSync_ResolvesUnknownMembersOfPatchedResource(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.mustRollOut(t, deployStage(applyWeb("1")))
-		w.mustRollOut(t, newStage("Patch", appendArg()))
+		w.mustRollOut(t, patchLiveObject("x"))
 		clear(w.deliveries)
 		w.expectBehind(t, "Unknown Unknown Unknown")
 		_, err := w.groups().Syncer.Sync(t.Context(), allVisible,

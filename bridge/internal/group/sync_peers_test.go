@@ -60,9 +60,9 @@ func TestSyncOnConnect_CopiesOnlyWhatOtherMembersRun(t *testing.T) {
 			w.kubectl("shop-00", deleteWeb)
 			w.kubectl("shop-01", deleteWeb)
 		}},
-		{"patch through the group", "fix fix -", "Outdated", func(t *testing.T, w *fixture) {
-			w.rollOutWithout(t, "shop-02", newStage("Patch",
-				inNamespace(`patch deployment web --type merge --patch {"spec":{"template":{"image":"fix"}}}`)))
+		{"patch that cannot be stored", "fix fix -", "Outdated", func(t *testing.T, w *fixture) {
+			w.rollOutWithout(t, "shop-02", newStage("Patch", inNamespace(`patch deployment web --type json --patch `+
+				`[{"op":"remove","path":"/metadata/uid"},{"op":"add","path":"/spec/template/image","value":"fix"}]`)))
 		}},
 		{"undetected restore", "- - -", "MembersDisagree", func(t *testing.T, w *fixture) {
 			defer w.backUpDatabase()()

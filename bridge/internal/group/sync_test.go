@@ -44,7 +44,8 @@ func TestSync_RestoresDesiredState(t *testing.T) {
 		for _, c := range []command{
 			applyWeb("1"), applyCommand(configMap("b", "1")), applyCommand(configMap("c", "1")),
 			applyCommand(configMap("d", "1")), inNamespace("scale deployment/web --replicas=4"),
-			inNamespace("delete configMap/c"), inNamespace("patch configMap d --type merge --patch {}"),
+			inNamespace("delete configMap/c"),
+			inNamespace(`patch configMap d --type json --patch [{"op":"remove","path":"/metadata/uid"}]`),
 		} {
 			_, problem := w.run(t, c.op(), true)
 			expectText(t, problem, "")

@@ -92,6 +92,8 @@ func TestVerificationStage_FailureLastsUntilSameJobsPass(t *testing.T) {
 	runWithFixture(t, "a patch follows", func(t *testing.T, w *fixture) {
 		deployAndFail(t, w)
 		w.mustRollOut(t, newStage("Patch", appendArg()))
+		w.expectBehind(t, "VerificationFailed NotVerified ReleaseFailed")
+		w.mustRollOut(t, patchLiveObject("y"))
 		w.expectBehind(t, "Outdated Outdated Outdated", "VerificationFailed")
 	})
 	runWithFixture(t, "the deploy is rolled back", func(t *testing.T, w *fixture) {

@@ -34,11 +34,11 @@ progress, run "fairlead group status GROUP --watch" in another terminal.
 A sync creates missing resources and updates those that are older than the group's last deploy. It
 skips manual edits, deploys that are or may be newer, and a release that no other member runs
 anymore, unless you pass --overwrite. It never repeats a delete, and always skips resources whose
-stored state is outdated, for example after a patch or a stopped rollout. The output names the cause
+stored state is outdated, for example after an undo or a stopped rollout. The output names the cause
 and the next step.
 
 The exit code is 0 only if the selected clusters are in sync afterward, or would be for --dry-run.
-A patched resource is in sync if it is the same in all of them.`,
+After an undo, a resource is in sync if it is the same in all of them.`,
 		Example: `  fairlead group sync eu-shops --dry-run
   fairlead group sync eu-shops --account shop-eu-18
   fairlead group sync eu-shops --account shop-eu-18 --overwrite`,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -108,7 +109,16 @@ func (s *saver) writeJournal(ctx context.Context, a rollout.Save) error {
 	return s.lease.Renew(ctx)
 }
 
-func (s *saver) createJournalRow(ctx context.Context, state rollout.State) (err error) {
+func (s *saver) createJournalRow(ctx context.Context, state rollout.State) error {
+	contents, err := s.newUpdate(state).FindDeletedContents(ctx)
+	if err != nil {
+		return err
+	}
+	s.tracker.mu.Lock()
+	for _, key := range contents {
+		s.tracker.detail.DeletedObjects[key], s.tracker.detail.ClaimedObjects[key] = true, ""
+	}
+	s.tracker.mu.Unlock()
 	if err := s.encodeJournalRow(state); err != nil {
 		return err
 	}
@@ -227,7 +237,7 @@ func (s *saver) newUpdate(state rollout.State) *desired.Update {
 	d.ClaimedObjects, d.DeletedObjects = maps.Clone(d.ClaimedObjects), maps.Clone(d.DeletedObjects)
 	d.Members = maps.Clone(d.Members)
 	return &desired.Update{Set: s.Set, State: s.desiredState, RolloutID: s.id, User: s.lease.Row.User, Rollout: state,
-		Detail: d}
+		Action: history.ActionOf(s.verb), Detail: d}
 }
 
 // prepareRollback stores the previous desired state when the first wave starts. It must run before the rollout changes

@@ -26,19 +26,22 @@ func (s *State) Decode(ctx context.Context, spec *groupspec.Spec, row store.Grou
 	if err != nil {
 		return nil, err
 	}
-	p, err := plan.New([]*linkv1.Operation{r.op}, "", member.CallerOf(ctx))
-	if err != nil {
+	o := &Object{Key: row.Object, Replicas: row.Replicas, DeployedAt: time.UnixMilli(row.AppliedAt)}
+	if err = o.setRelease(ctx, spec, r); o.Plan == nil {
 		return nil, err
 	}
-	if len(p.Steps) != 1 || p.Steps[0].Manifest == nil {
-		return nil, errors.New("invalid stored operation: expected exactly one manifest")
+	return o, err
+}
+
+func (o *Object) setRelease(ctx context.Context, spec *groupspec.Spec, r release) error {
+	p, err := plan.New([]*linkv1.Operation{r.op}, "", member.CallerOf(ctx))
+	if err != nil || len(p.Steps) != 1 || p.Steps[0].Manifest == nil {
+		return cmp.Or(err, errors.New("invalid stored operation: expected exactly one manifest"))
 	}
-	o := &Object{Key: row.Object, Plan: p, Step: p.Steps[0], Replicas: row.Replicas,
-		DeployedAt: time.UnixMilli(row.AppliedAt), release: r}
-	if r.isTemplate {
+	if o.Plan, o.Step, o.release = p, p.Steps[0], r; r.isTemplate {
 		o.template, err = substitution.Parse(p, spec)
 	}
-	return o, err
+	return err
 }
 
 // Object is one object of the desired state.

@@ -36,6 +36,10 @@ type release struct {
 	RolloutID string `json:"rollout"`
 	// PipelineID is the pipeline execution of that rollout, if it had one.
 	PipelineID string `json:"pipeline,omitempty"`
+	// LiveNamespace is the object's namespace in the clusters. It is nil if that is unknown or differs between them.
+	LiveNamespace *string `json:"namespace,omitempty"`
+	// Unpatched is the manifest of the deploy, if op has the result of later patches.
+	Unpatched json.RawMessage `json:"unpatched,omitempty"`
 	// Later has the verification stages that have tested the deploy.
 	Later []stage `json:"later,omitempty"`
 }
@@ -77,6 +81,13 @@ func (tx transaction) releaseOf(key string) release {
 	return r
 }
 
+// resolveKey returns the key of a stored object in the clusters. An unknown namespace is probably "default".
+func (tx transaction) resolveKey(key string) string {
+	ref := RefOf(key)
+	ref.Namespace = *cmp.Or(tx.releaseOf(key).LiveNamespace, new(cmp.Or(ref.Namespace, "default")))
+	return ref.Key()
+}
+
 func (r release) manifest() plan.Object {
 	manifest, _ := plan.Decode(plan.Manifests(r.op))
 	return manifest
@@ -90,6 +101,7 @@ func decodeRelease(content []byte) (release, error) {
 		content, _ = protowire.ConsumeBytes(fields[n:])
 		err = json.Unmarshal(content, &r)
 	}
+	r.op.Caller = nil
 	if op := r.op.GetRehearsal().GetOperation(); op != nil {
 		r.op, r.isTemplate = op, true
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -29,6 +28,7 @@ type Update struct {
 
 	State           *State
 	RolloutID, User string
+	Action          history.Action
 	Rollout         rollout.State
 	// Detail must not change while the Update is in use.
 	Detail journal.Detail
@@ -37,6 +37,15 @@ type Update struct {
 // keys returns the keys of the objects that the rollout may change.
 func (u *Update) keys() []string {
 	return slices.Sorted(maps.Keys(history.ManifestKeys(u.Detail.ClaimedObjects)))
+}
+
+// mayChange is false for a manifest without a namespace that is known to be in another namespace than the claim.
+func (u *Update) mayChange(tx transaction, key string) bool {
+	if _, isClaimed := u.Detail.ClaimedObjects[key]; isClaimed || tx.releaseOf(key).LiveNamespace == nil {
+		return true
+	}
+	_, isClaimed := u.Detail.ClaimedObjects[tx.resolveKey(key)]
+	return isClaimed
 }
 
 // deployedSteps returns a step for each object whose manifest belongs in the desired state, by key.
@@ -70,7 +79,9 @@ func (u *Update) MarkOutdated(ctx context.Context) error {
 			tx.edit(key, func(row *store.GroupObject) { row.AppliedAt = tx.UpdatedAt })
 		}
 		for _, key := range keys {
-			tx.markOutdated(key)
+			if u.mayChange(tx, key) {
+				tx.markOutdated(key)
+			}
 		}
 		return err
 	})
@@ -146,50 +157,20 @@ func (u *Update) Commit(ctx context.Context) error {
 	for _, step := range c.plan.Steps {
 		keys = append(keys, c.findSelectorSources(step)...)
 	}
-	return u.State.update(ctx, u.Spec.Name, keys, func(tx transaction) error {
-		for key, existed := range u.Detail.DeletedObjects {
-			c.storeDelete(tx, key, existed)
-		}
+	return u.State.update(ctx, u.Spec.Name, keys, func(tx transaction) (err error) {
 		for i, step := range c.plan.Steps {
 			if isStorable(step) {
-				if err := c.storeDeploy(tx, step, i); err != nil {
-					return err
-				}
-			}
-			for _, key := range EquivalentKeys(step.Ref.Key()) {
-				switch op := step.Op; {
-				case op.GetPatch() != nil, op.GetRolloutUndo() != nil:
-					tx.record.RecordPatch(c.delivery, key)
-				}
+				err = cmp.Or(err, c.storeDeploy(tx, step, i))
 			}
 		}
-		if steps := c.plan.Steps; len(steps) == 1 && steps[0].Op.GetScale() != nil {
-			c.storeScale(tx, steps[0])
+		c.storeDeletes(tx)
+		for _, key := range u.keys() {
+			if _, exists := tx.Objects[key]; exists && u.Action != history.Deploy {
+				err = cmp.Or(err, c.storeChange(tx, key))
+			}
 		}
-		return nil
+		return err
 	})
-}
-
-// storeScale stores the replicas of a scale. A manifest without a namespace is probably in the default namespace.
-func (c commit) storeScale(tx transaction, step plan.Step) {
-	for _, key := range c.keys() {
-		if _, isClaimed := c.Detail.ClaimedObjects[key]; isClaimed || step.Ref.Namespace == "default" {
-			tx.edit(key, func(row *store.GroupObject) { row.Replicas = new(step.Op.GetScale().GetReplicas()) })
-			tx.record.RecordScale(c.delivery, key)
-		}
-	}
-}
-
-// storeDelete removes an object. existed is true if a member had it.
-func (c commit) storeDelete(tx transaction, deletedKey string, existed bool) {
-	tx.remove(deletedKey)
-	keys := slices.DeleteFunc(EquivalentKeys(deletedKey), func(k string) bool { return tx.record.Entries[k] == nil })
-	if len(keys) == 0 && existed && !RefOf(deletedKey).IsJobOrPod() {
-		keys = []string{deletedKey}
-	}
-	for _, key := range keys {
-		tx.record.RecordDelete(c.delivery, key, time.Now())
-	}
 }
 
 // storeDeploy records the deploy of an object. The object stays outdated unless its manifest suits every member.
@@ -204,7 +185,7 @@ func (c commit) storeDeploy(tx transaction, step plan.Step, position int) error 
 		if len(c.jobs) > 0 && (deploysWorkload(step) || !slices.ContainsFunc(c.plan.Steps, deploysWorkload)) {
 			p.Verifications = c.jobs
 		}
-		r.op, r.isTemplate = shared.Op, isTemplate
+		r.op, r.isTemplate, r.LiveNamespace = shared.Op, isTemplate, c.findLiveNamespace(key)
 		r.Later, failed = c.keepFailedStages(tx, shared)
 		r.stage, err = c.stageOf(p)
 		err = cmp.Or(err, tx.putRelease(store.GroupObject{Object: key, User: c.User, AppliedAt: tx.UpdatedAt}, r))
@@ -215,6 +196,20 @@ func (c commit) storeDeploy(tx transaction, step plan.Step, position int) error 
 			Rollout: delivery.Rollout{ID: s.RolloutID, Members: c.Rollout.Members}}, key)
 	}
 	return err
+}
+
+// findLiveNamespace returns the namespace that all members have assigned to an object, or nil.
+func (c commit) findLiveNamespace(key string) (namespace *string) {
+	for _, m := range c.Detail.Members {
+		switch o, _ := m.FindObject(key); {
+		case o.FingerprintAfter == nil:
+		case namespace != nil && *namespace != o.Ref.Namespace:
+			return nil
+		default:
+			namespace = &o.Ref.Namespace
+		}
+	}
+	return namespace
 }
 
 func deploysWorkload(step plan.Step) bool { return step.Manifest != nil && step.Ref.IsController() }

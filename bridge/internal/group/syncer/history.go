@@ -60,7 +60,11 @@ func (p *planner) loadHistory(ctx context.Context, items []*item) error {
 		addChanges(e)
 	})
 	for _, it := range items {
-		it.changes = it.stored.ChangesInEffect(it.changes)
+		// A patch does not make an earlier hotfix of other fields part of the desired state.
+		it.changes = slices.DeleteFunc(it.stored.ChangesInEffect(it.changes), func(c history.Change) bool {
+			return !it.lacksOnlyPatch && it.stored.IsDesired(c) &&
+				slices.Contains([]history.Action{history.Modify, history.Enable, history.Disable}, c.Action)
+		})
 	}
 	return err
 }

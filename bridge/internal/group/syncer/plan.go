@@ -104,6 +104,12 @@ type item struct {
 	// changes has the recorded changes that are in effect, newest first. stored relates them to the desired state.
 	changes []history.Change
 	stored  *history.Release
+	// lacksOnlyPatch is true if the object differs only in fields that the group has patched.
+	lacksOnlyPatch bool
+	// isRejected is true if the sync continues without the object and those that are related to it.
+	isRejected bool
+	// jobKeys has the keys of the verification Jobs, without the suffixes of their names.
+	jobKeys []string
 	// problem is why the object stays out of sync.
 	problem rollout.Problem
 }
@@ -114,9 +120,10 @@ func (p *planner) findItems(ctx context.Context, accounts []string) ([][]*item, 
 	err := p.Comparer.CheckEach(ctx, p.spec, accounts,
 		func(i int) []*compare.DeployedObject { return p.objectsOf(accounts[i]) },
 		func(i int, d compare.Difference) {
+			lacksOnlyPatch := d.Object.HasPatched(d.Changes)
 			if d.Changes = nil; d.Action != diff.Unchanged || p.needsChecks(accounts[i], d.Object) {
 				items[i] = append(items[i], &item{Difference: d, account: accounts[i], problem: findObstacle(d),
-					stored: &history.Release{}})
+					stored: &history.Release{}, lacksOnlyPatch: lacksOnlyPatch})
 			}
 		})
 	if err != nil {
@@ -167,8 +174,7 @@ func unrepairedProblem(field string) rollout.Problem {
 func skipUsersOfOtherVersions(items []*item) {
 	for _, version := range items {
 		for i := 0; version.IsOtherVersion && i < len(items); i++ {
-			if it, ref := items[i], version.Step.Ref; it.Step.Ref.Namespace == ref.Namespace &&
-				it.Object.Mentions(ref.Name) {
+			if it := items[i]; it.uses(version) {
 				it.problem = cmp.Or(it.problem, rollout.Problemf(reasoncode.Blocked,
 					"skipped: it uses %s; deploy again", formatKey(version.Object.Key)))
 			}
@@ -220,12 +226,12 @@ func (p *planner) planMember(ctx context.Context, items []*item, id string) (pla
 	for _, it := range items {
 		switch code := it.problem.ReasonCode; {
 		case code == "":
-			more, err := it.commands(p.overwrite)
+			more, err := p.commands(ctx, it)
 			if err != nil {
 				return planset.MemberPlan{}, err
 			}
 			commands = append(commands, more...)
-		case it.Action == diff.Unknown && code != reasoncode.OutOfScope:
+		case it.Action == diff.Unknown && code != reasoncode.OutOfScope && !it.isRejected:
 			return planset.MemberPlan{
 				Problem: rollout.Problemf(code, "%s: %s", formatKey(it.Object.Key), it.problem.Reason)}, nil
 		}
@@ -239,7 +245,7 @@ func (p *planner) planMember(ctx context.Context, items []*item, id string) (pla
 }
 
 // commands returns the operations that deploy the object, with the Spinnaker strategy of its original deploy.
-func (it *item) commands(overwrite bool) (commands []*linkv1.Operation, err error) {
+func (p *planner) commands(ctx context.Context, it *item) (commands []*linkv1.Operation, err error) {
 	op, ref := it.Step.Op, it.Step.Ref
 	if it.Manifest != nil {
 		if op, err = plan.WithManifest(op, it.Manifest); err != nil {
@@ -248,7 +254,7 @@ func (it *item) commands(overwrite bool) (commands []*linkv1.Operation, err erro
 	}
 	// The fields of an edit or a scale belong to another manager.
 	if op.GetApply().GetServerSide() && it.Action == diff.Updated &&
-		(overwrite || slices.ContainsFunc(it.Writes, func(w diff.Write) bool { return w.IsEdit })) {
+		(p.overwrite || slices.ContainsFunc(it.Writes, func(w diff.Write) bool { return w.IsEdit })) {
 		op = proto.CloneOf(op)
 		op.GetApply().ForceConflicts = true
 	}
@@ -258,11 +264,14 @@ func (it *item) commands(overwrite bool) (commands []*linkv1.Operation, err erro
 			GracePeriodSeconds: -1,
 		}}})
 	}
-	commands = append(commands, op)
+	patch, err := p.Comparer.DesiredState.LastAppliedPatch(ctx, p.spec, it.Object.Object, it.account)
+	if commands = append(commands, op); patch != nil {
+		commands = append(commands, patch)
+	}
 	if it.Replicas != nil {
 		commands = append(commands, &linkv1.Operation{Operation: &linkv1.Operation_Scale{Scale: &linkv1.Scale{
 			Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name, Replicas: *it.Replicas,
 		}}})
 	}
-	return commands, nil
+	return commands, err
 }

@@ -119,8 +119,8 @@ func (sy *Syncer) sync(ctx context.Context, visible registry.Visibility, r Reque
 	if err == nil {
 		unrepeatable, err = p.checkUnrepeatable(ctx, req.Members)
 	}
-	for i := 0; i < len(items) && err == nil; i++ {
-		req.Plans[req.Members[i]], err = p.planMember(ctx, items[i], req.ID)
+	if err == nil {
+		err = p.planMembers(ctx, req, items)
 	}
 	if err != nil {
 		return Result{}, err
@@ -164,7 +164,7 @@ func setProblems(account string, items []*item, outcome deploy.SyncOutcome) {
 			it.problem = rollout.Problemf(cmp.Or(m.ReasonCode, reasoncode.NotReady), "%s",
 				cmp.Or(m.Reason, "not healthy yet"))
 		default:
-			it.problem = rollout.Problemf(reasoncode.Blocked, "blocked by %s", formatKey(failedObject))
+			it.problem = blockedBy(failedObject)
 		}
 	}
 }

@@ -63,6 +63,7 @@ func (p *planner) verificationCommands(ctx context.Context, items []*item) (comm
 				return nil, err
 			}
 			name, manifest := job.VerificationRef().Key(), string(plan.Manifests(op))
+			it.jobKeys = append(it.jobKeys, name)
 			if !hasManifest[manifest] && (it.Step.Ref.IsController() || !known[name]) {
 				own, hasName[name], hasManifest[manifest] = append(own, op), true, true
 			}

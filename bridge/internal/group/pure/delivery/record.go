@@ -126,6 +126,9 @@ func (r *Record) IsCurrent(c Cluster, key string) bool {
 	return r.validEntry(key).isCurrent(r.findSlot(c))
 }
 
+// Keys returns the keys of all objects, including deleted ones that a member may still have.
+func (r *Record) Keys() []string { return slices.Clone(r.trackedKeys) }
+
 // HasMember reports whether a cluster is or was a member.
 func (r *Record) HasMember(c Cluster) bool { return r.findSlot(c) >= 0 }
 

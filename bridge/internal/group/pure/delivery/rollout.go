@@ -88,6 +88,27 @@ func (r *Record) RecordPatch(c Rollout, key string) {
 	})
 }
 
+// RecordStoredPatch records that a rollout has patched the stored manifest. A sync needs the permissions of its user.
+func (r *Record) RecordStoredPatch(c Rollout, key string, now int64) {
+	e, members := r.Entries[key], map[int]rollout.Member{}
+	if e == nil {
+		return
+	}
+	if e.Version = r.objects[key].Version; e.DeployerID != "" {
+		e.DeployerID, r.Deployers[c.Deployer.id()] = c.Deployer.id(), c.Deployer
+	}
+	r.forEachMember(c, func(slot int, m rollout.Member) { members[slot] = m })
+	for slot := range r.Members {
+		switch h := e.hold(slot); {
+		case members[slot].HasSucceeded():
+			e.setWrittenAt(slot, now)
+		case e.has(slot, hasManifest) || h.Jobs != "":
+			h.Jobs = ""
+			e.markBehind(slot, cmp.Or(c.holdFor(members[slot]), h))
+		}
+	}
+}
+
 // RecordDelete records that a rollout has deleted an object. If the group has not deployed the object, any member may
 // have it.
 func (r *Record) RecordDelete(c Rollout, key string, now time.Time) {

@@ -61,7 +61,7 @@ func Predict(live plan.Object, op *linkv1.Operation) plan.Object {
 	case patch == nil:
 		return nil
 	}
-	content, err := applyPatch(live, patch)
+	content, err := applyPatch(withEncodedStringData(live), patch)
 	if err != nil {
 		return nil
 	}

@@ -15,7 +15,8 @@ func (p *Plan) MissingDependency(i int, message string) (Step, bool) {
 			continue
 		}
 		kind, name := strings.ToLower(earlier.Manifest.StringField("kind")), strings.ToLower(earlier.Ref.Name)
-		notFound := strings.Contains(message, strconv.Quote(name)+" not found") && strings.Contains(message, kind)
+		notFound := strings.Contains(message, strconv.Quote(name)+" not found") &&
+			(strings.Contains(message, kind) || earlier.Ref == p.Steps[i].Ref && p.Steps[i].Manifest == nil)
 		if notFound || strings.Contains(message, "no "+kind+" with name "+name+" was found") {
 			return earlier, true
 		}

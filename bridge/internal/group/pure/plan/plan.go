@@ -177,8 +177,7 @@ func (s Step) IsIdempotent() bool {
 // NeedsFingerprint reports whether the rollout records the fingerprint of a step's object after the change.
 func NeedsFingerprint(step Step) bool {
 	return !step.IsTrafficPatch && step.Op.GetDelete() == nil &&
-		(step.Manifest != nil || !step.IsIdempotent() || step.Ref.IsWorkload() ||
-			step.Ref.HasKind("configMap", "secret"))
+		(step.Manifest != nil || !step.IsIdempotent() || step.Ref.IsWorkload() || step.Op.GetPatch() != nil)
 }
 
 // UsesSourceCapacity reports whether a step's manifest has Spinnaker's use-source-capacity strategy, with which each

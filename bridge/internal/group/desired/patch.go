@@ -1,0 +1,177 @@
+package desired
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file applies scales and patches to stored objects. The result of an undo depends on each cluster's revisions, so
+// it leaves the object outdated.
+
+// storeChange stores what a rollout without manifests has done to a stored object.
+func (c commit) storeChange(tx transaction, key string) error {
+	variants, isCommon := c.findSteps(tx, key)
+	if len(variants) == 0 {
+		return nil
+	}
+	op, row := variants[0][0].Op, tx.Objects[key]
+	if op.GetScale() != nil && isCommon {
+		row.Replicas = new(op.GetScale().GetReplicas())
+		tx.set(row)
+		tx.record.RecordScale(c.delivery, key)
+	}
+	if op.GetPatch() == nil && op.GetRolloutUndo() == nil || row.UntrackedChangeCount == 0 { // Commit can run twice.
+		return nil
+	}
+	r := tx.releaseOf(key)
+	before := r.manifest()
+	if c.Action == history.Enable && before.IsVersioned() { // A sync applies the newest version.
+		row.AppliedAt = tx.UpdatedAt
+		tx.set(row)
+	}
+	if r.Unpatched == nil {
+		r.Unpatched = plan.Manifests(r.op)
+	}
+	after := applyPatches(before, variants[0])
+	// With a second untracked change, the object was already outdated before this rollout.
+	if !isCommon || row.UntrackedChangeCount > 1 || after == nil || !c.canRepeat(r, after) ||
+		slices.ContainsFunc(variants[1:], func(steps []plan.Step) bool {
+			return !reflect.DeepEqual(applyPatches(before, steps), after)
+		}) || !c.addValues(&r, variants[0]) {
+		tx.record.RecordPatch(c.delivery, key)
+		return nil
+	}
+	// The replicas of a patch replace those of an earlier scale.
+	if applyPatches(before.WithReplicas(-1), variants[0]).NestedObject("spec").IntField("replicas") >= 0 {
+		row.Replicas = nil
+	}
+	// A patch makes a new version, but the other fields are no newer than before, compared with changes by others.
+	if row.UntrackedChangeCount = 0; !diff.Compare(before, after).IsEmpty() {
+		row.AppliedAt++
+	}
+	var err error
+	r.op, err = plan.WithManifest(r.op, after)
+	err = cmp.Or(err, tx.putRelease(row, r))
+	tx.record.RecordStoredPatch(c.delivery, key, tx.UpdatedAt)
+	return err
+}
+
+// findSteps returns the steps for a stored object in each distinct plan, without values. isCommon is false if a member
+// that has the object changed only others, because a dynamic target can be another version in each member.
+func (c commit) findSteps(tx transaction, key string) (variants [][]plan.Step, isCommon bool) {
+	isCommon, keys, seen := true, []string{key, tx.resolveKey(key)}, map[*plan.Plan]bool{}
+	for _, m := range c.Rollout.Members {
+		p := c.Plans[m.Name].Unsubstituted()
+		if p == nil || !m.HasSucceeded() || seen[p] {
+			continue
+		}
+		steps := slices.DeleteFunc(slices.Clone(p.Steps), func(step plan.Step) bool {
+			live, _ := c.Detail.Members[m.Name].FindObject(step.Ref.Key())
+			return !slices.Contains(keys, step.Ref.Key()) && !slices.Contains(keys, live.Ref.Key())
+		})
+		if seen[p] = len(steps) > 0; seen[p] {
+			variants = append(variants, steps)
+		} else if tx.record.IsCurrent(delivery.Cluster{Name: m.Name}, key) {
+			isCommon = false
+		}
+	}
+	return variants, isCommon
+}
+
+// applyPatches returns nil if a step is no patch, or needs a field that only the live object has.
+func applyPatches(manifest plan.Object, steps []plan.Step) plan.Object {
+	for _, step := range steps {
+		manifest = diff.Predict(manifest, step.Op)
+	}
+	return manifest
+}
+
+// canRepeat reports whether a sync of the patched manifest leaves a member as the patch would have.
+func (c commit) canRepeat(r release, after plan.Object) bool {
+	unpatched, _ := plan.Decode(r.Unpatched)
+	changes := diff.Compare(unpatched, after).Changes(diff.Public)
+	// The next server-side apply would remove an added field only from the synced members.
+	if r.op.GetApply().GetServerSide() &&
+		slices.ContainsFunc(changes, func(c diff.Change) bool { return c.Type == diff.FieldAdded }) {
+		return false
+	}
+	// In an existing object, a sync neither changes a version and its pods, nor removes what an earlier patch added.
+	return !slices.ContainsFunc(c.Rollout.Members, func(m rollout.Member) bool { return !m.HasSucceeded() }) ||
+		c.Action == history.Modify && !after.IsVersioned() &&
+			!slices.ContainsFunc(diff.Compare(r.manifest(), after).Changes(diff.Public), func(c diff.Change) bool {
+				return c.Type == diff.FieldRemoved && !hasPath(changes, c.Path)
+			})
+}
+
+// addValues adds the values of a patch to a release, and reports whether the patched manifest suits every member.
+func (c commit) addValues(r *release, steps []plan.Step) bool {
+	if slices.ContainsFunc(steps, substitution.StepHasPlaceholder) {
+		s, err := c.stageOf(&plan.Plan{Steps: steps})
+		// One manifest cannot have both placeholders and literal text that looks like them.
+		if err != nil || !s.HasPlaceholders || !r.isTemplate && substitution.HasPlaceholder(plan.Manifests(r.op)) {
+			return false
+		}
+		if r.HasPlaceholders || r.isTemplate { // The same name may have had another value in the deploy.
+			s.Values = nil
+		}
+		r.isTemplate, r.HasPlaceholders, r.Values = true, true, s.Values
+	}
+	// Encoding stringData would hide its placeholders. An enable copies the selector of a live Service.
+	return !(r.isTemplate && steps[0].Ref.HasKind("secret")) && !(c.Action == history.Enable && c.Values != nil)
+}
+
+// hasPath reports whether one of the changes covers a field.
+func hasPath(changes []diff.Change, path string) bool {
+	return slices.ContainsFunc(changes, func(c diff.Change) bool {
+		return strings.HasPrefix(path+".", c.Path+".") || strings.HasPrefix(path, c.Path+"[")
+	})
+}
+
+// HasPatched reports whether patches through the group have changed every one of the fields.
+func (o *Object) HasPatched(fields []diff.Change) bool {
+	unpatched, _ := plan.Decode(o.release.Unpatched)
+	if unpatched == nil {
+		return false
+	}
+	changes := diff.Compare(unpatched, o.Step.Manifest).Changes(diff.Public)
+	return !slices.ContainsFunc(fields, func(c diff.Change) bool { return !hasPath(changes, c.Path) })
+}
+
+// LastAppliedPatch returns the operation that follows the client-side apply of a patched manifest, or nil. It records
+// the unpatched manifest as applied, so that the next deploy keeps the fields that a patch added, as in other members.
+// Applying that manifest and then the patches would start pods from the unpatched template.
+func (s *State) LastAppliedPatch(ctx context.Context, spec *groupspec.Spec, o *Object,
+	account string) (*linkv1.Operation, error) {
+	r := o.release
+	if r.Unpatched == nil || r.op.GetApply() == nil || r.op.GetApply().GetServerSide() {
+		return nil, nil
+	}
+	r.op = proto.CloneOf(r.op)
+	r.op.GetApply().Manifests = r.Unpatched
+	unpatched := Object{usesDeployedValues: o.usesDeployedValues}
+	if err := unpatched.setRelease(ctx, spec, r); err != nil {
+		return nil, err
+	}
+	step, stepErr := s.StepFor(ctx, spec, &unpatched, account)
+	patch, err := json.Marshal(plan.Object{}.With(string(plan.Manifests(step.Op)), "metadata", "annotations",
+		plan.LastAppliedAnnotation))
+	return &linkv1.Operation{Operation: &linkv1.Operation_Patch{Patch: &linkv1.Patch{
+		Kind: step.Ref.Kind, Namespace: step.Ref.Namespace, Name: step.Ref.Name, Type: "merge", Patch: patch,
+		FieldManager: cmp.Or(r.op.GetApply().GetFieldManager(), "kubectl-client-side-apply"),
+	}}}, cmp.Or(stepErr, err)
+}
