@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -98,6 +99,9 @@ type stage struct {
 	plans        map[string]stagePlan
 }
 
+// errTargetNotFound is a planning error for which the plugin sets Plan.TargetNotFound.
+var errTargetNotFound = errors.New("no such ReplicaSet")
+
 type stagePlan struct {
 	commands []command
 	err      error
@@ -133,7 +137,7 @@ func (s *stage) request(plannedWave uint32) *clouddriverv1.RolloutRequest {
 	for _, member := range slices.Sorted(maps.Keys(s.plans)) {
 		p := &clouddriverv1.RolloutRequest_Plan{Member: member}
 		if err := s.plans[member].err; err != nil {
-			p.Error = err.Error()
+			p.Error, p.TargetNotFound = err.Error(), errors.Is(err, errTargetNotFound)
 		}
 		for _, c := range s.plans[member].commands {
 			p.Commands = append(p.Commands, uint32(len(m.GetCommands())))

@@ -57,6 +57,17 @@ func TestRead_ListMergesAndDeduplicatesItems(t *testing.T) {
 	}
 }
 
+func TestRead_ListHasFirstCreationOfEachObject(t *testing.T) {
+	list := func(created string) string {
+		return `{"items":[{"kind":"ReplicaSet","metadata":{"name":"web-v000","creationTimestamp":"` + created + `"}}]}`
+	}
+	w := newFixture(3)
+	w.intercept = respondWith(map[string]string{"shop-00": list("2026-01-03T00:00:00Z"),
+		"shop-01": list("2026-01-01T00:00:00Z"), "shop-02": list("2026-01-02T00:00:00Z")})
+	output, _ := w.run(t, inNamespace("-o json get replicaSet").op(), false)
+	expectText(t, output, "2026-01-01")
+}
+
 func TestRead_LogsAreLabeledByMember(t *testing.T) {
 	w := newFixture(2)
 	w.intercept = respondWith(map[string]string{"shop-01": "hello\n"})

@@ -76,12 +76,12 @@ func applyPod(name string) command {
 
 // disableStage returns a stage that removes a label from the ReplicaSet "old" and from each member's own pods.
 func (w *fixture) disableStage() *stage {
-	s, notFound := newStage("Disable"), "Could not find kubernetes manifest: replicaSet old"
+	s := newStage("Disable")
 	s.planFor = func(member string) (commands []command, err error) {
 		w.withLock(func() {
 			c := w.clusters[member]
 			if c.objects["replicaset/n/old"] == nil {
-				err = errors.New(notFound)
+				err = errTargetNotFound
 				return
 			}
 			commands = []command{inNamespace(`patch replicaSet old --type json --patch ` +
@@ -144,12 +144,29 @@ func TestRollout_IgnoresPodThatEndedAfterPlanning(t *testing.T) {
 	})
 }
 
-func TestRollout_DisableSkipsMemberWithoutReplicaSet(t *testing.T) {
+func TestRollout_DisableNamesMemberWithoutReplicaSet(t *testing.T) {
+	for name, err := range map[string]error{"no target": nil, "not found": errTargetNotFound,
+		"plugin 0.4.0": errors.New("Could not find kubernetes manifest: replicaSet old")} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.createPods()
+			s := w.disableStage()
+			planFor := s.planFor
+			s.planFor = func(member string) ([]command, error) {
+				if member == "shop-00" {
+					return nil, err
+				}
+				return planFor(member)
+			}
+			w.mustRollOut(t, s)
+			w.expect(t, "replicaset/n/old", "[a] [a off] [a off]", argsField)
+			expectText(t, s.log(), "Warning: group shops: disable: nothing to change in shop-00", "in 2 of 3 clusters")
+		})
+	}
+}
+
+func TestRollout_DisableFailsIfNoMemberHasReplicaSet(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.createPods()
-		w.kubectl("shop-00", inNamespace("delete replicaSet/old"))
-		w.mustRollOut(t, w.disableStage())
-		w.expect(t, "replicaset/n/old", "- [a off] [a off]", argsField)
+		expectText(t, w.rollOut(t, w.disableStage()), "3 of 3 clusters rejected", "no such ReplicaSet")
 	})
 }
 

@@ -41,3 +41,9 @@ func RolloutHeadline(group, message string) string {
 	line, _, _ := strings.Cut(strings.TrimPrefix(message, "group "+group+": "), ":\n")
 	return line
 }
+
+// IsTargetNotFound reports whether a planning error means that the object to enable or disable does not exist. Plugins
+// up to 0.4.0 send only Clouddriver's message.
+func IsTargetNotFound(message string) bool {
+	return strings.HasPrefix(message, "Could not find kubernetes manifest")
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/job"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
@@ -32,6 +33,8 @@ type executionResult struct {
 	rollbackMessage string
 	// isRecorded reports whether the rollout is in the journal.
 	isRecorded bool
+	// failsJobStatus is the field of the same name in RolloutResponse.Result.
+	failsJobStatus bool
 	// outputs holds the command output of one member. It is nil if no step ran.
 	outputs *journal.Outputs
 }
@@ -68,13 +71,12 @@ func (r *rolloutRequest) respond(res executionResult, send func(*clouddriverv1.R
 	for _, warning := range res.warnings {
 		r.onProgress("Warning: " + warning)
 	}
-	end := &clouddriverv1.RolloutResponse_Result{Error: res.errorMessage}
-	if res.errorMessage == "" {
-		if n := len(res.state.Members); n > 0 {
-			r.onProgress(fmt.Sprintf("group %s: rollout %s succeeded in %d of %d clusters", r.Spec.Name, r.id,
-				res.state.CountMembers(rollout.Healthy, rollout.Applied), n))
-		}
+	end := &clouddriverv1.RolloutResponse_Result{Error: res.errorMessage, FailsJobStatus: res.failsJobStatus}
+	if res.errorMessage == "" || res.failsJobStatus {
 		end.Member, end.Outputs = r.renderOutputs(res.outputs)
+	}
+	if res.errorMessage == "" {
+		r.reportSuccess(res.state)
 	} else {
 		end.ErrorSections = res.errorSections(r.Spec.Name)
 		if res.isRecorded {
@@ -82,6 +84,22 @@ func (r *rolloutRequest) respond(res executionResult, send func(*clouddriverv1.R
 		}
 	}
 	send(resultFrame(end))
+}
+
+// reportSuccess names the members whose plans are empty, and counts the members in which the rollout has succeeded.
+func (r *rolloutRequest) reportSuccess(state rollout.State) {
+	idle := slices.DeleteFunc(slices.Clone(r.Members), func(name string) bool {
+		return r.Plans[name].PlanningFailed() || !r.Plans[name].IsEmpty()
+	})
+	if len(idle) > 0 && r.action() != history.Cleanup { // Most cleanups find no version to delete.
+		r.onProgress("Warning: group " + r.Spec.Name + ": " + r.verb + ": nothing to change in " +
+			rollout.FormatNames(idle))
+	}
+	if n := len(state.Members); n > 0 {
+		r.onProgress(fmt.Sprintf("group %s: rollout %s succeeded in %d of %d clusters", r.Spec.Name, r.id,
+			state.CountMembers(rollout.Healthy, rollout.Applied),
+			max(n, len(r.Members)+len(r.earlierStages.ExcludedMembers))))
+	}
 }
 
 // errorSections returns the error of a rollout as a headline, the cause, and the outcome for the changed members.

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
@@ -97,6 +98,9 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		}
 	}
 	res.warnings = slices.Concat(req.SubstitutionWarnings(), req.AnnotationWarnings(), res.warnings)
+	if req.action() == history.RunJob && res.errorMessage != "" {
+		res.failsJobStatus = d.Supervisor.FailJobStatus(ctx, req.id)
+	}
 	req.respond(res, send)
 	return nil
 }
@@ -160,8 +164,15 @@ func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutR
 		return errors.New("annotation fairlead.io/verify works only in a Deploy (Manifest) stage; " +
 			"move the Job to that stage, or remove the annotation")
 	}
-	r.setTarget(ctx)
-	r.skipMissingDisableTargets()
+	if r.setTarget(ctx); r.action() != history.Disable || r.target == "" {
+		return nil
+	}
+	// Orca's strategies disable every old ReplicaSet of any member, so the other members have nothing to change.
+	for _, p := range m.GetPlans() {
+		if p.GetTargetNotFound() || legacy.IsTargetNotFound(p.GetError()) {
+			r.Plans[p.GetMember()] = planset.MemberPlan{Plan: &plan.Plan{}}
+		}
+	}
 	return nil
 }
 
@@ -183,20 +194,6 @@ func (r *rolloutRequest) setTarget(ctx context.Context) {
 	})
 	if i >= 0 {
 		r.target, r.targetKey = describePlan(ctx, r.Plans[r.Members[i]].Plan)
-	}
-}
-
-// skipMissingDisableTargets gives an empty plan to each member that lacks the object to disable, provided that another
-// member has the object. Orca creates a Disable stage for every old ReplicaSet in any member. A pipeline for that
-// member alone would have no such stage, so the missing object is not a failure.
-func (r *rolloutRequest) skipMissingDisableTargets() {
-	if r.action() != history.Disable || r.target == "" {
-		return
-	}
-	for name, p := range r.Plans {
-		if strings.HasPrefix(p.Problem.Reason, "Could not find kubernetes manifest") {
-			r.Plans[name] = planset.MemberPlan{Plan: &plan.Plan{}}
-		}
 	}
 }
 

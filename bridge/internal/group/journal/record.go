@@ -35,7 +35,8 @@ type Summary struct {
 	// AutoRollback is nil in a row that an older bridge wrote.
 	Application  string `json:"application,omitempty"`
 	AutoRollback *bool  `json:"autoRollback,omitempty"`
-	// AwaitedObjects are the objects that Orca's own wait found unhealthy after the rollout had succeeded.
+	// AwaitedObjects are the objects that Orca's own wait found unhealthy after the rollout had succeeded, or the
+	// Job of a failed Run Job stage.
 	AwaitedObjects []plan.Ref `json:"awaited,omitempty"`
 	// Diff is the result of the preflight. It has only the values that viewers may see (diff.Public).
 	Diff *diff.Report `json:"diff,omitempty"`

@@ -1,8 +1,8 @@
 package query
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,27 +24,16 @@ const createdPodPrefix = "Created pod"
 
 // mergeEvents returns the events of all members, each with its member's name in the message.
 func mergeEvents(results []member.Result) ([]byte, error) {
-	items := []json.RawMessage{}
-	for _, a := range results {
-		var list struct{ Items []plan.Object }
-		if err := json.Unmarshal(a.Output, &list); err != nil {
-			return nil, fmt.Errorf("%s: the response is not a list: %w", a.Member, err)
+	items := []plan.Object{}
+	if err := visitItems(results, func(account string, event plan.Object) {
+		message := event.StringField("message")
+		event["message"] = account + ": " + message
+		if pod, found := strings.CutPrefix(message, createdPodPrefix+":"); found {
+			event["message"] = createdPodPrefix + " in " + account + ":" + pod
 		}
-		for _, event := range list.Items {
-			if event == nil {
-				return nil, fmt.Errorf("%s: %w", a.Member, member.ErrNotAnObject)
-			}
-			message, _ := event["message"].(string)
-			event["message"] = a.Member + ": " + message
-			if pod, found := strings.CutPrefix(message, createdPodPrefix+":"); found {
-				event["message"] = createdPodPrefix + " in " + a.Member + ":" + pod
-			}
-			item, err := plan.EncodeJSON(event)
-			if err != nil {
-				return nil, err
-			}
-			items = append(items, item)
-		}
+		items = append(items, event)
+	}); err != nil {
+		return nil, err
 	}
 	return plan.EncodeList(items)
 }
@@ -98,19 +87,15 @@ func (q *Reader) partialRolloutNotices(ctx context.Context, group string, ref pl
 	return notices
 }
 
-// withNotices returns the health of a group's object with the notices for Deck, or nil if there is nothing to report.
-func (q *Reader) withNotices(ctx context.Context, group string, ref plan.Ref, s mergedStatus) *clouddriverv1.Health {
+// addNotices adds the notices for Deck to the status of a group's object.
+func (q *Reader) addNotices(ctx context.Context, group string, ref plan.Ref, s *mergedStatus) {
 	notices := q.partialRolloutNotices(ctx, group, ref, s.application)
 	if len(s.disconnected) > 0 {
 		notices = append(notices, &clouddriverv1.Health_Notice{Reason: "AgentDisconnected",
 			Message: "The current state is unknown in " + rollout.FormatNames(s.disconnected) + "."})
 	}
-	if len(notices) == 0 {
-		return s.health
+	if len(notices) > 0 {
+		s.health = cmp.Or(s.health, &clouddriverv1.Health{})
+		s.health.Notices = notices
 	}
-	if s.health == nil {
-		s.health = &clouddriverv1.Health{}
-	}
-	s.health.Notices = notices
-	return s.health
 }

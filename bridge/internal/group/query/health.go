@@ -45,12 +45,19 @@ func (q *Reader) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 	if err := q.Directory.Authorize(ctx, registry.ActionRead, members...); err != nil {
 		return member.GroupFailure(r, err), nil, nil
 	}
-	// Without the journal, a stage could succeed while its rollout is rolled back, or fail without a rollback.
+	// Without the journal, a stage could succeed despite a rollback or a failed Job, or fail without a rollback.
 	wait, err := q.Supervisor.FindStageWait(ctx, r.Name, op.GetGet())
 	switch {
-	case err != nil && r.AutoRollback:
+	case err != nil && (r.AutoRollback || plan.RefOf(op.GetGet()).HasKind("job")):
 		return member.GroupFailure(r, err), nil, nil
 	case wait != nil && wait.HasFailed():
+		if failed, _ := wait.FindFailedJob(); slices.Contains(members, failed) {
+			if s := q.checkMembers(ctx, r, []string{failed}, op, 0, wait); s.object != nil {
+				_, _ = output.Write(s.object) // A write error means that the caller has disconnected.
+				cause := &clouddriverv1.Health{LogLines: s.health.GetLogLines()}
+				return s.outcome, wait.FailedHealth(s.application, cause), nil
+			}
+		}
 		return wait.WriteResult(output)
 	}
 	status := q.checkMembers(ctx, r, members, op, holdTimeout, wait)
@@ -65,9 +72,8 @@ func (q *Reader) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 			return member.GroupFailure(r, err), nil, nil
 		}
 	}
-	if get := op.GetGet(); call.CallerOf(ctx).IsDeck && status.object != nil {
-		status.health = q.withNotices(ctx, r.Name,
-			plan.Ref{Kind: get.GetKind(), Namespace: get.GetNamespace(), Name: get.GetName()}, status)
+	if call.CallerOf(ctx).IsDeck && status.object != nil {
+		q.addNotices(ctx, r.Name, plan.RefOf(op.GetGet()), &status)
 	}
 	_, _ = output.Write(status.object) // A write error means that the caller has disconnected.
 	return status.outcome, status.health, nil
@@ -113,8 +119,7 @@ func (q *Reader) checkMembers(ctx context.Context, r *groupspec.Spec, members []
 		return mergedStatus{outcome: readings[0].Outcome} // The object was deleted from every member during the hold.
 	}
 	readings = slices.DeleteFunc(readings, func(m healthcheck.Reading) bool { return m.IsNotFound() })
-	worst := leastHealthy(readings)
-	merged, err := withMemberAnnotation(worst)
+	worst, merged, err := selectLeastHealthy(readings)
 	if err != nil {
 		return mergedStatus{outcome: member.GroupFailure(r, err)}
 	}
@@ -133,7 +138,8 @@ func (q *Reader) mergeObjects(results []member.Result) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return withMemberAnnotation(leastHealthy(readings))
+	_, merged, err := selectLeastHealthy(readings)
+	return merged, err
 }
 
 // assessMembers assesses each successful response with the policy of its member.
@@ -147,25 +153,15 @@ func (q *Reader) assessMembers(results []member.Result) ([]healthcheck.Reading, 
 	return readings, nil
 }
 
-// leastHealthy returns the first reading in the worst state. A group therefore looks healthy only when all its members
-// are.
-func leastHealthy(readings []healthcheck.Reading) healthcheck.Reading {
-	return slices.MaxFunc(readings, func(a, b healthcheck.Reading) int { return a.Severity() - b.Severity() })
-}
-
-// withMemberAnnotation returns the object of a reading with MemberAnnotation.
-func withMemberAnnotation(r healthcheck.Reading) ([]byte, error) {
-	o, err := plan.Decode(r.Output)
-	if err != nil {
-		return nil, err
+// selectLeastHealthy returns the first reading in the worst state, and its object with MemberAnnotation. A group
+// therefore looks healthy only when all its members are.
+func selectLeastHealthy(readings []healthcheck.Reading) (worst healthcheck.Reading, object []byte, _ error) {
+	worst = slices.MaxFunc(readings, func(a, b healthcheck.Reading) int { return a.Severity() - b.Severity() })
+	o, err := plan.Decode(worst.Output)
+	if err == nil {
+		object, err = plan.EncodeJSON(o.With(worst.Account, "metadata", "annotations", MemberAnnotation))
 	}
-	if metadata := o.NestedObject("metadata"); metadata != nil {
-		if metadata.NestedObject("annotations") == nil {
-			metadata["annotations"] = map[string]any{}
-		}
-		metadata.NestedObject("annotations")[MemberAnnotation] = r.Account
-	}
-	return plan.EncodeJSON(o)
+	return worst, object, err
 }
 
 // summarizeReasons returns the reasons of the members that are in the same state as worst, with one line for each

@@ -2,77 +2,87 @@ package query
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
-	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
 )
 
 // This file merges the successful responses of one or more members into the response of their group.
+
+// visitItems calls visit with each item of the members' lists. It decodes only one item at a time.
+func visitItems(results []member.Result, visit func(account string, item plan.Object)) error {
+	for _, a := range results {
+		var list struct{ Items []json.RawMessage }
+		if err := json.Unmarshal(a.Output, &list); err != nil {
+			return fmt.Errorf("%s: the response is not a list: %w", a.Member, err)
+		}
+		for _, content := range list.Items {
+			item, err := plan.Decode(content)
+			if err != nil || item == nil {
+				return fmt.Errorf("%s: a list item is not a JSON object", a.Member)
+			}
+			visit(a.Member, item)
+		}
+	}
+	return nil
+}
 
 // mergeLists returns the union of the members' lists, with one item for each object.
 //
 // If an object's content differs between members, its item has no last-applied annotation. Clouddriver reuses a version
 // whose annotation equals the new manifest, so removing the annotation makes Clouddriver create a new version.
-func mergeLists(results []member.Result) ([]byte, error) {
-	type entry struct {
-		index       int
-		lastApplied string
-		conflict    bool
-	}
-	entries, items := map[string]*entry{}, []json.RawMessage{}
-	for _, a := range results {
-		var list struct{ Items []json.RawMessage }
-		if err := json.Unmarshal(a.Output, &list); err != nil {
-			return nil, fmt.Errorf("%s: the response is not a list: %w", a.Member, err)
+func (q *Reader) mergeLists(ctx context.Context, spec *groupspec.Spec, results []member.Result) ([]byte, error) {
+	indexes, items := map[string]int{}, []plan.Object{}
+	err := visitItems(results, func(account string, item plan.Object) {
+		if spec.Substitute && item.IsVersioned() &&
+			substitution.MayHaveTemplate([]byte(item.Annotation(plan.LastAppliedAnnotation))) {
+			restoreTemplate(item, q.Directory.LookupFor(ctx, spec, account))
 		}
-		for _, item := range list.Items {
-			var o struct {
-				APIVersion, Kind string
-				Metadata         struct {
-					Name, Namespace string
-					Annotations     map[string]string
-				}
-			}
-			if err := json.Unmarshal(item, &o); err != nil {
-				return nil, fmt.Errorf("%s: a list item is not a JSON object: %w", a.Member, err)
-			}
-			key := strings.Join([]string{o.APIVersion, o.Kind, o.Metadata.Namespace, o.Metadata.Name}, "/")
-			lastApplied := o.Metadata.Annotations[plan.LastAppliedAnnotation]
-			e, found := entries[key]
-			switch {
-			case !found:
-				entries[key] = &entry{index: len(items), lastApplied: lastApplied}
-				items = append(items, item)
-			case !e.conflict && !plan.EqualIgnoringMetadata(e.lastApplied, lastApplied):
-				e.conflict = true
-				fallthrough
-			case e.conflict:
-				merged, err := withoutLastApplied(items[e.index], item)
-				if err != nil {
-					return nil, fmt.Errorf("%s: %w", a.Member, err)
-				}
-				items[e.index] = merged
-			}
+		key := item.StringField("apiVersion") + "/" + item.Ref().Key()
+		i, found := indexes[key]
+		if !found {
+			indexes[key], items = len(items), append(items, item)
+			return
 		}
+		if !plan.EqualIgnoringMetadata(items[i].Annotation(plan.LastAppliedAnnotation),
+			item.Annotation(plan.LastAppliedAnnotation)) {
+			delete(item.NestedObject("metadata", "annotations"), plan.LastAppliedAnnotation)
+			delete(items[i].NestedObject("metadata", "annotations"), plan.LastAppliedAnnotation)
+		}
+		if !items[i].IsVersioned() && item.IsVersioned() { // Clouddriver must not reuse the version number.
+			items[i], item = item, items[i]
+		}
+		// Clouddriver sorts versions by age. A version does not become the newest because one member got it late.
+		kept := items[i].NestedObject("metadata")
+		created := item.NestedObject("metadata").StringField("creationTimestamp")
+		if created < kept.StringField("creationTimestamp") {
+			kept["creationTimestamp"] = created
+		}
+	})
+	if err != nil {
+		return nil, err
 	}
 	return plan.EncodeList(items)
 }
 
-// withoutLastApplied picks one of two items and returns it without its last-applied annotation. It prefers a versioned
-// item, so that Clouddriver does not reuse the version number.
-func withoutLastApplied(first, second json.RawMessage) (json.RawMessage, error) {
-	o, err := plan.Decode(first)
-	if other, _ := plan.Decode(second); err == nil && !o.IsVersioned() && other.IsVersioned() {
-		o = other
+// restoreTemplate replaces the last applied manifest of a version with its template, or removes it if the member's
+// values have changed. Clouddriver therefore reuses a version only if it is still correct in every member that has it.
+func restoreTemplate(o plan.Object, lookup substitution.Lookup) {
+	applied := o.LastApplied()
+	if applied == nil {
+		return
 	}
-	if err != nil {
-		return nil, err
+	template, isCurrent := substitution.RecoverTemplate(applied, lookup)
+	annotations := o.NestedObject("metadata", "annotations")
+	delete(annotations, plan.LastAppliedAnnotation)
+	if encoded, err := json.Marshal(template); isCurrent && err == nil {
+		annotations[plan.LastAppliedAnnotation] = string(encoded)
 	}
-	delete(o.NestedObject("metadata", "annotations"), plan.LastAppliedAnnotation)
-	return plan.EncodeJSON(o)
 }
 
 // joinLogs returns the logs of all members that have any, each under the member's name.

@@ -81,8 +81,7 @@ func (q *Reader) planningClient(r *groupspec.Spec) member.Client {
 // runs.
 func (q *Reader) readForNewMember(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	output io.Writer) *linkv1.Outcome {
-	get := op.GetGet()
-	if ref := (plan.Ref{Kind: get.GetKind(), Name: get.GetName()}); ref.IsController() {
+	if ref := plan.RefOf(op.GetGet()); ref.IsController() {
 		return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
 			Cause: linkv1.Failure_CAUSE_SERVER, Code: http.StatusNotFound, Reason: "NotFound",
 			Message: ref.String() + " not found",
@@ -108,7 +107,7 @@ func (q *Reader) getLatestVersion(ctx context.Context, r *groupspec.Spec, op *li
 	notFound member.Result) member.Result {
 	get := op.GetGet()
 	match := versionedNamePattern.FindStringSubmatch(get.GetName())
-	if match == nil || !(plan.Ref{Kind: get.GetKind()}).IsController() {
+	if match == nil || !plan.RefOf(get).IsController() {
 		return notFound
 	}
 	a := q.readWithSharedBuffer(ctx, r, notFound.Member, &linkv1.Operation{Caller: op.GetCaller(),
@@ -118,19 +117,14 @@ func (q *Reader) getLatestVersion(ctx context.Context, r *groupspec.Spec, op *li
 	if !a.OK() || a.Truncated {
 		return a
 	}
-	var list struct{ Items []json.RawMessage }
-	if a.Err = json.Unmarshal(a.Output, &list); a.Err != nil {
-		return a
-	}
-	latest := -1
-	for _, item := range list.Items {
-		o, _ := plan.Decode(item) // An item that is not an object has no version.
+	latest, result := -1, notFound
+	if err := visitItems([]member.Result{a}, func(_ string, o plan.Object) {
 		if name, version, versioned := o.Version(); versioned && name == match[1] && version > latest {
-			latest, a.Output = version, item
+			latest, result = version, a
+			result.Output, result.Err = json.Marshal(o)
 		}
+	}); err != nil {
+		return member.Result{Member: a.Member, Err: err}
 	}
-	if latest < 0 {
-		return notFound
-	}
-	return a
+	return result
 }

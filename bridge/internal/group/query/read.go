@@ -45,6 +45,11 @@ func (q *Reader) Read(ctx context.Context, r *groupspec.Spec, members []string, 
 	if isFromClouddriver {
 		members = q.membersForList(ctx, r.Name, members, op.GetList())
 	}
+	// The pods and logs of a failed Run Job stage are those of the failed member. An error fails the Job's status.
+	wait, _ := q.Supervisor.FindStageWait(ctx, r.Name, op.GetGet())
+	if account, _ := wait.FindFailedJob(); slices.Contains(members, account) {
+		members = []string{account}
+	}
 	return q.readMerged(ctx, q.Pool.Client(r.Name).ForPolling(), r, members, op, output)
 }
 
@@ -56,7 +61,7 @@ func (q *Reader) readMerged(ctx context.Context, client member.Client, r *groups
 	case *linkv1.Operation_Get:
 		merge = q.mergeObjects
 	case *linkv1.Operation_List:
-		merge = q.listMerger(ctx, r)
+		merge = func(results []member.Result) ([]byte, error) { return q.mergeLists(ctx, r, results) }
 		if call.CallerOf(ctx).IsDeck { // Deck lists only events.
 			merge = mergeEvents
 		}
@@ -67,7 +72,8 @@ func (q *Reader) readMerged(ctx context.Context, client member.Client, r *groups
 	default:
 		return member.FailedOutcome(fmt.Sprintf("group %s: this command is not supported for a group; run it on a member", r.Name))
 	}
-	found, _, failure, release := q.readMembers(ctx, client, r, members, op, nil, sharedResult{})
+	found, _, failure, release := q.readMembers(ctx, client, r, members, op,
+		func(string, *linkv1.Operation) *linkv1.Operation { return op }, sharedResult{})
 	defer release()
 	if failure != nil {
 		return failure
@@ -80,7 +86,7 @@ func (q *Reader) readMerged(ctx context.Context, client member.Client, r *groups
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
 }
 
-// readMembers runs a read-only operation on all members. If adapt is not nil, it returns the operation for each
+// readMembers runs a read-only operation on all members. The function adapt returns the operation for each
 // member. readMembers returns either at least one successful response or the outcome of the failed read. In both
 // cases, the caller must call release when it no longer needs the responses.
 // The members for which known already stands are not read. disconnected lists the members that the result omits.
@@ -99,11 +105,7 @@ func (q *Reader) readMembers(ctx context.Context, client member.Client, r *group
 	}
 	results := make([]member.Result, len(remaining))
 	member.ForEach(remaining, func(i int, account string) {
-		memberOp := op
-		if adapt != nil {
-			memberOp = adapt(account, op)
-		}
-		results[i] = client.RunWithBuffer(ctx, account, memberOp,
+		results[i] = client.RunWithBuffer(ctx, account, adapt(account, op),
 			member.NewBuffer(&q.BufferedBytes, limits.GroupOutputBytes))
 	})
 	var missing []member.Result
@@ -141,8 +143,7 @@ func (q *Reader) readMembers(ctx context.Context, client member.Client, r *group
 // are the members that the rollout changed, because an undo affects only them. Otherwise, it returns all members.
 func (q *Reader) membersForRevisionHistory(ctx context.Context, r *groupspec.Spec, members []string,
 	op *linkv1.RolloutHistory) []string {
-	ref := plan.Ref{Kind: op.GetKind(), Namespace: op.GetNamespace(), Name: op.GetName()}
-	timeline, err := q.Journal.LoadTimeline(ctx, r.Name, members, ref)
+	timeline, err := q.Journal.LoadTimeline(ctx, r.Name, members, plan.RefOf(op))
 	changes := timeline.UndoableChanges(members)
 	changed := slices.DeleteFunc(slices.Clone(members), func(name string) bool { return len(changes[name]) == 0 })
 	if err != nil || len(changed) == 0 {

@@ -107,9 +107,7 @@ func (q *Reader) isHealthyRow(account string, row plan.Object, t journal.Tracked
 // the response for all verified members. Otherwise, the cache is in doubt, and the caller must read every member.
 func (q *Reader) readVerifiedMember(ctx context.Context, group string, members []string,
 	op *linkv1.Operation) sharedResult {
-	get := op.GetGet()
-	verified := q.verifiedMembers(ctx, group, members,
-		plan.Ref{Kind: get.GetKind(), Namespace: get.GetNamespace(), Name: get.GetName()})
+	verified := q.verifiedMembers(ctx, group, members, plan.RefOf(op.GetGet()))
 	if len(verified) == 0 {
 		return sharedResult{}
 	}
@@ -142,10 +140,7 @@ func (q *Reader) membersForList(ctx context.Context, group string, members []str
 	}
 	verified := q.verifiedMembers(ctx, group, members,
 		plan.Ref{Kind: match[2], Namespace: list.GetNamespace(), Name: match[1]})
-	if len(verified) == 0 {
-		return members
-	}
-	return withoutNames(members, verified[1:])
+	return withoutNames(members, verified[min(1, len(verified)):])
 }
 
 // withoutNames returns the names that are not in omitted.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
@@ -40,7 +41,8 @@ type StageWait struct {
 	WasOnlyResized func(member string, t journal.TrackedObject, live plan.Object) bool
 }
 
-// FindStageWait returns nil unless the caller is a later task of a stage whose rollout had succeeded.
+// FindStageWait returns nil unless the caller is a later task of a stage whose rollout had succeeded, or whose Job has
+// failed.
 func (s *Supervisor) FindStageWait(ctx context.Context, group string, get *linkv1.Get) (w *StageWait, err error) {
 	stage, task := journal.SplitExecutionHeader(call.CallerOf(ctx).Execution)
 	if task == 0 {
@@ -66,6 +68,37 @@ func (s *Supervisor) FindStageWait(ctx context.Context, group string, get *linkv
 		return w, err
 	}
 	return w, err
+}
+
+// FailJobStatus makes the later reads of a Run Job stage fail on every bridge, after its rollout has stopped. It
+// reports whether that has succeeded. If not, the stage's task must fail.
+func (s *Supervisor) FailJobStatus(ctx context.Context, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	r, err := s.Journal.FindRecord(ctx, id)
+	if _, task := journal.SplitExecutionHeader(call.CallerOf(ctx).Execution); err != nil || r == nil || task == 0 {
+		return false
+	}
+	account, job := (&StageWait{Record: r}).FindFailedJob()
+	r.Summary.AwaitedObjects = []plan.Ref{job}
+	return account != "" && s.Journal.SaveRecord(ctx, r) == nil
+}
+
+// FindFailedJob returns the first member in which the Job of a failed Run Job stage was created and did not succeed,
+// or else "". It ignores members that could not be read. w may be nil.
+func (w *StageWait) FindFailedJob() (account string, job plan.Ref) {
+	if w == nil || !w.HasFailed() || history.ActionOf(w.Row.Verb) != history.RunJob {
+		return "", job
+	}
+	for _, m := range w.State.Members {
+		for key := range w.Detail.ClaimedObjects {
+			t, _ := w.Detail.Members[m.Name].FindObject(key)
+			if t.FingerprintAfter != nil && m.Phase == rollout.Failed && !m.IsTransient() {
+				return m.Name, t.Ref
+			}
+		}
+	}
+	return "", job
 }
 
 // findObject returns a member's copy of the awaited object. A manifest without a namespace goes to the default
@@ -120,25 +153,31 @@ func (w *StageWait) application() string {
 // denies the read, so the placeholder has the object's application.
 func (w *StageWait) WriteResult(output io.Writer) (_ *linkv1.Outcome, report *clouddriverv1.Health, _ error) {
 	application := w.application()
-	placeholder, err := plan.EncodeJSON(plan.Object{"apiVersion": "meta.k8s.io/v1", "kind": "PartialObjectMetadata",
+	placeholder := plan.Object{"apiVersion": "meta.k8s.io/v1", "kind": "PartialObjectMetadata",
 		"metadata": map[string]any{"name": w.ref.Name, "namespace": w.ref.Namespace,
-			"annotations": map[string]any{plan.ApplicationAnnotation: application}}})
-	_, _ = output.Write(placeholder) // A write error means that the caller has disconnected.
+			"annotations": map[string]any{plan.ApplicationAnnotation: application},
+			// Clouddriver needs the remaining fields to report the status of a Job.
+			"creationTimestamp": time.Now().UTC().Format(time.RFC3339)},
+		"spec": plan.Object{"template": plan.Object{}}.With(w.ref.Name, "selector", "matchLabels", "job-name")}
 	if w.HasFailed() {
-		report = w.failedHealth(application, nil)
+		report = w.FailedHealth(application, nil)
+	} else {
+		placeholder["status"] = plan.Object{"succeeded": 1}
 	}
+	content, err := plan.EncodeJSON(placeholder)
+	_, _ = output.Write(content) // A write error means that the caller has disconnected.
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, report, err
 }
 
-// failedHealth returns the health of an object in an application after the rollout has stopped. cause may be nil.
-func (w *StageWait) failedHealth(application string, cause *clouddriverv1.Health) *clouddriverv1.Health {
+// FailedHealth returns the health of an object in an application after the rollout has stopped. cause may be nil.
+func (w *StageWait) FailedHealth(application string, cause *clouddriverv1.Health) *clouddriverv1.Health {
 	message := w.Summary.Error
 	if !w.BelongsTo(application) {
 		message = fmt.Sprintf("group %s: rollout %s stopped; its cause is shown only in the application of its pipeline",
 			w.Row.Group, w.Row.ID)
 	}
 	reason := strings.TrimSpace(cause.GetReason() + "\n" + message)
-	if w.Detail.AutoRollback {
+	if w.Detail.AutoRollback && history.ActionOf(w.Row.Verb) != history.RunJob { // A rollback keeps Jobs.
 		reason += fmt.Sprintf("\nautoRollback restores the changed clusters; for the result, run "+
 			`"fairlead group status %s --rollout %s"`, shell.Quote(w.Row.Group), w.Row.ID)
 	}
@@ -174,7 +213,7 @@ func (w *StageWait) Observe(ctx context.Context, readings []healthcheck.Reading,
 			report = &clouddriverv1.Health{LogLines: report.GetLogLines()}
 		}
 		err := w.supervisor.stopAwaitedRollout(ctx, w.Record, journal.StopRequest(w.Row.StopCode, w.Row.StopReason))
-		return w.failedHealth(application, report), err
+		return w.FailedHealth(application, report), err
 	case w.IsAwaitedByStage():
 		w.State.Outcome = rollout.Running
 		w.State.SetReason(rollout.Problemf(reasoncode.StageWaiting, "the stage is waiting for %s to be healthy",

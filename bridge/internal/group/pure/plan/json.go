@@ -178,7 +178,7 @@ func isNumber(text string) bool {
 }
 
 // EncodeList encodes objects as a List, as kubectl prints it.
-func EncodeList(items []json.RawMessage) ([]byte, error) {
+func EncodeList[T json.RawMessage | Object](items []T) ([]byte, error) {
 	return EncodeJSON(map[string]any{"apiVersion": "v1", "kind": "List", "items": items,
 		"metadata": map[string]any{"resourceVersion": ""}})
 }

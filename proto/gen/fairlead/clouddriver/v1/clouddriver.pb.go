@@ -3981,9 +3981,11 @@ type RolloutRequest_Plan struct {
 	// The exception that ended the operation, if any.
 	Error string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	// A read failed because the member's agent is disconnected.
-	Disconnected  bool `protobuf:"varint,4,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Disconnected bool `protobuf:"varint,4,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
+	// The operation failed because the first resource that it read from the member does not exist.
+	TargetNotFound bool `protobuf:"varint,5,opt,name=target_not_found,json=targetNotFound,proto3" json:"target_not_found,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RolloutRequest_Plan) Reset() {
@@ -4040,6 +4042,13 @@ func (x *RolloutRequest_Plan) GetError() string {
 func (x *RolloutRequest_Plan) GetDisconnected() bool {
 	if x != nil {
 		return x.Disconnected
+	}
+	return false
+}
+
+func (x *RolloutRequest_Plan) GetTargetNotFound() bool {
+	if x != nil {
+		return x.TargetNotFound
 	}
 	return false
 }
@@ -4109,9 +4118,12 @@ type RolloutResponse_Result struct {
 	// If set, the plugin displays these sections instead of error.
 	ErrorSections []*RolloutResponse_Section `protobuf:"bytes,4,rep,name=error_sections,json=errorSections,proto3" json:"error_sections,omitempty"`
 	// Set if the rollout has failed and is in the journal.
-	Rollout       *RolloutLink `protobuf:"bytes,5,opt,name=rollout,proto3" json:"rollout,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Rollout *RolloutLink `protobuf:"bytes,5,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	// The rollout of a Run Job stage has failed, and the stage's reads of the Job will report that failure. If Orca
+	// waits for the Job, the plugin may complete the task with outputs, so that the stage gets the Job's status.
+	FailsJobStatus bool `protobuf:"varint,6,opt,name=fails_job_status,json=failsJobStatus,proto3" json:"fails_job_status,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RolloutResponse_Result) Reset() {
@@ -4177,6 +4189,13 @@ func (x *RolloutResponse_Result) GetRollout() *RolloutLink {
 		return x.Rollout
 	}
 	return nil
+}
+
+func (x *RolloutResponse_Result) GetFailsJobStatus() bool {
+	if x != nil {
+		return x.FailsJobStatus
+	}
+	return false
 }
 
 type RolloutResponse_Section struct {
@@ -4596,7 +4615,7 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x06shared\x18\x03 \x01(\bR\x06shared\x12!\n" +
 	"\fneeds_member\x18\x04 \x01(\bR\vneedsMember\x127\n" +
 	"\x06health\x18\x05 \x01(\v2\x1f.fairlead.clouddriver.v1.HealthR\x06health\x12\x16\n" +
-	"\x06denied\x18\x06 \x01(\bR\x06denied\"\x99\x05\n" +
+	"\x06denied\x18\x06 \x01(\bR\x06denied\"\xc4\x05\n" +
 	"\x0eRolloutRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x1c\n" +
@@ -4614,12 +4633,13 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x06access\x18\r \x01(\v2#.fairlead.clouddriver.v1.UserAccessR\x06access\x1a=\n" +
 	"\aCommand\x12\x1c\n" +
 	"\targuments\x18\x01 \x03(\tR\targuments\x12\x14\n" +
-	"\x05stdin\x18\x02 \x01(\fR\x05stdin\x1at\n" +
+	"\x05stdin\x18\x02 \x01(\fR\x05stdin\x1a\x9e\x01\n" +
 	"\x04Plan\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x1a\n" +
 	"\bcommands\x18\x02 \x03(\rR\bcommands\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12\"\n" +
-	"\fdisconnected\x18\x04 \x01(\bR\fdisconnected\"\xb3\x06\n" +
+	"\fdisconnected\x18\x04 \x01(\bR\fdisconnected\x12(\n" +
+	"\x10target_not_found\x18\x05 \x01(\bR\x0etargetNotFound\"\xdd\x06\n" +
 	"\x0fRolloutResponse\x12\x10\n" +
 	"\x03log\x18\x01 \x01(\tR\x03log\x12\x1a\n" +
 	"\brecorded\x18\x02 \x01(\bR\brecorded\x12Y\n" +
@@ -4630,13 +4650,14 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x06result\x18\x04 \x01(\v2/.fairlead.clouddriver.v1.RolloutResponse.ResultH\x00R\x06result\x1a;\n" +
 	"\vPlanRequest\x12\x18\n" +
 	"\amembers\x18\x01 \x03(\tR\amembers\x12\x12\n" +
-	"\x04wave\x18\x02 \x01(\rR\x04wave\x1a\x9a\x02\n" +
+	"\x04wave\x18\x02 \x01(\rR\x04wave\x1a\xc4\x02\n" +
 	"\x06Result\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\tR\x06member\x12I\n" +
 	"\aoutputs\x18\x03 \x03(\v2/.fairlead.clouddriver.v1.RolloutResponse.OutputR\aoutputs\x12W\n" +
 	"\x0eerror_sections\x18\x04 \x03(\v20.fairlead.clouddriver.v1.RolloutResponse.SectionR\rerrorSections\x12>\n" +
-	"\arollout\x18\x05 \x01(\v2$.fairlead.clouddriver.v1.RolloutLinkR\arollout\x1a3\n" +
+	"\arollout\x18\x05 \x01(\v2$.fairlead.clouddriver.v1.RolloutLinkR\arollout\x12(\n" +
+	"\x10fails_job_status\x18\x06 \x01(\bR\x0efailsJobStatus\x1a3\n" +
 	"\aSection\x12\x14\n" +
 	"\x05title\x18\x01 \x01(\tR\x05title\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x1aL\n" +
