@@ -18,13 +18,20 @@ final class Checkpoint {
   /** The bridge has the same limit. */
   static final int MAX_BYTES = 4 << 20;
   private static final ObjectMapper JSON =
-      new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
+      new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
+          .enable(DeserializationFeature.UNWRAP_SINGLE_VALUE_ARRAYS);
 
   /** A planning read and its result. */
   static final class Read {
     public List<String> arguments;
     public String output, error;
     public boolean success, shared;
+  }
+
+  /** What a {@link DynamicTarget} means in one member. Without a name or an error, the member has nothing to change. */
+  static final class Target {
+    public String manifestName, error;
+    public boolean disconnected;
   }
 
   /** The group, and the operation's name and body in the request to Clouddriver. */
@@ -36,16 +43,27 @@ final class Checkpoint {
   public List<Map<String, Object>> commands = List.of(), plans = List.of();
   /** The shared reads, which determine the version numbers, and the reads of one member. */
   public List<Read> reads = List.of();
+  /** The target of each member. It is resolved only once, because the rollout itself changes the versions. */
+  public Map<String, Target> targets = Map.of();
 
   /** Returns the compressed checkpoint, or no bytes if it exceeds the limit or is not valid JSON. */
   byte[] encode() {
     ByteArrayOutputStream bytes = new ByteArrayOutputStream();
     try (GZIPOutputStream compressed = new GZIPOutputStream(bytes)) {
-      JSON.writeValue(compressed, this);
+      JSON.writeValue(compressed, hasOwnTargets() ? List.of(this) : this);
     } catch (IOException e) {
       return new byte[0];
     }
     return bytes.size() <= MAX_BYTES ? bytes.toByteArray() : new byte[0];
+  }
+
+  /**
+   * Reports whether a member's target differs from Orca's. Release 0.4.0 would resume with Orca's target in every
+   * member, so such a checkpoint is wrapped in an array, which that release rejects.
+   */
+  private boolean hasOwnTargets() {
+    return targets.values().stream()
+        .anyMatch(t -> t.error == null && !input.get("manifestName").equals(t.manifestName));
   }
 
   static Checkpoint decode(byte[] bytes) throws IOException {

@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CountDownLatch;
+import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -35,6 +36,8 @@ final class GroupOperation implements AtomicOperation<Object> {
   final CountDownLatch marked = new CountDownLatch(1);
 
   private final AtomicOperation<Object> delegate;
+  /** Returns the same operation for another resource. */
+  private final Function<String, AtomicOperation<Object>> retarget;
   private final String group;
   private final BridgeClient bridge;
   private final AgentJobExecutor executor;
@@ -45,6 +48,8 @@ final class GroupOperation implements AtomicOperation<Object> {
   private final Stages stages;
   /** The checkpoint is null if the task cannot be resumed. */
   private final Checkpoint checkpoint;
+  /** The target is null unless the stage selects its resource by criteria. */
+  private final DynamicTarget dynamicTarget;
   private String id = UUID.randomUUID().toString().replace("-", "");
   private boolean hasWarnedAboutSize;
   private Task task;
@@ -62,8 +67,11 @@ final class GroupOperation implements AtomicOperation<Object> {
    */
   private volatile CommandResult failedRead;
 
-  GroupOperation(AtomicOperation<Object> delegate, String group, BridgeClient bridge, AgentJobExecutor executor,
-      ManifestValidation validation, Duration retryInterval, TaskLease lease, Checkpoint checkpoint, Stages stages) {
+  GroupOperation(AtomicOperation<Object> delegate, Function<String, AtomicOperation<Object>> retarget, String group,
+      BridgeClient bridge, AgentJobExecutor executor, ManifestValidation validation, Duration retryInterval,
+      TaskLease lease, Checkpoint checkpoint, Stages stages) {
+    this.retarget = retarget;
+    this.dynamicTarget = DynamicTarget.of(checkpoint);
     this.stages = stages;
     this.delegate = delegate;
     this.group = group;
@@ -135,14 +143,14 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   private Object run(List<Object> priorOutputs) {
     refreshAccess();
-    Plans plans = new Plans(group, () -> delegate.operate(priorOutputs), this::read, task,
+    Plans plans = new Plans(group, member -> operateFor(member, priorOutputs), this::read, task,
         Clouddriver.deployedManifests(delegate), PlanningPool.SHARED);
     OperationRun sharedPlan = null;
     if (mayHaveStarted) {
       plans.restore(checkpoint);
     } else {
       validation.run();
-      sharedPlan = plans.planForAll();
+      sharedPlan = dynamicTarget == null ? plans.planForAll() : null;
     }
     requireReadResponses();
     if (sharedPlan != null && sharedPlan.failure != null) {
@@ -164,10 +172,36 @@ final class GroupOperation implements AtomicOperation<Object> {
       }
       List<String> members = new ArrayList<>();
       lastFrame.path("plan").path("members").forEach(member -> members.add(member.asText()));
+      if (dynamicTarget != null && checkpoint.plans.isEmpty()) {
+        checkpoint.targets = dynamicTarget.resolve(members, this::read, PlanningPool.SHARED);
+        dynamicTarget.describeDifferences(checkpoint.targets)
+            .forEach(line -> taskLog.add(TaskWarnings.PREFIX + "group " + group + ": " + line));
+      }
       plans.plan(members);
       requireReadResponses();
       request.put("plannedWave", lastFrame.path("plan").path("wave").asInt());
     }
+  }
+
+  /** Runs Clouddriver's operation on a member's target, within an {@link OperationRun}. */
+  private Object operateFor(String member, List<Object> priorOutputs) {
+    if (dynamicTarget == null || checkpoint.targets.isEmpty()) {
+      return delegate.operate(priorOutputs);
+    }
+    Checkpoint.Target target = checkpoint.targets.get(member);
+    if (target == null) {
+      throw new IllegalStateException("the account joined the group after the stage had started; run the stage again");
+    }
+    if (target.error != null) {
+      OperationRun.currentFor(group).disconnected = target.disconnected;
+      throw new IllegalStateException(target.error);
+    }
+    return target.manifestName == null ? Map.of() : retarget.apply(target.manifestName).operate(priorOutputs);
+  }
+
+  /** Reports whether Orca reads the status of a Run Job stage's Job after the task. */
+  private boolean waitsForJob() {
+    return checkpoint != null && !"false".equalsIgnoreCase(String.valueOf(checkpoint.input.get("waitForCompletion")));
   }
 
   private String name() {
@@ -180,13 +214,19 @@ final class GroupOperation implements AtomicOperation<Object> {
       if (stages.readCallerStatus() == Stages.Status.STOPPED) {
         sleep(TaskHolds.MAX_ROLLOUT_HOLD.plusSeconds(2));
       }
-      throw new IllegalStateException(StageError.format(result));
+      if (!result.path("failsJobStatus").asBoolean() || !waitsForJob()) {
+        throw new IllegalStateException(StageError.format(result));
+      }
+      // Orca stores a Job's name, status and properties only after a successful task. The status then fails the stage.
+      taskLog.add(result.get("error").asText());
     }
     List<CommandResult> outputs = new ArrayList<>();
     result.path("outputs").forEach(o -> outputs.add(new CommandResult(decodeBase64(o.path("stdout")),
         decodeBase64(o.path("stderr")), o.path("code").asInt() == 0)));
     outputs.forEach(output -> taskLog.addWarnings(output.error));
-    return plans.replay(result.path("member").asText(), outputs);
+    String member = result.path("member").asText();
+    return dynamicTarget != null && dynamicTarget.hasResult() ? plans.replay(member, outputs)
+        : plans.resultOf(member, outputs);
   }
 
   private static String decodeBase64(JsonNode bytes) {

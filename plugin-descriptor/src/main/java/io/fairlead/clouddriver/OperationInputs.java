@@ -1,7 +1,9 @@
 package io.fairlead.clouddriver;
 
+import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
 import java.lang.reflect.Field;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.Map;
 import java.util.WeakHashMap;
 import java.util.function.Predicate;
@@ -74,7 +76,23 @@ final class OperationInputs {
 
   /** Returns a new operation for a checkpoint. */
   Object convert(Checkpoint checkpoint) throws ReflectiveOperationException {
-    return Clouddriver.call(Clouddriver.call(registry, FIND_CONVERTER, checkpoint.operation, Clouddriver.PROVIDER_NAME),
-        CONVERT, checkpoint.input);
+    return convert(checkpoint.operation, checkpoint.input);
+  }
+
+  private Object convert(String operation, Map<String, Object> input) throws ReflectiveOperationException {
+    return Clouddriver.call(Clouddriver.call(registry, FIND_CONVERTER, operation, Clouddriver.PROVIDER_NAME), CONVERT,
+        input);
+  }
+
+  /** Returns the operation of a checkpoint for another resource, such as "replicaSet web-v001". */
+  @SuppressWarnings("unchecked")
+  AtomicOperation<Object> retarget(Checkpoint checkpoint, String manifestName) {
+    Map<String, Object> input = new HashMap<>(checkpoint.input);
+    input.put("manifestName", manifestName);
+    try {
+      return (AtomicOperation<Object>) convert(checkpoint.operation, input);
+    } catch (ReflectiveOperationException e) {
+      throw new IllegalStateException("Clouddriver cannot create the operation for " + manifestName, e);
+    }
   }
 }

@@ -146,7 +146,7 @@ final class OperationInterceptor {
       return new ManifestValidation(bridge, BridgeRetry.DEFAULT, account, manifests).before(operation);
     }
     BridgeRetry retry = new BridgeRetry(GroupOperation.START_TIMEOUT, RETRY_INTERVAL);
-    return new GroupOperation(operation, account, bridge, executor.get(),
+    return new GroupOperation(operation, name -> inputs.retarget(checkpoint, name), account, bridge, executor.get(),
         new ManifestValidation(bridge, retry, account, manifests), RETRY_INTERVAL, lease, checkpoint, holds.stages);
   }
 

@@ -27,6 +27,8 @@ final class OperationRun {
   final List<Map<String, Object>> writes = new ArrayList<>();
   final Map<List<String>, CommandResult> reads = new HashMap<>();
   boolean deploysManifests;
+  /** The fields of the same names in the protocol's {@code Plan}. */
+  boolean disconnected, targetNotFound;
   /** The total length of the outputs of the reads and the inputs of the writes. */
   long jsonLength;
   Object result;
@@ -63,6 +65,9 @@ final class OperationRun {
   CommandResult handleCommand(List<String> arguments, byte[] stdin) {
     if (AgentJobExecutor.isReadOnly(arguments)) {
       CommandResult result = reader.apply(List.copyOf(arguments));
+      disconnected |= result.killed;
+      // An operation reads its target first. Clouddriver recognizes Kubernetes' reason in the same way.
+      targetNotFound = result.error.contains("(NotFound)") && reads.values().stream().allMatch(read -> read.shared);
       reads.put(List.copyOf(arguments), result);
       jsonLength += result.output.length();
       return result;

@@ -38,6 +38,12 @@ final class PlanningPool {
     return (int) Math.min(bytes >> 10, Integer.MAX_VALUE);
   }
 
+  /** Like {@link #tryStart}, but runs the work on this thread if the pool is full or the length is 0 (unknown). */
+  <T> CompletableFuture<T> startOrRun(long jsonLength, Supplier<T> work) {
+    CompletableFuture<T> started = jsonLength == 0 ? null : tryStart(jsonLength, work);
+    return started == null ? CompletableFuture.completedFuture(work.get()) : started;
+  }
+
   /**
    * Starts work that handles JSON of the given length, with the caller's Spinnaker headers. Returns null if the pool
    * has no capacity for the work.

@@ -11,7 +11,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiFunction;
-import java.util.function.Supplier;
+import java.util.function.Function;
 
 /**
  * The changes that one operation would make in the members of a group. A plan is a run of Clouddriver's own code whose
@@ -22,13 +22,13 @@ final class Plans {
   private static final String ALL_MEMBERS = "";
 
   private final String group;
-  private final Supplier<Object> operation;
+  /** Runs the operation for a member. */
+  private final Function<String, Object> operation;
   /** Runs a planning read for a member. */
   private final BiFunction<String, List<String>, CommandResult> reader;
   /** Read results that are the same for all members. They never change, so every plan chooses the same versions. */
   private final Map<List<String>, CommandResult> sharedReads = new ConcurrentHashMap<>();
   private final Map<String, OperationRun> runs = new ConcurrentHashMap<>();
-  private final Map<String, Boolean> disconnected = new ConcurrentHashMap<>();
   /** The distinct commands, which the runs share. */
   private final Map<Map<String, Object>, Map<String, Object>> distinctWrites = new ConcurrentHashMap<>();
   /** The length of the JSON that the largest run has handled, which is the estimate for further runs. */
@@ -39,8 +39,8 @@ final class Plans {
   /** The reads of one member's deploy. They serve any replay, because the result comes from the outputs. */
   private volatile Map<List<String>, CommandResult> deployReads = Map.of();
 
-  Plans(String group, Supplier<Object> operation, BiFunction<String, List<String>, CommandResult> reader, Task task,
-      List<Map<?, ?>> manifests, PlanningPool pool) {
+  Plans(String group, Function<String, Object> operation, BiFunction<String, List<String>, CommandResult> reader,
+      Task task, List<Map<?, ?>> manifests, PlanningPool pool) {
     this.manifests = manifests;
     this.pool = pool;
     this.group = group;
@@ -65,9 +65,7 @@ final class Plans {
     List<CompletableFuture<?>> started = new ArrayList<>();
     for (String member : members) {
       // The first plan shows how much memory a plan needs. It also fills sharedReads, which query every member.
-      CompletableFuture<?> plan =
-          maxRunLength.get() == 0 ? null : pool.tryStart(maxRunLength.get(), () -> planMember(member));
-      started.add(plan == null ? CompletableFuture.completedFuture(planMember(member)) : plan);
+      started.add(pool.startOrRun(maxRunLength.get(), () -> planMember(member)));
     }
     started.forEach(CompletableFuture::join);
   }
@@ -76,13 +74,14 @@ final class Plans {
   private OperationRun planMember(String member) {
     OperationRun run = run(member);
     maxRunLength.accumulateAndGet(run.jsonLength + 1, Math::max);
-    disconnected.put(member, run.reads.values().stream().anyMatch(result -> result.killed));
     if (run.deploysManifests && run.failure == null && deployReads.isEmpty()) {
       deployReads = Map.copyOf(run.reads);
     }
     OperationRun plan = new OperationRun(group, null, List.of());
     run.writes.forEach(write -> plan.writes.add(distinctWrites.computeIfAbsent(write, added -> added)));
     plan.deploysManifests = run.deploysManifests;
+    plan.disconnected = run.disconnected;
+    plan.targetNotFound = run.targetNotFound;
     plan.failure = run.failure;
     plan.result = run.deploysManifests ? null : run.result; // A deploy is replayed.
     runs.put(member, plan);
@@ -100,7 +99,7 @@ final class Plans {
     return new OperationRun(group, arguments -> {
       CompletableFuture<CommandResult> result = started.remove(arguments);
       return result == null ? read(member, arguments) : result.join();
-    }, List.of()).run(operation, discardUpdates(task));
+    }, List.of()).run(() -> operation.apply(member), discardUpdates(task));
   }
 
   private CommandResult read(String member, List<String> arguments) {
@@ -125,7 +124,7 @@ final class Plans {
         String message = Objects.toString(run.failure.getMessage(), "").trim();
         // An empty error would mean that the member has nothing to do.
         plans.add(Map.of("member", member, "error", message.isEmpty() ? run.failure.getClass().getName() : message,
-            "disconnected", disconnected.getOrDefault(member, false)));
+            "disconnected", run.disconnected, "targetNotFound", run.targetNotFound));
         return;
       }
       List<Integer> indexes = new ArrayList<>();
@@ -160,22 +159,28 @@ final class Plans {
       }
       run.deploysManifests = run.writes.stream().anyMatch(write -> !"".equals(write.get("stdin")));
       run.failure = plan.containsKey("error") ? new IllegalStateException((String) plan.get("error")) : null;
-      disconnected.put((String) plan.get("member"), Boolean.TRUE.equals(plan.get("disconnected")));
+      run.disconnected = Boolean.TRUE.equals(plan.get("disconnected"));
+      run.targetNotFound = Boolean.TRUE.equals(plan.get("targetNotFound"));
       runs.put((String) plan.get("member"), run);
     }
   }
 
-  /** Returns the operation's result by replaying a member's plan with that member's real outputs. */
-  Object replay(String member, List<CommandResult> outputs) {
+  /** Returns the operation's result for a member. Only a deploy or a plan for all members is replayed. */
+  Object resultOf(String member, List<CommandResult> outputs) {
     OperationRun planned = runs.getOrDefault(member, runs.get(ALL_MEMBERS));
     if (planned == null || !planned.deploysManifests && !runs.containsKey(ALL_MEMBERS)) {
       return planned == null ? null : planned.result;
     }
+    return replay(member, outputs);
+  }
+
+  /** Returns the operation's result by replaying a member's plan with that member's real outputs. */
+  Object replay(String member, List<CommandResult> outputs) {
     OperationRun run = new OperationRun(group,
         arguments -> deployReads.containsKey(arguments) ? deployReads.get(arguments) : read(member, arguments),
             outputs);
     try (BufferedLog log = new BufferedLog(task)) {
-      run.run(operation, log.task());
+      run.run(() -> operation.apply(member), log.task());
     }
     if (run.failure != null) {
       throw run.failure;

@@ -28,8 +28,10 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BiFunction;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
+import java.util.zip.GZIPInputStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -140,7 +142,8 @@ class GroupOperationTest {
   GroupOperation newOperation(Supplier<Object> body, Checkpoint checkpoint) {
     TaskLease lease = new TaskLease(client, "holder");
     lease.attach(task, new InMemoryTaskRepository());
-    return new GroupOperation(new FakeOperation("fleet", body), "fleet", client, executor,
+    return new GroupOperation(new FakeOperation("fleet", body),
+        name -> new FakeOperation("fleet", () -> kubectl("delete " + name, "")), "fleet", client, executor,
         new ManifestValidation(client, BridgeRetry.NONE, "fleet", List.of()), Duration.ZERO, lease, checkpoint,
         new FakeStages());
   }
@@ -221,6 +224,51 @@ class GroupOperationTest {
     });
     assertEquals(Map.of(), plans(0));
     assertEquals(Map.of("a", "scale x1", "b", "scale x2", "c", "scale x2"), plans(1));
+  }
+
+  @Test
+  void keepsEachMembersTargetAfterAResume() throws IOException {
+    bridge.execute = (request, out) -> {
+      FakeBridge.frame(out, "stdout", DynamicTargetTest.list(
+          Map.of("a", "0 1 2", "b", "0 2", "c", "2").get(request.at("/planning/member").asText())).output);
+      FakeBridge.exit(out, "{}");
+    };
+    String result = "{'result':{'member':'b','outputs':[{'stdout':'" + base64("deleted") + "'}]}}";
+    bridge.rollouts.addAll(List.of(frames(PLAN_ALL_MEMBERS), frames(result), frames(PLAN_ALL_MEMBERS), frames(result)));
+    Checkpoint checkpoint = DynamicTargetTest.stage("delete", "second_newest", 1);
+    assertEquals("deleted", newOperation(this::deploy, checkpoint).operate(List.of()));
+    assertEquals("deleted", newOperation(this::deploy, Checkpoint.decode(checkpoint.encode())).resume("id", 0, true));
+    Map<String, String> want = Map.of("a", "delete replicaSet web-1", "b", "delete replicaSet web-0", "c", "");
+    assertEquals(List.of(want, want), List.of(plans(1), plans(3)));
+    assertEquals(3, executed().stream().filter(read -> read.endsWith("get replicaSet")).count());
+    String warning = "FAIRLEAD_WARNING Warning: group fleet: the second newest version ";
+    assertTrue(taskLog().containsAll(List.of(warning + "does not exist in c", warning + "is replicaSet web-0 in b")));
+    assertThrows(IOException.class, () -> BridgeClient.JSON.readValue(
+        new GZIPInputStream(new ByteArrayInputStream(checkpoint.encode())), Checkpoint.class), "as in 0.4.0");
+  }
+
+  @Test
+  void reportsOnlyTheFirstReadAsAMissingTarget() {
+    for (String missing : List.of("replicaSet", "service")) {
+      OperationRun run = new OperationRun("fleet", arguments -> arguments.contains(missing)
+          ? new CommandResult("", "Error from server (NotFound)", false) : new CommandResult("", "", true), List.of());
+      run.run(() -> kubectl("get replicaSet", "") + kubectl("get service", ""), task);
+      assertEquals("replicaSet".equals(missing), run.targetNotFound);
+    }
+  }
+
+  @Test
+  void returnsAFailedJobOnlyIfItsStatusWillFailTheStage() {
+    BiFunction<Object, Boolean, Object> runJob = (waits, failsJobStatus) -> {
+      Checkpoint checkpoint = new Checkpoint();
+      checkpoint.input = Map.of("waitForCompletion", waits);
+      bridge.rollouts.add(frames("{'result':{'error':'stopped','failsJobStatus':" + failsJobStatus + "}}"));
+      return newOperation(() -> kubectl("apply", "job"), checkpoint).operate(List.of());
+    };
+    assertEquals("job", runJob.apply(true, true));
+    assertThrows(IllegalStateException.class, () -> runJob.apply(true, false));
+    assertThrows(IllegalStateException.class, () -> runJob.apply(false, true));
+    assertThrows(IllegalStateException.class, () -> runJob.apply("False", true));
   }
 
   @Test

@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Timeout;
 class PlansTest {
   /** Plans a deploy that writes what it reads from each of three workloads. Returns the number of distinct commands. */
   private static int plan(PlanningPool pool, UnaryOperator<String> readMember, String... members) {
-    Plans plans = new Plans("fleet", () -> {
+    Plans plans = new Plans("fleet", planned -> {
       OperationRun run = OperationRun.currentFor("fleet");
       for (String name : List.of("a", "b", "c")) {
         String live = run.handleCommand(List.of("get", name), new byte[0]).output;
