@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"context"
-	"maps"
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
@@ -192,12 +191,10 @@ func (pf *preflight) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i 
 // validateInDefaultNamespace validates a manifest whose namespace does not exist yet, with a dry run in the default
 // namespace. Only schema errors count, because permissions, quotas and policies differ between namespaces.
 func (pf *preflight) validateInDefaultNamespace(ctx context.Context, account string, step plan.Step) member.Result {
-	manifest, metadata := maps.Clone(step.Manifest), maps.Clone(step.Manifest.NestedObject("metadata"))
-	if metadata == nil {
+	if step.Manifest.NestedObject("metadata") == nil {
 		return member.Inconclusive(account)
 	}
-	metadata["namespace"], manifest["metadata"] = "default", map[string]any(metadata)
-	op, err := plan.WithManifest(plan.AsCreate(step.Op), manifest)
+	op, err := plan.WithManifest(plan.AsCreate(step.Op), step.Manifest.With("default", "metadata", "namespace"))
 	if err != nil {
 		return member.Result{Member: account, Err: err}
 	}

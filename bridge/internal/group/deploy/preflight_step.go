@@ -41,9 +41,7 @@ func (pf *preflight) queryStep(ctx context.Context, client member.Client, accoun
 }
 
 // wasCreatedByDryRun reports whether the result of a dry run is a new object, which has no resourceVersion.
-func wasCreatedByDryRun(expected plan.Object) bool {
-	return expected.NestedObject("metadata").StringField("resourceVersion") == ""
-}
+func wasCreatedByDryRun(expected plan.Object) bool { return expected.ResourceVersion() == "" }
 
 func (pf *preflight) dryRunStep(ctx context.Context, client member.Client, account string,
 	step plan.Step) member.Result {

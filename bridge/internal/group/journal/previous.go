@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
@@ -50,8 +51,8 @@ type PreviousStates struct {
 	store     RollbackStore
 	encrypter Encrypter
 	Codec     *rollback.Codec
-	// batchSlot holds a value while a batch is being stored. The next batch fills up in the meantime.
-	batchSlot chan struct{}
+	// batchSlot is held while a batch is being stored. The next batch fills up in the meantime.
+	batchSlot *semaphore.Weighted
 
 	// NotStored counts the members whose state could not be stored.
 	NotStored prometheus.Counter
@@ -70,7 +71,7 @@ type stateBatch struct {
 
 func newPreviousStates(s RollbackStore, encrypter Encrypter, metrics prometheus.Registerer) *PreviousStates {
 	p := &PreviousStates{
-		store: s, encrypter: encrypter, Codec: rollback.NewCodec(), batchSlot: make(chan struct{}, 1),
+		store: s, encrypter: encrypter, Codec: rollback.NewCodec(), batchSlot: semaphore.NewWeighted(1),
 		NotStored: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead", Subsystem: "bridge", Name: "group_previous_state_failures_total",
 			Help: "Times that the previous state of a cluster could not be read or stored before a rollout changed it.",
@@ -113,10 +114,8 @@ func (p *PreviousStates) storeBatch(ctx context.Context, batch *stateBatch) {
 	// Ignore the cancellation of ctx, because the batch also has the rows of other rollouts.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), QueryTimeout)
 	defer cancel()
-	select {
-	case p.batchSlot <- struct{}{}:
-		defer func() { <-p.batchSlot }()
-	case <-ctx.Done():
+	if p.batchSlot.Acquire(ctx, 1) == nil {
+		defer p.batchSlot.Release(1)
 	}
 	p.mu.Lock()
 	if p.open == batch {

@@ -78,7 +78,7 @@ func (r *memberRestorer) checkReferences(ctx context.Context, c rollback.Change,
 			continue
 		}
 		// The agent may not be allowed to read Secrets. The wait for the workload then finds a missing one.
-		if o, result := r.client.GetObject(ctx, r.result.Name, member.NewGet(ref)); o == nil && result.OK() {
+		if o, result := r.client.Get(ctx, r.result.Name, ref); o == nil && result.OK() {
 			return rollback.Decision{State: rollback.Failed, ReasonCode: reasoncode.MissingConfig,
 				Reason: "its previous version needs " + ref.String() + ", which does not exist; create it first"}
 		}

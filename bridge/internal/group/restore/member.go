@@ -18,11 +18,9 @@ import (
 
 // This file restores the objects of one member.
 
-const (
-	// maxRestoreAttempts limits how often an object is read and written again because it changed in between. The status
-	// of a failing workload changes often.
-	maxRestoreAttempts = 10
-)
+// maxRestoreAttempts limits how often an object is read and written again because it changed in between. The status of
+// a failing workload changes often.
+const maxRestoreAttempts = 10
 
 // memberRestorer restores one member, and records what it did in result.
 type memberRestorer struct {
@@ -103,7 +101,7 @@ func (r *memberRestorer) completeMember(ctx context.Context, startedAt time.Time
 	}
 	switch {
 	case !r.isActive(ctx):
-	case slices.ContainsFunc(r.result.Objects, func(o rollback.ObjectResult) bool { return o.IsProblem() }):
+	case slices.ContainsFunc(r.result.Objects, rollback.ObjectResult.IsProblem):
 		r.result.State = rollback.MemberNotRestored
 	case r.result.LateChangeKey != "":
 		r.fail(ctx, rollout.Problemf(reasoncode.OutcomeUnknown, "it has its previous state, but an unconfirmed write "+
@@ -178,9 +176,9 @@ func (r *memberRestorer) recordResult(ctx context.Context, c rollback.Change, d 
 // accessProblem returns why the rollback must not change an object in the member, if it must not. The circuit breaker
 // is not a reason, because a rollback repairs the failures that open it. Neither is leaving the group.
 func (r *memberRestorer) accessProblem(ctx context.Context, c rollback.Change) rollout.Problem {
-	name, spec := r.result.Name, r.Directory.FindSpec(r.target.Row.Group)
-	if reason := r.Guard.StopReason(ctx, r.target.Row.Group, nil, false); reason.ReasonCode != "" || spec == nil {
-		return cmp.Or(reason, rollout.Problemf(reasoncode.GroupNotFound, "the group was deleted"))
+	name := r.result.Name
+	if reason := r.Guard.StopReason(ctx, r.target.Row.Group, nil, false); reason.ReasonCode != "" {
+		return reason
 	}
 	if freeze := r.Guard.DescribeFreeze(name); freeze != "" {
 		return rollout.Problemf(reasoncode.Frozen, "the account is %s", freeze)

@@ -51,8 +51,6 @@ type rollbackRun struct {
 	// outdatedMu guards isMarkedOutdated, and makes all members wait for markDesiredStateOutdated.
 	outdatedMu       sync.Mutex
 	isMarkedOutdated bool
-	// isChanged is the set of members that the target changed.
-	isChanged map[string]bool
 	// interrupted is the set of members in which an earlier attempt may have stopped between two writes.
 	interrupted map[string]bool
 	// neededVersions has the reason why a later rollout may depend on a version that the target created.
@@ -76,8 +74,8 @@ func (rs *Restorer) newRollbackRun(ctx context.Context, req *rollbackRequest, ta
 	existing *journal.Record) *rollbackRun {
 	r := &rollbackRun{rollbackRequest: req, Options: &rs.Options,
 		rollbacksByOutcome: rs.rollbacksByOutcome, target: target, existing: existing, startedAt: time.Now(),
-		interrupted: map[string]bool{}, isChanged: map[string]bool{},
-		detail: journal.Detail{Caller: target.Detail.Caller, ClaimedObjects: map[string]string{}},
+		interrupted: map[string]bool{},
+		detail:      journal.Detail{Caller: target.Detail.Caller, ClaimedObjects: map[string]string{}},
 		report: rollback.Report{RolloutID: target.Row.ID, State: rollback.Running, IsAutomatic: !req.isManual,
 			IsDryRun: req.DryRun}}
 	r.report.WaitLimit = r.rowAge() + rollback.WaitTimeout
@@ -110,7 +108,6 @@ func (r *rollbackRun) initMembers() {
 		}
 	}
 	for _, name := range r.target.ChangedMembers() {
-		r.isChanged[name] = true
 		m, attempted := earlier[name]
 		if !attempted || m.State == rollback.MemberPending || r.resumed[name] ||
 			r.isManual && !r.existing.IsUnfinished() && m.State != rollback.MemberRestored {

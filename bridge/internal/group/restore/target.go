@@ -14,8 +14,7 @@ import (
 // This file selects the rollout to roll back.
 
 func rejectRollback(r *journal.Record, reason string) error {
-	return fmt.Errorf("cannot roll back rollout %s (%s %s): %s; %w", r.Row.ID, r.Row.Verb, r.Row.Target, reason,
-		ErrCannotRollBack)
+	return fmt.Errorf("cannot roll back %s: %s; %w", journal.Describe(r.Row), reason, ErrCannotRollBack)
 }
 
 // findRollbackTarget returns the rollout with the given ID, or else the group's newest rollout that changed something.
@@ -40,18 +39,19 @@ func (rs *Restorer) findRollbackTarget(ctx context.Context, visible registry.Vis
 		if row.Verb == store.RollbackVerb || row.State == string(rollout.Rejected) {
 			continue
 		}
-		if r, err := rs.Journal.FindRecord(ctx, row.ID); err != nil || r != nil &&
-			(r.IsRunning() || r.ChangedAnything()) {
-			if err == nil && !registry.CanViewMembers(visible, r.State.Members) {
-				return nil, fmt.Errorf("the last rollout of group %q included accounts that you cannot see; "+
-					"ask an operator to roll it back; %w", group, ErrCannotRollBack)
-			}
-			if err == nil && r.Row.Verb == history.SyncVerb && r.Row.User == journal.AutoSyncActor {
-				// The user may not know of that sync, and expect to roll back the release before it.
-				return nil, fmt.Errorf("the last rollout of group %q is the automatic sync %s; specify that ID, or the "+
-					`ID of a release from "fairlead group show"; %w`, group, r.Row.ID, ErrCannotRollBack)
-			}
-			return r, err
+		switch r, err := rs.Journal.FindRecord(ctx, row.ID); {
+		case err != nil:
+			return nil, err
+		case r == nil || !r.IsRunning() && !r.ChangedAnything():
+		case !registry.CanViewMembers(visible, r.State.Members):
+			return nil, fmt.Errorf("the last rollout of group %q included accounts that you cannot see; "+
+				"ask an operator to roll it back; %w", group, ErrCannotRollBack)
+		case r.Row.Verb == history.SyncVerb && r.Row.User == journal.AutoSyncActor:
+			// The user may not know of that sync, and expect to roll back the release before it.
+			return nil, fmt.Errorf("the last rollout of group %q is the automatic sync %s; specify that ID, or the "+
+				`ID of a release from "fairlead group show"; %w`, group, r.Row.ID, ErrCannotRollBack)
+		default:
+			return r, nil
 		}
 	}
 	return nil, fmt.Errorf("group %q has %w that changed something; rollouts expire after 7 days", group, journal.ErrNoRollout)
