@@ -1,8 +1,10 @@
 package journal
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
@@ -158,4 +160,37 @@ func (r *Record) IsAwaitedByStage() bool { return len(r.Summary.AwaitedObjects) 
 // Describe names a rollout in a message.
 func Describe(row store.Rollout) string {
 	return fmt.Sprintf("rollout %s (%s %s)", row.ID, row.Verb, row.Target)
+}
+
+// ApplicationOf returns the application of one of the rollout's objects. If that is unknown, it returns the application
+// of the rollout's pipeline, which Clouddriver assigns by default.
+func (r *Record) ApplicationOf(t TrackedObject) string {
+	return cmp.Or(t.Application, r.Detail.Caller.Application)
+}
+
+// BelongsTo reports whether an application has the rollout's pipeline or all of its objects. Only then may a response
+// for that application include the rollout's reasons, which can describe any of the objects.
+//
+// Clouddriver passes a response to every user who can read the application of the object in that response. A manifest
+// can name any application.
+func (r *Record) BelongsTo(application string) bool {
+	if application == "" {
+		return false
+	}
+	if strings.EqualFold(application, r.Detail.Caller.Application) {
+		return true
+	}
+	hasObjects := false
+	for _, m := range r.Detail.Members {
+		if m == nil {
+			continue
+		}
+		for _, t := range m.Objects {
+			if !strings.EqualFold(application, r.ApplicationOf(t)) {
+				return false
+			}
+			hasObjects = true
+		}
+	}
+	return hasObjects
 }

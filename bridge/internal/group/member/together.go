@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 )
 
@@ -53,4 +55,17 @@ type ObjectResult struct {
 	Result
 
 	Live plan.Object
+}
+
+// ForEach calls fn for each member concurrently, and waits for all calls.
+func ForEach(members []string, fn func(i int, member string)) {
+	var eg errgroup.Group
+	eg.SetLimit(MaxConcurrent)
+	for i, member := range members {
+		eg.Go(func() error {
+			fn(i, member)
+			return nil
+		})
+	}
+	_ = eg.Wait() // No call returns an error.
 }

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,12 +18,13 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
-	"github.com/fairlead/fairlead/internal/shell"
+	"github.com/fairlead/fairlead/internal/backoff"
 )
 
-// This file starts rollbacks, on request or when a rollout stops. A rollback has its own row in the journal, so that it
-// is ordered, stopped and taken over like a rollout.
+// This file waits for the result of a rollback, and runs the rollback if it has no owner. A rollback has its own row in
+// the journal, so that it is ordered, stopped and taken over like a rollout.
 
 // rollbackRetryTimeout is how long the caller of a rollback waits for an unavailable database.
 const rollbackRetryTimeout = time.Minute
@@ -99,51 +101,93 @@ type rollbackRequest struct {
 	onRecorded func()
 }
 
-// RollBack returns the members that a rollout changed to their previous state, and waits for the result. If ctx ends
-// first, any bridge resumes the rollback.
-func (rs *Restorer) RollBack(ctx context.Context, visible registry.Visibility, group string,
-	opts RollbackOptions) (rolloutstatus.Status, error) {
-	if !rs.Directory.IsComplete() {
-		return rolloutstatus.Status{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", group)
-	}
-	if rs.Directory.FindSpec(group) == nil {
-		return rolloutstatus.Status{}, fmt.Errorf("group %q: %w", group, registry.ErrNoGroup)
-	}
-	target, err := rs.findRollbackTarget(ctx, visible, group, opts.RolloutID)
-	if err != nil {
-		return rolloutstatus.Status{}, err
-	}
-	opts.RolloutID = target.Row.ID
-	switch freeze := rs.Guard.DescribeFreeze(group); {
-	case freeze != "":
-		return rolloutstatus.Status{}, rejectRollback(target, "the group is "+freeze)
-	case target.IsRunning():
-		return rolloutstatus.Status{}, rejectRollback(target, fmt.Sprintf(
-			`it is still running; stop it with "fairlead group abort %s", and wait for it to end with `+
-				`"fairlead group status %[1]s --watch"`, shell.Quote(group)))
-	case len(target.ChangedMembers()) == 0:
-		return rolloutstatus.Status{}, rejectRollback(target, "it did not change any cluster")
-	}
-	for _, account := range target.ChangedMembers() {
-		if opts.CanManage != nil && !opts.CanManage(account) {
-			return rolloutstatus.Status{}, rejectRollback(target, fmt.Sprintf(
-				"it changed the account %q, which you may not manage; ask an operator to roll it back", account))
+// ErrPredatesRestore means that no automatic rollback starts. A rollout that was running during a backup looks
+// unfinished after the restore, even if it succeeded.
+var ErrPredatesRestore = errors.New("not rolled back, because the database was restored after the rollout started; " +
+	"roll back, or deploy the version that you want")
+
+// RollBackAutomatically returns the result of the automatic rollback of a rollout that has stopped.
+func (rs *Restorer) RollBackAutomatically(ctx context.Context, rolloutID string,
+	progress job.Progress) (*rollback.Report, error) {
+	return rs.awaitRollback(ctx,
+		rollbackRequest{RollbackOptions: RollbackOptions{RolloutID: rolloutID}, progress: progress})
+}
+
+// awaitRollback returns the result of a rollout's rollback. It starts the rollback, takes it over if its owner has
+// stopped, or waits for its owner.
+func (rs *Restorer) awaitRollback(ctx context.Context, req rollbackRequest) (*rollback.Report, error) {
+	for lastSuccess := time.Now(); ; {
+		report, err := rs.advanceRollback(ctx, &req)
+		switch {
+		case report != nil && err == nil:
+			return report, nil
+		case err == nil || errors.Is(err, journal.ErrTakenOver):
+			lastSuccess = time.Now()
+		case errors.Is(err, ErrCannotRollBack), errors.Is(err, ErrPredatesRestore), req.DryRun,
+			time.Since(lastSuccess) > rollbackRetryTimeout:
+			return nil, err
+		}
+		if err := backoff.Sleep(ctx, member.RetryInterval); err != nil {
+			return nil, err
 		}
 	}
-	if opts.NoWait && !opts.DryRun {
-		return rs.startRollback(ctx, target, opts)
+}
+
+// advanceRollback runs a rollback to its end. It returns no report if another owner is running the rollback.
+func (rs *Restorer) advanceRollback(ctx context.Context, req *rollbackRequest) (*rollback.Report, error) {
+	existing, err := rs.Journal.FindRecord(ctx, journal.RollbackID(req.RolloutID))
+	switch {
+	case err != nil:
+		return nil, err
+	case existing == nil:
+	case existing.Summary.Rollback == nil:
+		return nil, fmt.Errorf("the journal has no valid rollback of rollout %s; %w", req.RolloutID, ErrCannotRollBack)
+	case !existing.IsUnfinished():
+		if report := existing.Summary.Rollback; !req.isManual ||
+			report.CountMembers(rollback.MemberRestored) == len(report.Members) {
+			return report, nil
+		}
+	case req.DryRun:
+		return existing.Summary.Rollback, nil
+	case existing.Row.State != journal.StateInterrupted && existing.Row.HeartbeatAge < abandonedRollbackTimeout:
+		req.isManual = false // Return the result of the running rollback instead of starting it again.
+		req.reportRecorded()
+		req.reportProgress(existing.Summary.Rollback.Summary())
+		return nil, nil
 	}
-	earlier, err := rs.Journal.FindRecord(ctx, journal.RollbackID(target.Row.ID))
-	if err != nil {
-		return rolloutstatus.Status{}, err
+	target, err := rs.Journal.FindRecord(ctx, req.RolloutID)
+	switch {
+	case err != nil:
+		return nil, err
+	case target == nil:
+		return nil, fmt.Errorf("rollout %s is no longer in the journal; %w", req.RolloutID, ErrCannotRollBack)
+	case target.IsRunning():
+		return nil, errors.New("the end of the rollout is not recorded in the database")
+	case existing == nil && !req.isManual:
+		if at, err := rs.DesiredState.RestoredAt(ctx); err != nil || at >= target.Row.StartedAt {
+			return nil, cmp.Or(err, ErrPredatesRestore)
+		}
 	}
-	report, err := rs.awaitRollback(ctx, rollbackRequest{RollbackOptions: opts, isManual: true})
-	if err != nil {
-		return rolloutstatus.Status{}, err
+	run := rs.newRollbackRun(ctx, req, target, existing)
+	ctx = call.WithCaller(ctx, run.detail.Caller)
+	if err := run.loadPreviousStates(ctx); err != nil {
+		return nil, err
 	}
-	if earlier != nil {
-		report.MarkEarlierResults(earlier.Summary.Rollback)
+	if target.IsUnfinished() && !req.DryRun {
+		// Start over after ending the rollout, because its owner may have changed more members just before it stopped.
+		return nil, rs.Supervisor.EndAbandonedRollout(ctx, target)
 	}
-	target.Rollback = report
-	return rolloutstatus.FromRecord(target), nil
+	return run.execute(ctx)
+}
+
+func (r *rollbackRequest) reportProgress(line string) {
+	if r.progress.IsDue() {
+		r.progress.Report(line)
+	}
+}
+
+func (r *rollbackRequest) reportRecorded() {
+	if r.onRecorded != nil {
+		r.onRecorded()
+	}
 }

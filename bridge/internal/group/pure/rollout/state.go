@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -68,6 +69,29 @@ func (p Problem) WithPrefix(prefix string) Problem {
 	return p
 }
 
+// Problemf returns a problem with a formatted reason. Use it only for text that the bridge generates, because the
+// reason is not redacted.
+func Problemf(code reasoncode.Code, format string, args ...any) Problem {
+	return Problem{ReasonCode: code, Reason: fmt.Sprintf(format, args...)}
+}
+
+// ProblemOf returns the problem for an error of the bridge that has a reason code.
+func ProblemOf(err error) Problem {
+	return Problemf(cmp.Or(reasoncode.FromError(err), reasoncode.Unknown), "%s", err)
+}
+
+// InterruptedChange returns the problem of a member whose change was in flight when its rollout lost its owner.
+func InterruptedChange() Problem {
+	return Problemf(reasoncode.OutcomeUnknown, "outcome unknown: the bridge stopped during the change")
+}
+
+// IsTransient reports whether a problem says nothing about the change, so that a later attempt can succeed.
+func (p Problem) IsTransient() bool {
+	return slices.Contains([]reasoncode.Code{reasoncode.Disconnected, reasoncode.Unreachable, reasoncode.Throttled,
+		reasoncode.Frozen, reasoncode.CircuitBreakerOpen, reasoncode.MemberNotFound, reasoncode.NoMemberAvailable,
+		reasoncode.OutcomeUnknown}, p.ReasonCode)
+}
+
 // Member is one account in a rollout.
 type Member struct {
 	Problem
@@ -83,6 +107,9 @@ type Member struct {
 
 // IsParticipant reports whether the rollout has changed the member or intends to.
 func (m Member) IsParticipant() bool { return m.Wave > 0 && m.Phase != Skipped }
+
+// HasSucceeded reports whether the member has the change, and has passed every check.
+func (m Member) HasSucceeded() bool { return m.Phase == Healthy || m.Phase == Applied }
 
 // State is everything that a machine needs to resume.
 type State struct {
@@ -130,6 +157,13 @@ func (s State) SuccessfulOutcome() Outcome {
 	return Complete
 }
 
+// WasInterrupted reports whether a rollout has not succeeded for a reason other than its change, a timeout or an abort.
+func (s State) WasInterrupted() bool {
+	final := []reasoncode.Code{reasoncode.Aborted, reasoncode.Timeout, reasoncode.SoakTooLong}
+	return !s.Outcome.Succeeded() && !slices.Contains(final, s.ReasonCode) &&
+		!slices.ContainsFunc(s.Members, func(m Member) bool { return m.Phase == Failed && !m.IsTransient() })
+}
+
 // WaveCount returns the number of waves.
 func (s State) WaveCount() (n int) {
 	for _, m := range s.Members {
@@ -167,3 +201,13 @@ func (s State) ParticipantNames() (names []string) {
 	}
 	return names
 }
+
+// AbortEffect is what happens to the changes of an aborted rollout. The admin API shows its value.
+type AbortEffect string
+
+// The effects of an abort.
+const (
+	ChangesKept     AbortEffect = "changes-kept"
+	RollbackFollows AbortEffect = "rollback-follows"
+	RollbackStopped AbortEffect = "rollback-stopped"
+)

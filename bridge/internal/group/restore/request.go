@@ -1,0 +1,161 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/job"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/shell"
+)
+
+// This file validates and starts the rollback that a user requests.
+
+// RollBack returns the members that a rollout changed to their previous state, and waits for the result. If ctx ends
+// first, any bridge resumes the rollback.
+func (rs *Restorer) RollBack(ctx context.Context, visible registry.Visibility, group string,
+	opts RollbackOptions) (rolloutstatus.Status, error) {
+	if !rs.Directory.IsComplete() {
+		return rolloutstatus.Status{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", group)
+	}
+	if rs.Directory.FindSpec(group) == nil {
+		return rolloutstatus.Status{}, fmt.Errorf("group %q: %w", group, registry.ErrNoGroup)
+	}
+	target, err := rs.findRollbackTarget(ctx, visible, group, opts.RolloutID)
+	if err != nil {
+		return rolloutstatus.Status{}, err
+	}
+	opts.RolloutID = target.Row.ID
+	switch freeze := rs.Guard.DescribeFreeze(group); {
+	case freeze != "":
+		return rolloutstatus.Status{}, rejectRollback(target, "the group is "+freeze)
+	case target.IsRunning():
+		return rolloutstatus.Status{}, rejectRollback(target, fmt.Sprintf(
+			`it is still running; stop it with "fairlead group abort %s", and wait for it to end with `+
+				`"fairlead group status %[1]s --watch"`, shell.Quote(group)))
+	case len(target.ChangedMembers()) == 0:
+		return rolloutstatus.Status{}, rejectRollback(target, "it did not change any cluster")
+	}
+	for _, account := range target.ChangedMembers() {
+		if opts.CanManage != nil && !opts.CanManage(account) {
+			return rolloutstatus.Status{}, rejectRollback(target, fmt.Sprintf(
+				"it changed the account %q, which you may not manage; ask an operator to roll it back", account))
+		}
+	}
+	if opts.NoWait && !opts.DryRun {
+		return rs.startRollback(ctx, target, opts)
+	}
+	earlier, err := rs.Journal.FindRecord(ctx, journal.RollbackID(target.Row.ID))
+	if err != nil {
+		return rolloutstatus.Status{}, err
+	}
+	report, err := rs.awaitRollback(ctx, rollbackRequest{RollbackOptions: opts, isManual: true})
+	if err != nil {
+		return rolloutstatus.Status{}, err
+	}
+	if earlier != nil {
+		report.MarkEarlierResults(earlier.Summary.Rollback)
+	}
+	target.Rollback = report
+	return rolloutstatus.FromRecord(target), nil
+}
+
+func rejectRollback(r *journal.Record, reason string) error {
+	return fmt.Errorf("cannot roll back %s: %s; %w", journal.Describe(r.Row), reason, ErrCannotRollBack)
+}
+
+// findRollbackTarget returns the rollout with the given ID, or else the group's newest rollout that changed something.
+// That rollout may already be rolled back, so that repeating a rollback never goes further back.
+func (rs *Restorer) findRollbackTarget(ctx context.Context, visible registry.Visibility, group,
+	id string) (*journal.Record, error) {
+	if id != "" {
+		r, err := rs.Journal.FindRecord(ctx, id)
+		if err == nil && (r == nil || r.Row.Group != group || r.Row.Verb == store.RollbackVerb ||
+			!registry.CanViewMembers(visible, r.State.Members)) {
+			err = fmt.Errorf("group %q has %w %q; rollouts expire after 7 days", group, journal.ErrNoRollout, id)
+		}
+		return r, err
+	}
+	timeoutCtx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	rows, err := rs.Journal.RecentRollouts(timeoutCtx, group, journal.MaxRollbackCandidates)
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
+		if row.Verb == store.RollbackVerb || row.State == string(rollout.Rejected) {
+			continue
+		}
+		switch r, err := rs.Journal.FindRecord(ctx, row.ID); {
+		case err != nil:
+			return nil, err
+		case r == nil || !r.IsRunning() && !r.ChangedAnything():
+		case !registry.CanViewMembers(visible, r.State.Members):
+			return nil, fmt.Errorf("the last rollout of group %q included accounts that you cannot see; "+
+				"ask an operator to roll it back; %w", group, ErrCannotRollBack)
+		case r.Row.Verb == history.SyncVerb && r.Row.User == journal.AutoSyncActor:
+			// The user may not know of that sync, and expect to roll back the release before it.
+			return nil, fmt.Errorf("the last rollout of group %q is the automatic sync %s; specify that ID, or the "+
+				`ID of a release from "fairlead group show"; %w`, group, r.Row.ID, ErrCannotRollBack)
+		default:
+			return r, nil
+		}
+	}
+	return nil, fmt.Errorf("group %q has %w that changed something; rollouts expire after 7 days", group, journal.ErrNoRollout)
+}
+
+// rollbackStartTimeout limits how long a caller waits until its rollback is in the journal.
+const rollbackStartTimeout = 45 * time.Second
+
+// startRollback returns when the rollback of target is in the journal, has ended or was rejected.
+//
+// It passes the rollback to Run, so that the rollback outlives its request.
+func (rs *Restorer) startRollback(ctx context.Context, target *journal.Record,
+	opts RollbackOptions) (rolloutstatus.Status, error) {
+	// The rollback continues if the caller disconnects, so the audit log must not record that as a failure.
+	ctx = context.WithoutCancel(ctx)
+	waitCtx, cancel := context.WithTimeout(ctx, rollbackStartTimeout)
+	defer cancel()
+	recorded, result, caller := make(chan struct{}), make(chan error, 1), call.CallerOf(ctx)
+	req := rollbackRequest{RollbackOptions: opts, isManual: true, onRecorded: sync.OnceFunc(func() { close(recorded) })}
+	err := rs.jobs.Submit(waitCtx, func(ctx context.Context) {
+		_, err := rs.awaitRollback(call.WithCaller(ctx, caller), req)
+		if err != nil && ctx.Err() == nil && !errors.Is(err, ErrCannotRollBack) {
+			rs.Log.Warn("cannot run a rollback", "rollout", opts.RolloutID, "error", err.Error())
+		}
+		result <- err
+	})
+	switch {
+	case errors.Is(err, job.ErrTooManyJobs):
+		return rolloutstatus.Status{}, fmt.Errorf("the bridge is already running %d rollbacks; try again later; %w",
+			job.MaxJobs, ErrCannotRollBack)
+	case err != nil:
+		return rolloutstatus.Status{}, fmt.Errorf("the rollback was not started: %w", err)
+	}
+	select {
+	case <-recorded:
+	case err := <-result:
+		if err != nil {
+			return rolloutstatus.Status{}, err
+		}
+	case <-waitCtx.Done():
+		return rolloutstatus.Status{}, fmt.Errorf("the rollback has not started yet, but may still start: %w", waitCtx.Err())
+	}
+	list, err := rs.Statuses.Rollouts(ctx, target.Row.Group, target.Row.ID, 1)
+	if err == nil && len(list) == 0 {
+		err = journal.ErrNotRecorded
+	}
+	if err != nil {
+		return rolloutstatus.Status{}, fmt.Errorf("the rollback has started, but its progress cannot be read: %w", err)
+	}
+	return list[0], nil
+}
