@@ -21,6 +21,7 @@ const (
 	// replayTimeout limits the search for a deletion that has already happened.
 	replayTimeout    = 10 * time.Second
 	replayRetryDelay = 200 * time.Millisecond
+	maxReplayRetries = 3
 )
 
 // oldestVersionPattern finds the start of the API server's history in its error for an earlier version.
@@ -31,7 +32,7 @@ var oldestVersionPattern = regexp.MustCompile(`too old resource version: \d+ \((
 func (r *execution) findFinishedJob(info *resource.Info, version string, notFound error) (runtime.Object, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, replayTimeout)
 	defer cancel()
-	for {
+	for failures := 0; ; failures++ {
 		event, err := r.nextEvent(ctx, info, version, func(*unstructured.Unstructured) bool { return false })
 		if job, ok := event.Object.(*unstructured.Unstructured); ok && hasFinished(job) {
 			job.SetDeletionTimestamp(nil) // A workload that is being deleted would be neither healthy nor failed.
@@ -44,8 +45,10 @@ func (r *execution) findFinishedJob(info *resource.Info, version string, notFoun
 		switch {
 		case oldest != nil && oldest[1] != version: // The Job has run for long, but its deletion is recent.
 			version = oldest[1]
-		case apierrors.IsResourceExpired(err), backoff.Sleep(ctx, replayRetryDelay) != nil:
+		case apierrors.IsResourceExpired(err), ctx.Err() != nil:
 			return nil, notFound
+		case failures >= maxReplayRetries || backoff.Sleep(ctx, replayRetryDelay) != nil:
+			return nil, err // The result may still be there, so the caller must read again.
 		}
 	}
 }

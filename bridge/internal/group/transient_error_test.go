@@ -149,3 +149,22 @@ func TestTransientError_RollbackDecidesAgainAfterFailedWrite(t *testing.T) {
 		w.expect(t, webKey, "0 0 0", imageField)
 	})
 }
+
+func TestTransientError_FirstWriteIsRepeatedOnlyWhileAllowed(t *testing.T) {
+	for want, interfere := range map[string]func(*fixture){
+		"0 0 0":      func(w *fixture) { w.freeze("shops") },
+		"hotfix 0 0": func(w *fixture) { w.kubectl("shop-00", applyWeb("hotfix")) },
+	} {
+		runWithFixture(t, want, func(t *testing.T, w *fixture) {
+			w.kubectl("*", applyWeb("0"))
+			start := time.Now()
+			w.failIf(statusFailure(500, webhookIsDown), func(_ string, op *linkv1.Operation) bool {
+				return !isRead(op) && time.Since(start) < 15*time.Second
+			})
+			ended := w.start(t, deployStage(applyWeb("1")))
+			interfere(w)
+			expectText(t, <-ended, webhookIsDown)
+			w.expect(t, webKey, want, imageField)
+		})
+	}
+}

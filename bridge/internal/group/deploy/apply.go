@@ -38,6 +38,8 @@ type applier struct {
 	client member.Client
 	// waitCtx ends when the rollout stops or is suspended. It limits the waits for an agent before the first change.
 	waitCtx context.Context
+	// mayResend is set while the member is unchanged. It reports whether a failed write is still allowed.
+	mayResend func() bool
 }
 
 // applyToMember runs the plan of one member. It calls mayChange just before the first change, and changes nothing if
@@ -78,6 +80,12 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 		if a.Resumed {
 			batch = append(batch, ap.resumeStep(ctx, account, next, detail, hasLedger))
 		} else {
+			if ap.mayResend = nil; next == 0 {
+				ap.mayResend = func() bool {
+					r := ap.checkForConcurrentChanges(ap.waitCtx, a, detail.Clone(), map[string]capture.ObjectRead{})
+					return r.Code == rollout.Success && mayChange()
+				}
+			}
 			batch = ap.runSteps(ctx, account, p.IndependentSteps(next))
 		}
 		first, nothingChanged := rollout.Result{Code: rollout.Success}, next == 0
@@ -213,9 +221,15 @@ func (ap applier) runStep(ctx context.Context, account string, i int, attempt st
 // runOp repeats an operation that has certainly changed nothing. Each retry needs its own ID, because the agent would
 // otherwise return the stored failure.
 func (ap applier) runOp(ctx context.Context, account string, op *linkv1.Operation, attempt string) member.Result {
-	return ap.client.WithAgentDeadline(time.Time{}).Retry(ctx, func(retries int) member.Result {
-		return ap.sendOp(ctx, account, op, attempt+strings.Repeat("+", retries))
+	var last member.Result
+	ap.client.WithAgentDeadline(time.Time{}).Retry(ctx, func(retries int) member.Result {
+		if retries > 0 && ap.mayResend != nil && !ap.mayResend() {
+			return member.Result{} // This ends the retries.
+		}
+		last = ap.sendOp(ctx, account, op, attempt+strings.Repeat("+", retries))
+		return last
 	})
+	return last
 }
 
 func (ap applier) sendOp(ctx context.Context, account string, op *linkv1.Operation, attempt string) member.Result {

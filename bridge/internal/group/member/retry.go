@@ -60,13 +60,15 @@ func (c Client) Retry(ctx context.Context, send func(attempt int) Result) Result
 	delays := backoff.Backoff{BaseDelay: RetryInterval / 10, MaxDelay: c.retry.timeout / 5}
 	for attempt := 0; ; attempt++ {
 		a, delay := send(attempt), RetryInterval
+		// A request that times out can alone exceed the limit. Only a poll must not wait for a second such request.
+		if a.IsDisconnected() || attempt == 0 && c.retry.timeout > pollRetryTimeout {
+			deadline = time.Now().Add(c.retry.timeout)
+		}
 		switch brokenAt, wasBroken := c.retry.brokenAt.Load(a.Member); {
 		case a.IsDisconnected() && time.Now().Before(agentDeadline):
-			deadline = time.Now().Add(c.retry.timeout)
 		case !a.IsTransient() || a.mayHaveWritten || wasBroken && time.Since(brokenAt.(time.Time)) < brokenMemberTTL:
 			return a
-		case time.Now().Before(deadline),
-			attempt == 0 && c.retry.timeout == retryTimeout: // A gateway's timeout alone can exceed the limit.
+		case time.Now().Before(deadline):
 			delay = delays.Next()
 		default:
 			c.retry.brokenAt.Store(a.Member, time.Now())
