@@ -227,3 +227,23 @@ func TestMonitor_HidesGroupWithHiddenMemberAndFailsWithoutDatabase(t *testing.T)
 		}
 	})
 }
+
+func TestBehind_EndsWithDeleteThroughOtherGroup(t *testing.T) {
+	deleteWeb := func() *stage { return newStage("Delete", inNamespace("delete deployment/web")) }
+	for _, missed := range []string{"Behind", "NotDeleted"} {
+		runWithFixture(t, missed, func(t *testing.T, w *fixture) {
+			if w.leaveBehind(t); missed == "NotDeleted" {
+				w.rollOutWithout(t, "shop-01", deleteWeb())
+			}
+			s := deleteWeb()
+			w.rollOutToHotfixGroup(t, s)
+			time.Sleep(24 * time.Hour)
+			w.rollOutToHotfixGroup(t, deployStage(applyCommand(configMap("other", "1"))))
+			w.expectBehind(t, "- - -")
+			_, err := w.groups().Restorer.RollBack(t.Context(), allVisible, "hotfix",
+				restore.RollbackOptions{RolloutID: s.id})
+			must.NoError(t, err)
+			w.expectBehind(t, "- "+missed+" -")
+		})
+	}
+}

@@ -1,10 +1,12 @@
 package group
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 // jobStage returns a stage that only runs a verification Job.
@@ -238,4 +240,20 @@ func TestSyncOnConnect_SkipsReleaseThatOtherGroupOnlyVerified(t *testing.T) {
 			w.expect(t, webKey, want, imageField)
 		})
 	}
+}
+
+func TestVerificationStage_IsRepairedByPassingSync(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.failJobsIn("shop-02")
+		s := jobStage("smoke", "1")
+		expectText(t, w.rollOut(t, s), "verification job smoke-")
+		for _, want := range []string{"[]", "[" + s.id + "]"} {
+			w.sync(t)
+			statuses, err := w.groups().Monitor.Check(t.Context(), allVisible)
+			must.NoError(t, err)
+			expectText(t, fmt.Sprint(statuses["shops"].RepairedStages), want)
+			w.intercept = nil
+		}
+	})
 }

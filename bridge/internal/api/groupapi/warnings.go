@@ -91,7 +91,10 @@ func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, db *store
 		return nil, err
 	}
 	isVisible := visibleGroups(ctx, groups)
-	halted = slices.DeleteFunc(halted, func(r store.RolloutSummary) bool { return !isVisible[r.Group] })
+	statuses, _ := groups.Monitor.Check(ctx, admin.VisibilityFromContext(ctx)) // After an error, every stage is listed.
+	halted = slices.DeleteFunc(halted, func(r store.RolloutSummary) bool {
+		return !isVisible[r.Group] || slices.Contains(statuses[r.Group].RepairedStages, r.ID)
+	})
 	if !admin.VisibilityFromContext(ctx).IsLimited() {
 		return halted, nil
 	}

@@ -59,7 +59,7 @@ func (c commit) storeDeletes(tx transaction) {
 			continue
 		}
 		if hasEntry(key) || existed && !RefOf(key).IsJobOrPod() && !slices.ContainsFunc(EquivalentKeys(key), hasEntry) {
-			tx.record.RecordDelete(c.delivery, key, time.Now())
+			tx.record.RecordDelete(c.delivery, key, time.UnixMilli(tx.UpdatedAt))
 		}
 		tx.remove(key)
 	}

@@ -58,7 +58,7 @@ func (u *Update) RecordVerificationStage(ctx context.Context) error {
 		keys = append(keys, row.Object)
 	}
 	return u.State.update(ctx, u.Spec.Name, keys, func(tx transaction) (err error) {
-		tx.record.RecordStageResult(v, application, time.Now())
+		tx.record.RecordStageResult(v, application, cmp.Or(keys...), time.Now())
 		for i, key := range keys {
 			if r := tx.releaseOf(key); r.manifest() != nil && tx.Objects[key].AppliedAt == rows[i].AppliedAt {
 				r.Later = append(slices.DeleteFunc(r.Later, func(s stage) bool { return s.Name == added.Name }), added)

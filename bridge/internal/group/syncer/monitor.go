@@ -3,6 +3,7 @@ package syncer
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -40,6 +41,8 @@ type GroupStatus struct {
 	Lags []Lag
 	// MissedBy lists the members that are known to be behind, by object.
 	MissedBy map[ObjectVersion][]string
+	// RepairedStages has the rollout IDs of the failed verification stages whose Jobs all members have passed in syncs.
+	RepairedStages []string
 
 	claim delivery.Claim
 	// isDue is true if a member can be synced automatically once no rollout is running.
@@ -155,6 +158,13 @@ func (a advisor) checkGroup(records map[string]*cachedRecord, members []call.Acc
 		status.Lags, status.isDue = addLag(status.Lags, lag, cluster.Name), status.isDue || isDue
 	}
 	record.current.Store(&current)
+	for _, s := range record.FailedStages {
+		if s.Key != "" && !slices.ContainsFunc(members, func(m call.Account) bool {
+			return record.ReceivedVersion(desired.ClusterOf(m), s.Key).DeployedAt != s.DeployedAt
+		}) {
+			status.RepairedStages = append(status.RepairedStages, s.RolloutID)
+		}
+	}
 	return status
 }
 

@@ -19,8 +19,8 @@ import (
 
 // This file orders the deploys of groups that share a member. The later deploy wins, not the faster sync.
 
-// withoutReplaced removes the gaps in a group's record for which the member has received a later deploy of another
-// group. The member is then no more behind than one that received both deploys.
+// withoutReplaced removes the gaps in a group's record for which the member has received a later deploy or delete of
+// another group. The member is then no more behind than one that received both changes.
 func withoutReplaced(gaps []delivery.Gap, c delivery.Cluster, own *cachedRecord,
 	records map[string]*cachedRecord) []delivery.Gap {
 	if len(gaps) == 0 {
@@ -31,10 +31,10 @@ func withoutReplaced(gaps []delivery.Gap, c delivery.Cluster, own *cachedRecord,
 			continue
 		}
 		gaps = slices.DeleteFunc(gaps, func(gap delivery.Gap) bool {
-			// The time of a scale, a patch or a delete is not recorded. A failed verification stays, because the
-			// later deploy may have had the same manifest.
-			return gap.Kind == delivery.Missed && !gap.IsScaled && !gap.IsOutdated &&
-				!delivery.IsFailedVerification(gap.Hold.Code) &&
+			// The time of a scale or a patch is not recorded, nor that of an older bridge's delete. A failed
+			// verification stays, because the later deploy may have had the same manifest.
+			return (gap.Kind == delivery.Missed || gap.Kind == delivery.MissedDelete && gap.DeployedAt > 0) &&
+				!gap.IsScaled && !gap.IsOutdated && !delivery.IsFailedVerification(gap.Hold.Code) &&
 				slices.ContainsFunc(desired.EquivalentKeys(gap.Key), func(key string) bool {
 					return other.ReceivedVersion(c, key).DeployedAt > gap.DeployedAt
 				})

@@ -22,6 +22,8 @@ const (
 	targeted
 	// unverified means that a member that is behind may have the manifest, but has not passed its checks.
 	unverified
+	// deleted means that the member got the delete of an absent object, at the time DeployedAt.
+	deleted
 )
 
 // Entry describes one object in all members.
@@ -60,6 +62,11 @@ func (e *Entry) isAbsent() bool { return e != nil && !e.AbsentSince.IsZero() }
 // has reports whether a member has any of the flags. e can be nil, and slot can be -1.
 func (e *Entry) has(slot int, flags byte) bool {
 	return e != nil && slot >= 0 && slot < len(e.Flags) && e.Flags[slot]&flags != 0
+}
+
+// hasAny reports whether any member has any of the flags. e can be nil.
+func (e *Entry) hasAny(flags byte) bool {
+	return e != nil && slices.ContainsFunc(e.Flags, func(own byte) bool { return own&flags != 0 })
 }
 
 func (e *Entry) isCurrent(slot int) bool {

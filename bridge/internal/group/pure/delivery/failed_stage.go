@@ -17,16 +17,20 @@ type FailedStage struct {
 	RolloutID   string `json:"rollout"`
 	// FailedAt is in Unix milliseconds.
 	FailedAt int64 `json:"failedAt"`
+	// Key and DeployedAt identify one stored object that the stage has tested, if any.
+	Key        string `json:"key,omitempty"`
+	DeployedAt int64  `json:"deployedAt,omitempty"`
 }
 
 // RecordStageResult replaces the earlier result of the same Jobs.
-func (r *Record) RecordStageResult(v Verification, application string, now time.Time) {
+func (r *Record) RecordStageResult(v Verification, application, key string, now time.Time) {
 	r.FailedStages = slices.DeleteFunc(r.FailedStages, func(s FailedStage) bool {
 		return s.Application == application && s.Jobs == v.Jobs
 	})
 	if !v.Succeeded {
 		r.FailedStages = append(r.FailedStages[max(0, len(r.FailedStages)+1-maxFailedStages):],
-			FailedStage{Application: application, Jobs: v.Jobs, RolloutID: v.ID, FailedAt: now.UnixMilli()})
+			FailedStage{Application: application, Jobs: v.Jobs, RolloutID: v.ID, FailedAt: now.UnixMilli(),
+				Key: key, DeployedAt: r.objects[key].DeployedAt})
 	}
 }
 

@@ -54,7 +54,7 @@ func (r *Record) Gaps(c Cluster, inUse map[string]bool) (gaps []Gap) {
 		gap := Gap{Object: o, Key: key, WasTargeted: e.has(slot, targeted), WasReceived: e.has(slot, received)}
 		switch isAbsent := !exists || e.isAbsent(); {
 		case e.has(slot, stranded) && isAbsent:
-			gap.Kind = MissedDelete
+			gap.Kind, gap.DeployedAt = MissedDelete, e.DeployedAt
 		case e.has(slot, stranded):
 			gap.Kind = MissedPatch
 		case isAbsent, r.newerVersions[key] == deployedVersion && !inUse[key]:

@@ -12,8 +12,8 @@ import (
 const (
 	// absentEntryRetention keeps the entry of a new object until its rollout has stored the object.
 	absentEntryRetention = time.Hour
-	// maxMissedDeletes limits the entries of deleted objects that a member still has.
-	maxMissedDeletes = 1000
+	// maxDeletes limits the entries of deleted objects. Those that a member still has are kept first.
+	maxDeletes = 1000
 	// maxFormerMembers is the number of former members beyond which new members reuse their slots.
 	maxFormerMembers = 200
 )
@@ -127,15 +127,21 @@ func (r *Record) IsCurrent(c Cluster, key string) bool {
 }
 
 // Keys returns the keys of all objects, including deleted ones that a member may still have.
-func (r *Record) Keys() []string { return slices.Clone(r.trackedKeys) }
+func (r *Record) Keys() []string {
+	return slices.DeleteFunc(slices.Clone(r.trackedKeys), func(key string) bool {
+		_, exists := r.objects[key]
+		return !exists && !r.Entries[key].hasAny(stranded)
+	})
+}
 
 // HasMember reports whether a cluster is or was a member.
 func (r *Record) HasMember(c Cluster) bool { return r.findSlot(c) >= 0 }
 
-// ReceivedVersion returns the stored version of an object if a member is current, or else the zero Version. The newest
-// version of a versioned object stands for all of them.
+// ReceivedVersion returns the version of an object's last deploy or delete if a member has received it, or else the
+// zero Version. The newest version of a versioned object stands for all of them.
 func (r *Record) ReceivedVersion(c Cluster, key string) Version {
-	if key = cmp.Or(r.newestKeys[versionedName(key, r.Entries[key])], key); !r.IsCurrent(c, key) {
+	key = cmp.Or(r.newestKeys[versionedName(key, r.Entries[key])], key)
+	if !r.IsCurrent(c, key) && !r.validEntry(key).has(r.findSlot(c), deleted) {
 		return Version{}
 	}
 	return r.Entries[key].Version
@@ -206,22 +212,24 @@ func (r *Record) adopt(key string) *Entry {
 
 // Prune removes the entries and deployers that are no longer needed.
 func (r *Record) Prune(now time.Time) {
-	var missedDeletes []string
+	var missed, complete []string
 	isUsed := map[string]bool{}
 	for key, e := range r.Entries {
 		switch _, exists := r.objects[key]; {
 		case exists:
 			isUsed[e.DeployerID] = true
-		case slices.ContainsFunc(e.Flags, func(flags byte) bool { return flags&stranded != 0 }):
-			missedDeletes = append(missedDeletes, key)
+		case e.hasAny(stranded):
+			missed = append(missed, key)
+		case e.hasAny(deleted) && e.DeployedAt > 0:
+			complete = append(complete, key)
 		case now.Sub(e.AbsentSince) > absentEntryRetention:
 			delete(r.Entries, key)
 		}
 	}
-	slices.SortFunc(missedDeletes, func(a, b string) int {
-		return r.Entries[b].AbsentSince.Compare(r.Entries[a].AbsentSince)
-	})
-	for _, key := range missedDeletes[min(len(missedDeletes), maxMissedDeletes):] {
+	newestFirst := func(a, b string) int { return r.Entries[b].AbsentSince.Compare(r.Entries[a].AbsentSince) }
+	slices.SortFunc(missed, newestFirst)
+	slices.SortFunc(complete, newestFirst)
+	for _, key := range slices.Concat(missed, complete)[min(len(missed)+len(complete), maxDeletes):] {
 		delete(r.Entries, key)
 	}
 	maps.DeleteFunc(r.Deployers, func(id string, _ Deployer) bool { return !isUsed[id] })

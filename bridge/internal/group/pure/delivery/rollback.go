@@ -23,11 +23,12 @@ func (r *Record) Begin(keys []string, deployed map[string]plan.Step, now time.Ti
 		switch _, exists := r.objects[key]; {
 		case exists:
 			e = r.adopt(key)
-		case e != nil:
+		case e != nil && (e.hasAny(stranded) || now.Sub(e.AbsentSince) <= absentEntryRetention):
 			e = &Entry{AbsentSince: now, Flags: e.Flags}
 		case deployed[key].Op != nil:
 			e = &Entry{AbsentSince: now}
-		default:
+		default: // After an earlier delete, someone else may have created the object again.
+			delete(r.Entries, key)
 			continue
 		}
 		r.Entries[key], s.Entries[key], s.Deployers[e.DeployerID] = e, e.clone(), r.Deployers[e.DeployerID]

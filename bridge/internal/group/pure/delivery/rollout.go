@@ -110,7 +110,7 @@ func (r *Record) RecordStoredPatch(c Rollout, key string, now int64) {
 }
 
 // RecordDelete records that a rollout has deleted an object. If the group has not deployed the object, any member may
-// have it.
+// have it. now is the database's time, which orders the delete among the changes of other groups.
 func (r *Record) RecordDelete(c Rollout, key string, now time.Time) {
 	previous, e := r.Entries[key], &Entry{AbsentSince: now}
 	r.Entries[key] = e
@@ -118,6 +118,8 @@ func (r *Record) RecordDelete(c Rollout, key string, now time.Time) {
 		return
 	}
 	r.forEachMember(c, func(slot int, m rollout.Member) {
+		e.DeployedAt = now.UnixMilli()
+		e.set(slot, deleted, m.HasSucceeded())
 		e.set(slot, received|stranded, !m.HasSucceeded() && (previous == nil || previous.has(slot, received)))
 	})
 }

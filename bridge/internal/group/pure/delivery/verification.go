@@ -1,8 +1,6 @@
 package delivery
 
 import (
-	"slices"
-
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -61,10 +59,7 @@ func (r *Record) RecordVerification(v Verification, key string) {
 // HasFailedEverywhere reports whether members have received an object, but none has passed its checks.
 func (r *Record) HasFailedEverywhere(key string) bool { return r.validEntry(key).hasFailedEverywhere() }
 
-func (e *Entry) hasFailedEverywhere() bool {
-	return e != nil && slices.ContainsFunc(e.Flags, func(flags byte) bool { return flags&unverified != 0 }) &&
-		!slices.ContainsFunc(e.Flags, func(flags byte) bool { return flags&hasManifest != 0 })
-}
+func (e *Entry) hasFailedEverywhere() bool { return e.hasAny(unverified) && !e.hasAny(hasManifest) }
 
 // activeHold returns the hold of a member. A hold for the failed verification of other members ends with that failure.
 func (r *Record) activeHold(e *Entry, slot int) Hold {
