@@ -1,6 +1,7 @@
 package desired
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -28,24 +29,12 @@ type OutdatedCause struct {
 // read, it logs the error and returns the causes that it has, because the other objects can still be checked or synced.
 func (s *State) ExplainOutdated(ctx context.Context, visible registry.Visibility, group string,
 	keys []string) map[string]OutdatedCause {
-	causes, err := s.findOutdatedCauses(ctx, visible, group, keys)
-	if err != nil {
-		s.Log.Warn("cannot find out why resources are outdated", "group", group, "error", err)
-	}
-	return causes
-}
-
-func (s *State) findOutdatedCauses(ctx context.Context, visible registry.Visibility, group string,
-	keys []string) (map[string]OutdatedCause, error) {
 	causes := map[string]OutdatedCause{}
 	if len(keys) == 0 {
-		return causes, nil
+		return causes
 	}
-	sources, err := s.Journal.ListSources(ctx, group, "")
-	if err != nil {
-		return causes, err
-	}
-	return causes, s.Journal.VisitSources(ctx, sources, func(e *history.Event) bool {
+	sources, listErr := s.Journal.ListSources(ctx, group, "")
+	err := s.Journal.VisitSources(ctx, sources, func(e *history.Event) bool {
 		if !e.ChangesManifests || !registry.CanViewMembers(visible, e.State.Members) {
 			return true
 		}
@@ -57,6 +46,10 @@ func (s *State) findOutdatedCauses(ctx context.Context, visible registry.Visibil
 		}
 		return len(causes) < len(keys)
 	})
+	if err = cmp.Or(listErr, err); err != nil {
+		s.Log.Warn("cannot find out why resources are outdated", "group", group, "error", err)
+	}
+	return causes
 }
 
 // outdatedCause returns why a rollout leaves its objects outdated, or "" if they must have been outdated before the

@@ -56,8 +56,7 @@ func (s *State) RestoredAt(ctx context.Context) (int64, error) {
 
 // ClustersOf returns the identities of a group's members.
 func (s *State) ClustersOf(spec *groupspec.Spec) (clusters []delivery.Cluster) {
-	all, _ := s.Directory.Accounts.List()
-	for _, m := range registry.MembersOf(spec, all) {
+	for _, m := range s.Directory.Members(spec) {
 		clusters = append(clusters, ClusterOf(m))
 	}
 	return clusters

@@ -35,9 +35,11 @@ func (u *Update) desiredStep(step plan.Step) (_ plan.Step, isTemplate bool, err 
 		}
 	}
 	if u.ReplanEachWave && plan.UsesSourceCapacity(shared) {
-		if shared = withReplicasOf(shared, u.NewMemberPlan.FindManifestStep(key)); shared.Op == nil {
+		initial := u.NewMemberPlan.FindManifestStep(key).Manifest
+		if initial == nil {
 			return plan.Step{}, false, nil
 		}
+		shared.Manifest = shared.Manifest.With(initial.NestedObject("spec")["replicas"], "spec", "replicas")
 		shared.Op, err = plan.WithManifest(shared.Op, shared.Manifest)
 	}
 	return shared, substitution.StepHasPlaceholder(shared), err
@@ -63,18 +65,4 @@ func (tx transaction) mayHaveSelectorValues(key string) bool {
 	selector, err := json.Marshal(service.NestedObject("spec", "selector"))
 	return exists && (err != nil || service == nil || row.UntrackedChangeCount > 0 ||
 		substitution.HasPlaceholder(selector))
-}
-
-// withReplicasOf returns step with the spec.replicas of another step's manifest. It returns the zero Step if the other
-// step has no manifest.
-func withReplicasOf(step, other plan.Step) plan.Step {
-	if other.Manifest == nil {
-		return plan.Step{}
-	}
-	step.Manifest = step.Manifest.WithReplicas(0)
-	spec := step.Manifest.NestedObject("spec")
-	if spec["replicas"] = other.Manifest.NestedObject("spec")["replicas"]; spec["replicas"] == nil {
-		delete(spec, "replicas")
-	}
-	return step
 }

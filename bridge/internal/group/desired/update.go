@@ -15,7 +15,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
-	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
@@ -137,8 +136,7 @@ func (u *Update) newCommit(ctx context.Context) commit {
 		c.missedLabels = nil
 	}
 	var declarations []*linkv1.Account
-	all, _ := u.State.Directory.Accounts.List()
-	for _, m := range registry.MembersOf(u.Spec, all) {
+	for _, m := range u.State.Directory.Members(u.Spec) {
 		if _, isPlanned := u.Plans[m.Declaration.GetName()]; isPlanned {
 			declarations = append(declarations, m.Declaration)
 		}

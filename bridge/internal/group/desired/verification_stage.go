@@ -3,6 +3,7 @@ package desired
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -40,27 +41,16 @@ func (u *Update) RecordVerificationStage(ctx context.Context) error {
 	}
 	added.Name = c.stageName()
 	application := c.jobs[0].Manifest.Annotation(plan.ApplicationAnnotation)
-	tested, err := u.findLastRelease(ctx, application)
-	rows := slices.Concat(tested.workloads, tested.laterObjects)
-	if u.HasStep(func(_ string, s plan.Step) bool { return s.Manifest != nil && !s.Ref.IsJobOrPod() }) {
-		// The stage is a release of its own, unless it continues the pipeline that deployed the workloads.
-		if c.pipelineID == "" || c.pipelineID != tested.executionID {
-			return err
-		}
-		rows = tested.workloads
-	}
-	if err != nil {
+	tested, err := c.findTestedObjects(ctx, application)
+	if err != nil || tested == nil {
 		return err
 	}
 	v := delivery.Verification{Rollout: c.delivery, Jobs: added.Name, Succeeded: !hasFailed}
-	var keys []string
-	for _, row := range rows {
-		keys = append(keys, row.Object)
-	}
+	keys := slices.Sorted(maps.Keys(tested))
 	return u.State.update(ctx, u.Spec.Name, keys, func(tx transaction) (err error) {
 		tx.record.RecordStageResult(v, application, cmp.Or(keys...), time.Now())
-		for i, key := range keys {
-			if r := tx.releaseOf(key); r.manifest() != nil && tx.Objects[key].AppliedAt == rows[i].AppliedAt {
+		for _, key := range keys {
+			if r := tx.releaseOf(key); r.manifest() != nil && tx.Objects[key].AppliedAt == tested[key] {
 				r.Later = append(slices.DeleteFunc(r.Later, func(s stage) bool { return s.Name == added.Name }), added)
 				r.Later = r.Later[max(0, len(r.Later)-maxVerificationStages):]
 				err = cmp.Or(err, tx.putRelease(tx.Objects[key], r))
@@ -93,35 +83,31 @@ func (c commit) keepFailedStages(tx transaction, step plan.Step) (kept []stage, 
 	return kept, failures
 }
 
-// testedRelease has the rows that a verification stage tests.
-type testedRelease struct {
-	// workloads are those of the last pipeline execution or command that deployed any.
-	workloads   []store.GroupObject
-	executionID string
-	// laterObjects are those of the last deploy, if it had no workload.
-	laterObjects []store.GroupObject
-}
-
-// findLastRelease returns what the group last deployed of an application.
-func (u *Update) findLastRelease(ctx context.Context, application string) (r testedRelease, err error) {
-	rows, err := u.State.GroupObjects(ctx, u.Spec.Name, store.MaxGroupObjects)
-	var last *Object
-	lastHasWorkload := false
+// findTestedObjects returns the deploy times of the objects that a stage tests, by key. They are the workloads of the
+// application's last pipeline or command that deployed any, and its last deploy if that had no workload. A stage with
+// manifests is a release of its own, and the result is nil, unless it continues the pipeline of those workloads.
+func (c commit) findTestedObjects(ctx context.Context, application string) (map[string]int64, error) {
+	rows, err := c.State.GroupObjects(ctx, c.Spec.Name, store.MaxGroupObjects)
+	tested, last := map[string]int64{}, map[string]int64{}
+	executionID, lastID, lastHasWorkload := "", "", false
 	for _, row := range slices.Backward(rows) {
-		o, _ := u.State.Decode(ctx, u.Spec, row) // A sync reports a row that cannot be decoded.
+		o, _ := c.State.Decode(ctx, c.Spec, row) // A sync reports a row that cannot be decoded.
 		if o == nil || o.Step.Ref.IsJobOrPod() || o.Application() != application {
 			continue
 		}
 		isWorkload := o.Step.Ref.IsController()
-		if isWorkload && (len(r.workloads) == 0 || o.release.executionID() == r.executionID) {
-			r.workloads, r.executionID = append(r.workloads, row), o.release.executionID()
+		if isWorkload && (len(tested) == 0 || o.release.executionID() == executionID) {
+			tested[o.Key], executionID = row.AppliedAt, o.release.executionID()
 		}
-		if last == nil || o.RolloutID() == last.RolloutID() {
-			last, r.laterObjects, lastHasWorkload = o, append(r.laterObjects, row), lastHasWorkload || isWorkload
+		if len(last) == 0 || o.RolloutID() == lastID {
+			last[o.Key], lastID, lastHasWorkload = row.AppliedAt, o.RolloutID(), lastHasWorkload || isWorkload
 		}
 	}
-	if lastHasWorkload {
-		r.laterObjects = nil
+	switch hasManifests := len(c.deployedSteps()) > 0; {
+	case hasManifests && (c.pipelineID == "" || c.pipelineID != executionID):
+		return nil, err
+	case !hasManifests && !lastHasWorkload:
+		maps.Copy(tested, last)
 	}
-	return r, err
+	return tested, err
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -51,8 +50,7 @@ func (s *AutoSyncer) claimGaps(ctx context.Context, group string) (c claim, err 
 	for _, o := range objects {
 		inUse[o.Key] = true
 	}
-	all, _ := s.Directory.Accounts.List()
-	ready := slices.DeleteFunc(registry.MembersOf(spec, all), func(account call.Account) bool {
+	ready := slices.DeleteFunc(s.Directory.Members(spec), func(account call.Account) bool {
 		return a.findDelay(account).Code != ""
 	})
 	a.connected() // The update must not wait for the locks of other packages.

@@ -91,8 +91,7 @@ func (c *peerCheck) hasSameManifest(ctx context.Context, account string, o *comp
 // findFailuresOfOtherGroups returns the missed objects whose application has since failed a verification stage in a
 // group with a common member.
 func (c *peerCheck) findFailuresOfOtherGroups(ctx context.Context) (map[*compare.DeployedObject]bool, error) {
-	all, _ := c.Directory.Accounts.List()
-	members, failedAt := registry.MembersOf(c.spec, all), map[string]int64{}
+	members, failedAt := c.Directory.Members(c.spec), map[string]int64{}
 	for _, other := range c.Directory.Specs() {
 		if other.Name == c.spec.Name ||
 			!slices.ContainsFunc(members, func(m call.Account) bool { return registry.IsMember(&other, &m) }) {

@@ -43,16 +43,6 @@ type peerResult struct {
 // applyPeerCheck skips the items that must not be copied, and returns the function that repeats the check.
 func (p *planner) applyPeerCheck(ctx context.Context, accounts []string,
 	items [][]*item) (admit func(context.Context, string) rollout.Problem, err error) {
-	c := p.newPeerCheck()
-	for i := 0; i < len(accounts) && err == nil; i++ {
-		err = c.skipUnconfirmed(ctx, accounts[i], items[i])
-	}
-	return func(ctx context.Context, account string) rollout.Problem {
-		return c.admit(ctx, account, items[slices.Index(accounts, account)])
-	}, err
-}
-
-func (p *planner) newPeerCheck() *peerCheck {
 	objects := slices.Concat(p.objects, p.outdated)
 	c, isMissed := &peerCheck{planner: p, missed: map[string][]*compare.DeployedObject{}}, map[string]bool{}
 	for account := range p.claim.gaps {
@@ -67,7 +57,12 @@ func (p *planner) newPeerCheck() *peerCheck {
 		}
 	}
 	c.missedAnywhere = slices.DeleteFunc(objects, func(o *compare.DeployedObject) bool { return !isMissed[o.Key] })
-	return c
+	for i := 0; i < len(accounts) && err == nil; i++ {
+		err = c.skipUnconfirmed(ctx, accounts[i], items[i])
+	}
+	return func(ctx context.Context, account string) rollout.Problem {
+		return c.admit(ctx, account, items[slices.Index(accounts, account)])
+	}, err
 }
 
 // findUncheckable returns why the desired state does not show what the peers should run.

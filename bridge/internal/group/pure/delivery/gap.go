@@ -2,9 +2,10 @@ package delivery
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 )
 
 // GapKind is how a member differs from the desired state of an object.
@@ -82,15 +83,12 @@ const (
 	deployedVersion
 )
 
-// versionSuffixPattern matches the version that Clouddriver appends to the name of a versioned object.
-var versionSuffixPattern = regexp.MustCompile(`-v\d{3,}$`)
-
 // versionedName returns the key of a versioned object without its version, or else "". e can be nil.
 func versionedName(key string, e *Entry) string {
-	if e != nil && e.IsUnversioned || !versionSuffixPattern.MatchString(key) {
-		return ""
+	if name := history.WithoutVersion(key); name != key && (e == nil || !e.IsUnversioned) {
+		return name
 	}
-	return key[:strings.LastIndexByte(key, '-')]
+	return ""
 }
 
 // isConfigVersion reports whether an object is a version of a ConfigMap or Secret, which has no effect once unused.
