@@ -120,13 +120,13 @@ func (c *testCase) deleteLater(client dynamic.ResourceInterface) {
 }
 
 // deployWithCLI deploys to a new group of the members with "fairlead kubectl".
-func (c *testCase) deployWithCLI() verdict {
+func (c *testCase) deployWithCLI(otherManifests ...[]byte) verdict {
 	c.createGroup(c.t, c.id, c.members, c.workload)
 	return c.observe(func() (bool, string) {
 		bridge := c.env.Bridges[0]
 		command := exec.CommandContext(c.ctx, c.cli, "--bridge", bridge.Admin, "--token-file", bridge.AdminTokenFile,
 			"kubectl", c.id, "--", "apply", "-o", "json", "-f", "-")
-		command.Stdin = bytes.NewReader(c.resource)
+		command.Stdin = bytes.NewReader(bytes.Join(append([][]byte{c.resource}, otherManifests...), []byte("\n")))
 		_, err := command.Output()
 		must.NoError(c.t, c.ctx.Err())
 		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
