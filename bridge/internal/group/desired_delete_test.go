@@ -117,3 +117,32 @@ func TestSync_ContinuesWithoutRejectedApplication(t *testing.T) {
 		})
 	}
 }
+
+func TestDesiredState_IsOutdatedIfTargetsDiffer(t *testing.T) {
+	for operation, args := range map[string]string{"Delete": "delete", "Scale": "scale --replicas=1"} {
+		runWithFixture(t, operation, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deployStage(applyWeb("1"), applyCommand(workload("Deployment", "api", "1"))))
+			s := newStage(operation)
+			s.planFor = func(member string) ([]command, error) {
+				name := map[bool]string{true: "api", false: "web"}[member == "shop-01"]
+				return []command{inNamespace(args + " deployment/" + name)}, nil
+			}
+			w.mustRollOut(t, s)
+			w.expectIdleSync(t, "deployment/n/api", webKey)
+		})
+	}
+}
+
+func TestSync_SkipsReleaseThatItsPeersReject(t *testing.T) {
+	runWithPreview(t, "deleted by hand", func(t *testing.T, w *fixture) {
+		w.kubectl("*", inNamespace("delete deployment/web"))
+		w.addMember()
+		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if member != "shop-03" && op.GetRehearsal() != nil {
+				return serverError("Forbidden", "denied by policy"), "", nil
+			}
+			return nil, "", nil
+		}
+		w.expectSync(t, "Forbidden Forbidden Forbidden ok,ok,MembersDisagree")
+	})
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -75,6 +76,28 @@ func TestDesiredState_FollowsPatch(t *testing.T) {
 		w.rollOutToHotfixGroup(t, deployStage(applyWeb("hotfix")))
 		w.mustRollOut(t, newStage("Patch", appendArg()))
 		w.expectSync(t, "- Superseded -")
+	})
+	run("of another user", func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyCommand(configMap("a", "1")), applyWeb("1")))
+		time.Sleep(time.Minute)
+		_, problem := runOn(call.WithCaller(t.Context(), call.Caller{User: "grace"}), w.groups(),
+			inNamespace(`patch configMap a --patch {"data":{"a":"2"}}`).op(), true)
+		expectText(t, problem, "")
+		w.addMember()
+		w.syncAutomatically(t, time.Minute)
+		w.expect(t, webKey, "1 1 1 -", imageField)
+		w.expectSync(t, "- - - ok,ok")
+		expectText(t, w.clusters["shop-03"].writes[0], "create configmap/n/a")
+	})
+	run("not if an index selects another item", func(t *testing.T, w *fixture) {
+		const env = `{"name":"A","value":"1"},{"name":"B","value":"1"}]`
+		w.mustRollOut(t, patchTemplate(`{"spec":{"containers":[{"name":"app","env":[`+env+`}]}}`))
+		const patch = `patch deployment web --type json --patch [{"op":"add",` +
+			`"path":"/spec/template/spec/containers/0/env/`
+		w.kubectl("*", inNamespace(patch+`0","value":{"name":"INJECTED"}}]`))
+		w.expectIdleSync(t)
+		w.mustRollOut(t, newStage("Patch", inNamespace(patch+`1/value","value":"2"}]`)))
+		w.expectIdleSync(t, webKey)
 	})
 	run("not after a failed deploy", func(t *testing.T, w *fixture) {
 		expectText(t, w.rollOut(t, deployStage(applyWeb(crashingImage))), "stopped in wave 1")

@@ -1,12 +1,16 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
 	"time"
 )
+
+// maxDeliveryReads limits the attempts at a consistent read. An inconsistent one makes members unknown.
+const maxDeliveryReads = 3
 
 var (
 	lockDeliveryStmt = statement{
@@ -68,8 +72,20 @@ func (s *Store) GroupDeliveryRevisions(ctx context.Context) (map[string]string, 
 // FindGroupDelivery returns the deliveries of a group.
 func (s *Store) FindGroupDelivery(ctx context.Context, group string) (d GroupDelivery, err error) {
 	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) (err error) {
-		d, err = readGroupDelivery(ctx, tx, group)
-		return err
+		// Read again if an update has committed between the content and the objects. A lock would wait for writers.
+		for range maxDeliveryReads {
+			if d, err = readGroupDelivery(ctx, tx, group); err != nil {
+				return err
+			}
+			var last GroupDelivery
+			err = tx.QueryRowContext(ctx, findDeliveryStmt.text, group).Scan(&last.Content, &last.UpdatedAt)
+			if errors.Is(err, sql.ErrNoRows) {
+				return nil
+			} else if err != nil || bytes.Equal(last.Content, d.Content) {
+				return err
+			}
+		}
+		return nil
 	})
 	if err != nil {
 		return d, fmt.Errorf("cannot read the deliveries of group %s: %w", group, err)

@@ -58,6 +58,9 @@ func (c commit) storeDeletes(tx transaction) {
 		if !isDeleted && !c.Detail.DeletedObjects[tx.resolveKey(key)] {
 			continue
 		}
+		if variants, isCommon := c.findSteps(tx, key); len(variants) > 0 && !isCommon {
+			continue // Some members keep the object, so it stays outdated.
+		}
 		if hasEntry(key) || existed && !RefOf(key).IsJobOrPod() && !slices.ContainsFunc(EquivalentKeys(key), hasEntry) {
 			tx.record.RecordDelete(c.delivery, key, time.UnixMilli(tx.UpdatedAt))
 		}

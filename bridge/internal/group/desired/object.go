@@ -117,5 +117,6 @@ func (o *Object) Version() delivery.Version {
 
 // CompareOrder orders objects as they were applied.
 func (o *Object) CompareOrder(other *Object) int {
-	return cmp.Or(o.DeployedAt.Compare(other.DeployedAt), o.release.Position-other.release.Position)
+	deployedAt := func(o *Object) int64 { return o.DeployedAt.UnixMilli() - o.release.PatchCount }
+	return cmp.Or(cmp.Compare(deployedAt(o), deployedAt(other)), o.release.Position-other.release.Position)
 }

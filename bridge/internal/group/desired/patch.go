@@ -34,6 +34,8 @@ func (c commit) storeChange(tx transaction, key string) error {
 		row.Replicas = new(op.GetScale().GetReplicas())
 		tx.set(row)
 		tx.record.RecordScale(c.delivery, key)
+	} else if op.GetScale() != nil {
+		tx.markOutdated(key)
 	}
 	if op.GetPatch() == nil && op.GetRolloutUndo() == nil || row.UntrackedChangeCount == 0 { // Commit can run twice.
 		return nil
@@ -41,7 +43,7 @@ func (c commit) storeChange(tx transaction, key string) error {
 	r := tx.releaseOf(key)
 	before := r.manifest()
 	if c.Action == history.Enable && before.IsVersioned() { // A sync applies the newest version.
-		row.AppliedAt = tx.UpdatedAt
+		row.AppliedAt, r.PatchCount = tx.UpdatedAt, 0
 		tx.set(row)
 	}
 	if r.Unpatched == nil {
@@ -52,7 +54,7 @@ func (c commit) storeChange(tx transaction, key string) error {
 	if !isCommon || row.UntrackedChangeCount > 1 || after == nil || !c.canRepeat(r, after) ||
 		slices.ContainsFunc(variants[1:], func(steps []plan.Step) bool {
 			return !reflect.DeepEqual(applyPatches(before, steps), after)
-		}) || !c.addValues(&r, variants[0]) {
+		}) || !c.matchesLiveObject(before, after, variants[0]) || !c.addValues(&r, variants[0]) {
 		tx.record.RecordPatch(c.delivery, key)
 		return nil
 	}
@@ -63,6 +65,7 @@ func (c commit) storeChange(tx transaction, key string) error {
 	// A patch makes a new version, but the other fields are no newer than before, compared with changes by others.
 	if row.UntrackedChangeCount = 0; !diff.Compare(before, after).IsEmpty() {
 		row.AppliedAt++
+		r.PatchCount++
 	}
 	var err error
 	r.op, err = plan.WithManifest(r.op, after)
@@ -99,6 +102,22 @@ func applyPatches(manifest plan.Object, steps []plan.Step) plan.Object {
 		manifest = diff.Predict(manifest, step.Op)
 	}
 	return manifest
+}
+
+func (c commit) isJSONPatch() bool {
+	return c.Action == history.Modify && len(c.plan.Steps) > 0 && c.plan.Steps[0].Op.GetPatch().GetType() == "json"
+}
+
+// matchesLiveObject reports whether patching both a manifest and its live object adds no drift. A JSON patch selects
+// list items by index, and a webhook may have inserted some.
+func (c commit) matchesLiveObject(before, after plan.Object, steps []plan.Step) bool {
+	live := applyPatches(c.live, steps)
+	if live == nil {
+		return !c.isJSONPatch()
+	}
+	known := diff.Drift(before, nil, c.live).Changes(diff.Public)
+	return !slices.ContainsFunc(diff.Drift(after, nil, live).Changes(diff.Public),
+		func(c diff.Change) bool { return !hasPath(known, c.Path) })
 }
 
 // canRepeat reports whether a sync of the patched manifest leaves a member as the patch would have.

@@ -40,6 +40,8 @@ type release struct {
 	LiveNamespace *string `json:"namespace,omitempty"`
 	// Unpatched is the manifest of the deploy, if op has the result of later patches.
 	Unpatched json.RawMessage `json:"unpatched,omitempty"`
+	// PatchCount is the number of milliseconds that patches have added to the row's time.
+	PatchCount int64 `json:"patches,omitempty"`
 	// Later has the verification stages that have tested the deploy.
 	Later []stage `json:"later,omitempty"`
 }

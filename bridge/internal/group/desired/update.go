@@ -109,6 +109,8 @@ type commit struct {
 	// plan is the plan of a member that has the change, and is empty if there is none.
 	plan *plan.Plan
 	jobs []plan.Step
+	// live is the object of a JSON patch in one member before the patch, or nil.
+	live plan.Object
 	// missedLabels has the labels of the members that missed the rollout. It is nil if the values are unknown.
 	missedLabels map[string]map[string]string
 }
@@ -150,8 +152,14 @@ func (u *Update) newCommit(ctx context.Context) commit {
 }
 
 // Commit stores the changes of a successful rollout, and which members have received them. It is idempotent.
-func (u *Update) Commit(ctx context.Context) error {
+func (u *Update) Commit(ctx context.Context) (err error) {
 	c, keys := u.newCommit(ctx), u.keys()
+	if i := slices.IndexFunc(u.Rollout.Members, rollout.Member.HasSucceeded); i >= 0 && c.isJSONPatch() {
+		c.live, _, err = u.State.Journal.Previous.LoadSingleChange(ctx, u.RolloutID, u.Rollout.Members[i].Name)
+		if err != nil {
+			return err
+		}
+	}
 	for _, step := range c.plan.Steps {
 		keys = append(keys, c.findSelectorSources(step)...)
 	}

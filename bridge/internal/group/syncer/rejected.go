@@ -19,6 +19,11 @@ import (
 func (p *planner) planMembers(ctx context.Context, req deploy.SyncRequest, items [][]*item) (err error) {
 	req.DryRun = true
 	for hasSkipped := true; hasSkipped; {
+		if p.claim == nil && !p.overwrite { // A peer whose repair was just skipped no longer confirms a release.
+			if err := p.skipWithdrawn(ctx, items); err != nil {
+				return err
+			}
+		}
 		for i, account := range req.Members {
 			if req.Plans[account], err = p.planMember(ctx, items[i], req.ID); err != nil {
 				return err
@@ -37,30 +42,32 @@ func (p *planner) planMembers(ctx context.Context, req deploy.SyncRequest, items
 		hasSkipped = false
 		for i, account := range req.Members {
 			m, key := findMember(outcome, account), outcome.FailedObjectByMember[account]
-			hasSkipped = m.Phase == rollout.Failed && !m.IsTransient() && skipRejected(items[i], key, m) || hasSkipped
+			for _, it := range items[i] {
+				isFailed := it.problem.ReasonCode == "" && (it.Object.Key == key ||
+					slices.ContainsFunc(it.jobKeys, func(job string) bool { return strings.HasPrefix(key, job) }))
+				if m.Phase == rollout.Failed && !m.IsTransient() && (isFailed || it.isUnreadable()) {
+					problem := rollout.Problemf(cmp.Or(m.ReasonCode, reasoncode.Failed), "%s", m.Reason)
+					it.isRejected, it.problem, hasSkipped = true, cmp.Or(it.problem, problem), true
+					p.skipDependents(items[i], it)
+				}
+			}
 		}
 	}
 	return nil
 }
 
-// skipRejected skips the item that has failed in a member, with its related items. It reports whether there is one.
-func skipRejected(items []*item, key string, m rollout.Member) bool {
-	i := slices.IndexFunc(items, func(it *item) bool {
-		return it.isUnreadable() || it.problem.ReasonCode == "" && (it.Object.Key == key ||
-			slices.ContainsFunc(it.jobKeys, func(job string) bool { return strings.HasPrefix(key, job) }))
-	})
-	if i < 0 {
-		return false
-	}
-	rejected := items[i]
-	problem := rollout.Problemf(cmp.Or(m.ReasonCode, reasoncode.Failed), "%s", m.Reason)
-	rejected.isRejected, rejected.problem = true, cmp.Or(rejected.problem, problem)
+// skipDependents skips the items of one member that may need a skipped item. An automatic sync copies only whole
+// applications.
+func (p *planner) skipDependents(items []*item, skipped *item) {
 	for _, it := range items {
-		if it.isRelatedTo(rejected) || it.uses(rejected) {
-			it.problem = cmp.Or(it.problem, blockedBy(rejected.Object.Key))
+		if it.problem.ReasonCode == "" && (it.isRelatedTo(skipped) || it.uses(skipped) ||
+			p.claim != nil && applicationOf(it.Object) == applicationOf(skipped.Object)) {
+			if it.problem = skipped.problem; skipped.isRejected {
+				it.problem = blockedBy(skipped.Object.Key)
+			}
+			p.skipDependents(items, it)
 		}
 	}
-	return true
 }
 
 func blockedBy(key string) rollout.Problem {

@@ -115,8 +115,6 @@ func (sy *Syncer) sync(ctx context.Context, visible registry.Visibility, r Reque
 	}
 	if r.claim != nil {
 		req.Admit, err = p.applyPeerCheck(ctx, req.Members, items)
-	} else if !r.Overwrite {
-		err = p.skipWithdrawn(ctx, items)
 	}
 	var unrepeatable []unrepeatableChanges
 	if err == nil {

@@ -34,6 +34,8 @@ type Entry struct {
 	AbsentSince time.Time `json:"absentSince,omitzero"`
 	// DeployerID is empty if the deploy was not recorded. A member without flags is then unknown instead of new.
 	DeployerID string `json:"deployer,omitempty"`
+	// HasSeveralAuthors is true after a patch by another user. No automatic sync may then act as either user.
+	HasSeveralAuthors bool `json:"severalAuthors,omitempty"`
 	// IsUnversioned is true if the object is known not to be one of Spinnaker's versions, whatever its name.
 	IsUnversioned bool `json:"unversioned,omitempty"`
 	// Flags is indexed by slot, and can be shorter than Record.Members.

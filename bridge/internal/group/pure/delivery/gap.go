@@ -62,6 +62,8 @@ func (r *Record) Gaps(c Cluster, inUse map[string]bool) (gaps []Gap) {
 			continue
 		case e == nil, e.DeployerID == "" && !e.has(slot, lacksManifest|missedScale):
 			gap.Kind = Unknown
+		case e.HasSeveralAuthors:
+			gap.Hold, gap.WrittenAt = r.activeHold(e, slot), e.writtenAt(slot)
 		default:
 			gap.Hold, gap.DeployerID, gap.WrittenAt = r.activeHold(e, slot), e.DeployerID, e.writtenAt(slot)
 		}

@@ -88,15 +88,14 @@ func (r *Record) RecordPatch(c Rollout, key string) {
 	})
 }
 
-// RecordStoredPatch records that a rollout has patched the stored manifest. A sync needs the permissions of its user.
+// RecordStoredPatch records that a rollout has patched the stored manifest.
 func (r *Record) RecordStoredPatch(c Rollout, key string, now int64) {
 	e, members := r.Entries[key], map[int]rollout.Member{}
 	if e == nil {
 		return
 	}
-	if e.Version = r.objects[key].Version; e.DeployerID != "" {
-		e.DeployerID, r.Deployers[c.Deployer.id()] = c.Deployer.id(), c.Deployer
-	}
+	e.Version = r.objects[key].Version
+	e.HasSeveralAuthors = e.HasSeveralAuthors || r.Deployers[e.DeployerID].User != c.Deployer.User
 	r.forEachMember(c, func(slot int, m rollout.Member) { members[slot] = m })
 	for slot := range r.Members {
 		switch h := e.hold(slot); {
