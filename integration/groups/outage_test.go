@@ -120,7 +120,8 @@ func testTimeoutWithHungDatabase(f outageFixture) {
 		}
 		next.ServeHTTP(w, r)
 	}))
-	output, err := io.ReadAll(f.start(syncSettings(`"v":"3"`), "kubectl timeout --timeout 30s -- -n timeout apply -f -"))
+	output, err := io.ReadAll(f.start(syncSettings(`"v":"3"`),
+		"kubectl timeout --timeout 30s -- -n timeout apply -f -"))
 	must.NoError(f.t, errors.Join(err, f.env.Resume("mysql", 0)))
 	if !strings.Contains(string(output), "no response, as with a lock or a full disk") {
 		f.t.Errorf("the error does not name the database: %s", output)

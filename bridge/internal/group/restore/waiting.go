@@ -211,7 +211,8 @@ func (r *rollbackRun) probe(ctx context.Context, m rollback.MemberResult) bool {
 	if i < 0 {
 		return err == nil
 	}
-	client := r.Pool.RollbackClient(r.target.Row.Group).ForPolling().WithRepeatedReads().InVersionOf(changes[i].Stored())
+	client := r.Pool.RollbackClient(r.target.Row.Group).ForPolling().WithRepeatedReads().
+		InVersionOf(changes[i].Stored())
 	live, result := client.GetObject(ctx, m.Name, member.NewGet(changes[i].Ref))
 	if !result.OK() {
 		return !result.IsTemporary()
