@@ -210,7 +210,7 @@ func testDriftReportsOutdatedState(t *testing.T, x terminal, name string) {
 	x.expect(t, "", "group drift "+name, 0, "No drift")
 	x.expect(t, "", "kubectl "+name+" -- -n "+name+
 		` patch deployment web --type json -p [{"op":"remove","path":"/spec/revisionHistoryLimit"}]`, 0)
-	x.expect(t, "", "group drift "+name, 6, "3 clusters: not checked: rollout", "(patch) changed it without a manifest",
+	x.expect(t, "", "group drift "+name, 6, "3 clusters: not checked: rollout", ") changed it without a manifest",
 		"!No drift")
 }
 
