@@ -3,6 +3,8 @@ package groups
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -107,12 +109,13 @@ func TestSyncOnConnect_CopiesOnlyVerifiedReleaseOfOtherMembers(t *testing.T) {
 	fixtureFor := func(name string) joiningFixture {
 		return joiningFixture{syncFixture{rollbackFixture{terminal: x, t: t, name: name}, "apply -f -"}}
 	}
-	for name, c := range joiningCases() {
+	// In this order, a direct deploy follows the delete of a resource with the same name in another namespace.
+	for _, name := range slices.Sorted(maps.Keys(joiningCases())) {
 		for n := range env.Clusters {
 			x.kubectl(t, n, "", "create namespace "+name)
 		}
 		fixtureFor(name).define(name, `"values":{"tag":"2","check":"1"}`)
-		c.change(fixtureFor(name))
+		joiningCases()[name].change(fixtureFor(name))
 		fixtureFor(name).join(name)
 	}
 	fixtureFor("replaced-other").awaitStatus("!behind")

@@ -83,3 +83,12 @@ func TestSync_KeepsDirectChangeWhateverItsTargetSays(t *testing.T) {
 		})
 	}
 }
+
+func TestSync_KeepsDeleteDespiteDeployToUnknownNamespace(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyCommand(configMap("a", "1"))))
+		w.runDirectly(t, "shop-01", inNamespace("delete configmap/a"))
+		w.runDirectly(t, "shop-01", applyCommand(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"}}`))
+		w.expectSync(t, "- Superseded -", "(delete) through the account")
+	})
+}

@@ -69,7 +69,9 @@ func (it *item) findManualChange(gap delivery.Gap) (_ reasoncode.Code, reason st
 func (it *item) isExplainedBy(c history.Change) bool {
 	switch {
 	case it.Action == diff.Missing:
-		return c.Action == history.Delete && c.Source == it.changes[0].Source
+		return c.Action == history.Delete && !slices.ContainsFunc(it.changes, func(later history.Change) bool {
+			return later.StartedAt.After(c.StartedAt) && !later.IsAmbiguous
+		})
 	case c.Action == history.Delete && c.IsAmbiguous: // The object exists, so the delete had other objects.
 		return false
 	case c.Action == history.Scale:
