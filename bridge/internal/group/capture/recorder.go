@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -66,7 +67,7 @@ func NewRecorder(opts Options) *Recorder {
 
 // StorePreviousState stores the member's objects before the first change. If that fails, the rollout continues only if
 // it has no automatic rollback.
-func (r *Recorder) StorePreviousState(ctx context.Context, detail *journal.MemberDetail,
+func (r *Recorder) StorePreviousState(ctx context.Context, detail *history.MemberDetail,
 	mayChange func() bool) rollout.Result {
 	for attempt := 1; ; attempt++ {
 		problem, temporary := r.tryStorePreviousState(ctx, detail)
@@ -89,7 +90,7 @@ func (r *Recorder) StorePreviousState(ctx context.Context, detail *journal.Membe
 }
 
 // tryStorePreviousState sets isStored, or returns the problem and whether another attempt may succeed.
-func (r *Recorder) tryStorePreviousState(ctx context.Context, detail *journal.MemberDetail) (_ rollout.Problem,
+func (r *Recorder) tryStorePreviousState(ctx context.Context, detail *history.MemberDetail) (_ rollout.Problem,
 	temporary bool) {
 	if r.IsResumed {
 		// Keep what the previous owner stored, because the live objects may already have the rollout's change.
@@ -162,7 +163,7 @@ func (r *Recorder) inheritAttempt(ctx context.Context) error {
 }
 
 // readEntries sets entries to the objects that the member's plan changes. It reuses the objects in before.
-func (r *Recorder) readEntries(ctx context.Context, detail *journal.MemberDetail) (_ rollout.Problem, ok bool) {
+func (r *Recorder) readEntries(ctx context.Context, detail *history.MemberDetail) (_ rollout.Problem, ok bool) {
 	r.entries = nil
 	// Without autoRollback, the previous owner may have changed the member without storing its state.
 	mayBeChanged := r.IsResumed && !r.IsRequired
@@ -244,7 +245,7 @@ func (r *Recorder) listAdoptable(ctx context.Context, client member.Client, step
 }
 
 // mayHaveStep reports whether a step may already have changed a live object.
-func mayHaveStep(live plan.Object, step plan.Step, t journal.TrackedObject) bool {
+func mayHaveStep(live plan.Object, step plan.Step, t history.TrackedObject) bool {
 	switch {
 	case t.FingerprintBefore != nil:
 		return *t.FingerprintBefore != live.Fingerprint()
@@ -351,7 +352,7 @@ func (r *Recorder) RecordFailure(i int, changedNothing bool) {
 }
 
 // StoreOutcomes stores what the steps left behind. If that fails, a rollback decides from the live objects instead.
-func (r *Recorder) StoreOutcomes(ctx context.Context, detail *journal.MemberDetail) {
+func (r *Recorder) StoreOutcomes(ctx context.Context, detail *history.MemberDetail) {
 	if !r.isStored || r.Lease.IsLost() {
 		return
 	}
@@ -369,7 +370,7 @@ func (r *Recorder) StoreOutcomes(ctx context.Context, detail *journal.MemberDeta
 
 // CheckPreviousState fails the dry run of a member whose previous state an automatic rollback could not use. It reads
 // nothing for a small plan that only applies manifests, because the dry run of an apply has already read its object.
-func (r *Recorder) CheckPreviousState(ctx context.Context, detail *journal.MemberDetail) rollout.Result {
+func (r *Recorder) CheckPreviousState(ctx context.Context, detail *history.MemberDetail) rollout.Result {
 	size, onlyApplies := 0, true
 	for _, step := range r.Steps {
 		size, onlyApplies = size+len(plan.Manifests(step.Op)), onlyApplies && step.Op.GetApply() != nil

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
@@ -37,7 +37,7 @@ type Checker struct {
 	Policy     readiness.PolicyFunc
 	Plan       planset.MemberPlan
 	// Detail is the caller's copy of the member's detail, which a check updates.
-	Detail *journal.MemberDetail
+	Detail *history.MemberDetail
 	// IsNewRevision reports whether the workload with the given key has a pod template that has yet to prove itself.
 	IsNewRevision func(key string) bool
 	// ProgressResetsTimeout is true if the timeout counts only the time since a workload last made progress.
@@ -157,7 +157,7 @@ func (c *Checker) checkObjects(ctx context.Context, deadline time.Time, verifyAl
 
 // recordProgress records when a workload has more updated, available pods than ever before. A pod that becomes ready
 // again, or a new pod that crashes, is therefore not progress.
-func recordProgress(t *journal.TrackedObject, live plan.Object) {
+func recordProgress(t *history.TrackedObject, live plan.Object) {
 	count := live.NestedObject("status").IntField
 	// No status has that number, so assume that all old pods are available.
 	pods := count("availableReplicas") - (count("replicas") - count("updatedReplicas"))
@@ -252,7 +252,7 @@ func (c *Checker) readHealth(ctx context.Context, step plan.Step, afterVersion s
 	case o.live == nil || !isHealthy && (o.result != nil || !c.Detail.WasHealthy):
 		return o
 	case !c.Detail.WasHealthy: // A container may restart until all of the member's objects are healthy.
-		c.updateSoak(key, func(s *journal.SoakedObject) { s.Restarts = nil })
+		c.updateSoak(key, func(s *history.SoakedObject) { s.Restarts = nil })
 	case !isHealthy && !o.problem.IsDegraded && isOnlyScaling(c.Detail.Objects[key].Soak, o.live):
 		o.result = &rollout.Result{Code: rollout.Success}
 	}

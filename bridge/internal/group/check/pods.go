@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -30,7 +30,7 @@ const podListInterval = 30 * time.Second
 // checkRestarts is like readPods, but lists no pods if the agent has found no restart.
 func (c *Checker) checkRestarts(ctx context.Context, key string, o objectStatus) rollout.Result {
 	if o.restartCount != nil && *o.restartCount == 0 {
-		c.updateSoak(key, func(s *journal.SoakedObject) { s.Restarts = map[string]int64{} })
+		c.updateSoak(key, func(s *history.SoakedObject) { s.Restarts = map[string]int64{} })
 		return rollout.Result{Code: rollout.Success}
 	}
 	_, r := c.readPods(ctx, key, o)
@@ -55,7 +55,7 @@ func (c *Checker) checkSoakedPods(ctx context.Context, key string, o objectStatu
 			ready[pod.UID()] = true
 		}
 	}
-	c.updateSoak(key, func(s *journal.SoakedObject) { s.ReadyPodUIDs, s.PodsListedAt = ready, time.Now() })
+	c.updateSoak(key, func(s *history.SoakedObject) { s.ReadyPodUIDs, s.PodsListedAt = ready, time.Now() })
 	if pods != nil && len(t.Soak.ReadyPodUIDs) > 0 && countRemainingPods(t.Soak.ReadyPodUIDs, pods) == 0 {
 		r = unknownHealth(rollout.Problemf(reasoncode.PodsReplaced, "%s: all pods were replaced", t.Ref))
 		r.PodsWereReplaced = true
@@ -101,15 +101,15 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]p
 			}
 		}
 	}
-	c.updateSoak(key, func(s *journal.SoakedObject) { s.Restarts = restarts })
+	c.updateSoak(key, func(s *history.SoakedObject) { s.Restarts = restarts })
 	return pods, success
 }
 
 // WasOnlyResized reports whether in-place resizes explain all restarts of a workload since its rollout has ended.
-func WasOnlyResized(ctx context.Context, client member.Client, account string, t journal.TrackedObject,
+func WasOnlyResized(ctx context.Context, client member.Client, account string, t history.TrackedObject,
 	live plan.Object) bool {
 	c := Checker{Client: client, MemberName: account,
-		Detail: &journal.MemberDetail{Objects: map[string]journal.TrackedObject{"": t}}}
+		Detail: &history.MemberDetail{Objects: map[string]history.TrackedObject{"": t}}}
 	_, r := c.readPods(ctx, "", objectStatus{live: live})
 	return r.Code == rollout.Success && c.Detail.Objects[""].Soak.RestartCount() > t.Soak.RestartCount()
 }
@@ -127,7 +127,7 @@ func (c *Checker) findResizes(ctx context.Context, key string, pod plan.Object) 
 	if found.IsDisrupted {
 		ready := maps.Clone(soak.ReadyPodUIDs)
 		delete(ready, pod.UID())
-		c.updateSoak(key, func(s *journal.SoakedObject) { s.ReadyPodUIDs = ready })
+		c.updateSoak(key, func(s *history.SoakedObject) { s.ReadyPodUIDs = ready })
 	}
 	return found.Containers, a
 }

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 )
 
@@ -71,7 +71,7 @@ func readEach[R any](ctx context.Context, c *Checker, steps []checkedStep,
 // forObject returns a checker with its own copy of what the member's detail has for one object, which a read modifies.
 func (c *Checker) forObject(key string) *Checker {
 	own, detail := *c, *c.Detail
-	own.Detail, detail.Objects = &detail, map[string]journal.TrackedObject{}
+	own.Detail, detail.Objects = &detail, map[string]history.TrackedObject{}
 	if t, tracked := c.Detail.Objects[key]; tracked {
 		detail.Objects[key] = t
 	}

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/backoff"
@@ -22,7 +22,7 @@ import (
 const MaxSoakWatches = 8
 
 // withHealthyState returns s with the pod counts of a healthy object.
-func withHealthyState(s journal.SoakedObject, live plan.Object) journal.SoakedObject {
+func withHealthyState(s history.SoakedObject, live plan.Object) history.SoakedObject {
 	ready, desired := live.CountPods()
 	s.DesiredPods = desired
 	if live.Ref().IsController() || ready > 0 {
@@ -32,7 +32,7 @@ func withHealthyState(s journal.SoakedObject, live plan.Object) journal.SoakedOb
 }
 
 // isOnlyScaling reports whether a progressing object has a new size, and has lost no ready pod that it still needs.
-func isOnlyScaling(s journal.SoakedObject, live plan.Object) bool {
+func isOnlyScaling(s history.SoakedObject, live plan.Object) bool {
 	ready, desired := live.CountPods()
 	return desired != s.DesiredPods && (s.ReadyPods == nil || ready >= min(*s.ReadyPods, desired))
 }
@@ -123,7 +123,7 @@ func (c *Checker) soakObject(ctx context.Context, step plan.Step, duration time.
 	isLast bool) rollout.Result {
 	key, end := step.Ref.Key(), time.Now().Add(duration)
 	version := c.Detail.Objects[key].Soak.HealthyVersion
-	c.updateSoak(key, func(s *journal.SoakedObject) { s.HealthyVersion = "" })
+	c.updateSoak(key, func(s *history.SoakedObject) { s.HealthyVersion = "" })
 	for {
 		start := time.Now()
 		o := c.readObjectStatus(ctx, step, version, time.Until(end))
@@ -137,7 +137,7 @@ func (c *Checker) soakObject(ctx context.Context, step plan.Step, duration time.
 			return r
 		}
 		if done {
-			c.updateSoak(key, func(s *journal.SoakedObject) { s.HealthyVersion = version })
+			c.updateSoak(key, func(s *history.SoakedObject) { s.HealthyVersion = version })
 			return rollout.Result{Code: rollout.Success}
 		}
 		// Poll if the agent is too old to support watching, and therefore returned the same version immediately.
@@ -160,7 +160,7 @@ func (c *Checker) assessSoakStatus(ctx context.Context, key string, o objectStat
 	if r.Code != rollout.Success {
 		return r
 	}
-	c.updateSoak(key, func(s *journal.SoakedObject) { s.PodsListedAt = time.Time{} })
+	c.updateSoak(key, func(s *history.SoakedObject) { s.PodsListedAt = time.Time{} })
 	// An autoscaler, a new node or a drain is neither a failure nor proof of health. In each case, the pods that were
 	// ready and still exist remain ready.
 	s := c.Detail.Objects[key].Soak
@@ -179,7 +179,7 @@ func unknownHealth(problem rollout.Problem) rollout.Result {
 }
 
 // updateSoak modifies what the rollout remembers about a tracked object.
-func (c *Checker) updateSoak(key string, update func(*journal.SoakedObject)) {
+func (c *Checker) updateSoak(key string, update func(*history.SoakedObject)) {
 	if t, tracked := c.Detail.Objects[key]; tracked {
 		update(&t.Soak)
 		c.Detail.Objects[key] = t

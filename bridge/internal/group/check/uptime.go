@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -13,7 +13,7 @@ import (
 
 // limitUptimeWait returns how much longer the containers of a ready workload must stay up. It sets t.UptimeDeadline if
 // the budget does not allow the whole wait, so that the soak and later checks do not wait again.
-func (c *Checker) limitUptimeWait(t *journal.TrackedObject, outcome *linkv1.Outcome,
+func (c *Checker) limitUptimeWait(t *history.TrackedObject, outcome *linkv1.Outcome,
 	wait time.Duration) time.Duration {
 	isProblem := func(cause *linkv1.Cause) bool { return cause.GetType() != linkv1.Cause_TYPE_RECENTLY_STARTED }
 	if outcome.RestartCount == nil || outcome.GetRestartCount() > 0 ||

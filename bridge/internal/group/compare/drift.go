@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -41,7 +42,7 @@ type DeployedObject struct {
 
 // NewDeletedObject returns an object that is unchanged if it does not exist.
 func NewDeletedObject(key string) *DeployedObject {
-	return &DeployedObject{Object: &desired.Object{Key: key, Step: plan.Step{Ref: desired.RefOf(key)}}, isDeleted: true}
+	return &DeployedObject{Object: &desired.Object{Key: key, Step: plan.Step{Ref: history.RefOf(key)}}, isDeleted: true}
 }
 
 // Drift returns the differences between a group's last deployed state and the live objects in the given members. If

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/backoff"
@@ -127,7 +128,7 @@ func (ap applier) runSteps(ctx context.Context, account string, indexes []int) [
 }
 
 // recordStep records the result of step i.
-func (ap applier) recordStep(ctx context.Context, i int, result member.Result, detail *journal.MemberDetail,
+func (ap applier) recordStep(ctx context.Context, i int, result member.Result, detail *history.MemberDetail,
 	outputs *journal.Outputs) rollout.Result {
 	account, step := ap.recorder.Member, ap.recorder.Steps[i]
 	if step.IsTrafficPatch && result.IsNotFound() { // The pod has terminated since it was listed.
@@ -158,7 +159,7 @@ func (ap applier) recordStep(ctx context.Context, i int, result member.Result, d
 // checkForConcurrentChanges reads a member's objects again just before they are changed, and returns a conflict if
 // someone else has changed them. A user may have deployed directly to the member since the dry run, and the rollout
 // must not overwrite that newer change. It adds the objects that it reads to reads.
-func (ap applier) checkForConcurrentChanges(ctx context.Context, a rollout.Apply, detail *journal.MemberDetail,
+func (ap applier) checkForConcurrentChanges(ctx context.Context, a rollout.Apply, detail *history.MemberDetail,
 	reads map[string]capture.ObjectRead) rollout.Result {
 	ap.tracker.mu.Lock()
 	overlapped := ap.tracker.detail.ConflictingMembers[a.Member]
@@ -251,7 +252,7 @@ func (ap applier) sendOp(ctx context.Context, account string, op *linkv1.Operati
 
 // recordFingerprint records the fingerprint of an object that a step has just changed, and returns the object if it
 // needs a fingerprint. If the object cannot be read, it returns the failed result.
-func (ap applier) recordFingerprint(ctx context.Context, step plan.Step, detail *journal.MemberDetail,
+func (ap applier) recordFingerprint(ctx context.Context, step plan.Step, detail *history.MemberDetail,
 	result member.Result) (capture.ObjectRead, member.Result) {
 	if !plan.NeedsFingerprint(step) {
 		return capture.ObjectRead{}, member.Success(result.Member)

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -25,7 +25,7 @@ var errUnknownOutcome = reasoncode.OutcomeUnknown.Wrap(errors.New("outcome unkno
 
 // waitForOriginalAgent waits for the agent process that served a member when the member's wave started. It reports
 // whether that process is connected and its ledger (its record of recent operation IDs) still covers the wave.
-func (ap applier) waitForOriginalAgent(ctx context.Context, account string, detail *journal.MemberDetail) bool {
+func (ap applier) waitForOriginalAgent(ctx context.Context, account string, detail *history.MemberDetail) bool {
 	if len(detail.AgentProcessIDs) != 1 { // With several replicas, it is unknown which replica received the step.
 		return false
 	}
@@ -39,7 +39,7 @@ func (ap applier) waitForOriginalAgent(ctx context.Context, account string, deta
 }
 
 // resumeStep completes step i, which the previous owner may have run.
-func (ap applier) resumeStep(ctx context.Context, account string, i int, detail *journal.MemberDetail,
+func (ap applier) resumeStep(ctx context.Context, account string, i int, detail *history.MemberDetail,
 	hasLedger bool) member.Result {
 	step, ran := ap.Plans[account].Steps[i], false
 	if hasLedger {

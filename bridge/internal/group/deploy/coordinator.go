@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -53,7 +54,7 @@ func (d *Deployer) newCoordinator(ctx context.Context, r rolloutRequest) *coordi
 func (c *coordinator) resetPhases(caller call.Caller) {
 	t := &tracker{plans: c.Plans, failedObjectByMember: map[string]string{}, detail: journal.Detail{
 		ClaimedObjects: map[string]string{}, DeletedObjects: map[string]bool{},
-		Members: map[string]*journal.MemberDetail{},
+		Members: map[string]*history.MemberDetail{},
 		Values:  c.Values, AutoRollback: c.Spec.AutoRollback, Caller: caller,
 	}}
 	c.tracker, c.verifier = t, newVerifier(c.rolloutRequest, c.Pool.Client(c.Spec.Name), c.Log)
@@ -110,12 +111,12 @@ func (c *coordinator) start(ctx context.Context) (executionResult, error) {
 // prepareMachine returns the machine of a new rollout, and informational messages for the caller. The machine has the
 // result of every admission check except the dry run. It is nil if the rollout has nothing to do.
 func (c *coordinator) prepareMachine(ctx context.Context) (m *rollout.Machine, notes []string, err error) {
-	history := &historyLookup{rolloutRequest: c.rolloutRequest, tracker: c.tracker, candidates: c.Members}
-	if err := history.loadHistory(ctx, c.Journal); err != nil {
+	lookup := &historyLookup{rolloutRequest: c.rolloutRequest, tracker: c.tracker, candidates: c.Members}
+	if err := lookup.loadHistory(ctx, c.Journal); err != nil {
 		return nil, nil, err
 	}
-	c.preflight.earlierAttempts = history.earlierAttempts
-	members, notes, err := c.selectMembers(ctx, history)
+	c.preflight.earlierAttempts = lookup.earlierAttempts
+	members, notes, err := c.selectMembers(ctx, lookup)
 	// An undo without members still needs admission, because it stops a deploy that has not changed a member yet.
 	if err != nil || len(members) == 0 && !c.IsUndo() {
 		return nil, notes, err
@@ -148,10 +149,10 @@ func (c *coordinator) runToEnd(ctx context.Context, m *rollout.Machine) (executi
 // selectMembers returns the members that take part in the rollout, and informational messages for the caller. It
 // returns no members if there is nothing to do.
 func (c *coordinator) selectMembers(ctx context.Context,
-	history *historyLookup) (members []rollout.Member, notes []string, err error) {
-	candidates := history.candidates
-	if history.undoableChanges != nil {
-		if candidates, err = history.membersToUndo(ctx, c.preflight.client); err != nil {
+	lookup *historyLookup) (members []rollout.Member, notes []string, err error) {
+	candidates := lookup.candidates
+	if lookup.undoableChanges != nil {
+		if candidates, err = lookup.membersToUndo(ctx, c.preflight.client); err != nil {
 			return nil, nil, err
 		}
 		note := fmt.Sprintf("only the %d of %d clusters that still have its pod template are rolled back",
@@ -175,12 +176,12 @@ func (c *coordinator) selectMembers(ctx context.Context,
 		}
 		account := rollout.Member{Name: name, Phase: rollout.Pending}
 		account.Verification.HasNoJobs = c.isSync && !p.PlanningFailed() && len(p.Verifications) == 0
-		switch r, changes := c.admitMember(ctx, name), history.undoableChanges[name]; {
+		switch r, changes := c.admitMember(ctx, name), lookup.undoableChanges[name]; {
 		case r.Code == rollout.Skip:
 			account.Phase, account.Problem = rollout.Skipped, r.Problem
 		case r.Code != rollout.Success:
 			account.Phase, account.Problem = rollout.Failed, r.Problem
-		case slices.Contains(history.restartedMembers, name):
+		case slices.Contains(lookup.restartedMembers, name):
 			account.Phase, account.Problem = rollout.Failed, rollout.Problemf(reasoncode.ConcurrentChange,
 				`%s was restarted, so an undo would revert only the restart; use "fairlead group rollback"`,
 				changes[0].Ref)

@@ -47,7 +47,7 @@ func (pf *preflight) dryRun(ctx context.Context, account string) rollout.Result 
 	return result
 }
 
-func (pf *preflight) dryRunPlan(ctx context.Context, account string, detail *journal.MemberDetail,
+func (pf *preflight) dryRunPlan(ctx context.Context, account string, detail *history.MemberDetail,
 	changes *memberDiff) rollout.Result {
 	p := pf.Plans[account]
 	if p.PlanningFailed() {
@@ -145,7 +145,7 @@ func (pf *preflight) dryRunOp(ctx context.Context, client member.Client, account
 
 // dryRunVerifications checks that each verification Job can be created after the change, and that it can be read.
 func (pf *preflight) dryRunVerifications(ctx context.Context, account string,
-	detail *journal.MemberDetail) rollout.Result {
+	detail *history.MemberDetail) rollout.Result {
 	p := pf.Plans[account]
 	for i, step := range p.Verifications {
 		a := pf.dryRunOp(ctx, pf.client, account, step.Op)
@@ -188,7 +188,7 @@ func needsBaseline(step plan.Step) bool {
 }
 
 func (pf *preflight) recordBaseline(ctx context.Context, account string, step plan.Step,
-	detail *journal.MemberDetail, baseline member.ObjectResult) (_ rollout.Result, ok bool) {
+	detail *history.MemberDetail, baseline member.ObjectResult) (_ rollout.Result, ok bool) {
 	live, a := baseline.Live, baseline.Result
 	if !a.OK() {
 		return pf.stepFailure(account, step, a), false
@@ -196,7 +196,7 @@ func (pf *preflight) recordBaseline(ctx context.Context, account string, step pl
 	if diff.IsOtherVersion(live, step.Manifest) {
 		return pf.tracker.stepFailure(account, step, versionCollisionProblem(step)), false
 	}
-	t := journal.TrackedObject{Ref: step.Ref, FingerprintBefore: new(a.Decoder.Fingerprint(live))}
+	t := history.TrackedObject{Ref: step.Ref, FingerprintBefore: new(a.Decoder.Fingerprint(live))}
 	if live != nil {
 		t.Ref, t.Application = live.Ref(), live.Application()
 	}
@@ -216,7 +216,7 @@ func versionCollisionProblem(step plan.Step) rollout.Problem {
 
 // ignoreSpuriousFailure returns a success instead of a dry run failure that does not predict a failure of the real
 // change.
-func (pf *preflight) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i int, detail *journal.MemberDetail,
+func (pf *preflight) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i int, detail *history.MemberDetail,
 	a member.Result) member.Result {
 	step, message := p.Steps[i], a.ErrorMessage(nil)
 	if a.Outcome.GetState() != linkv1.Outcome_STATE_DONE {

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -173,7 +173,7 @@ func deletionResult(step plan.Step, effects []*linkv1.Effect) diff.Result {
 }
 
 // addTo adds the member's results to a collector. result is the result of the member's dry run.
-func (m *memberDiff) addTo(c *diff.Collector, result rollout.Result, detail *journal.MemberDetail) {
+func (m *memberDiff) addTo(c *diff.Collector, result rollout.Result, detail *history.MemberDetail) {
 	switch {
 	case result.Code == rollout.Skip:
 		c.AddNotCompared(m.member, result.ReasonCode, diff.NoteDisconnected)

@@ -20,7 +20,7 @@ import (
 // inheritChange records in detail whether a live object still has the change of an earlier attempt. It returns an error
 // if that is unknown.
 func inheritChange(ctx context.Context, states *journal.PreviousStates, account string, step plan.Step,
-	attempt history.Attempt, live plan.Object, detail *journal.MemberDetail) error {
+	attempt history.Attempt, live plan.Object, detail *history.MemberDetail) error {
 	t, current := attempt.Object, live.Fingerprint()
 	before, after, err := states.LoadSingleChange(ctx, attempt.RolloutID, account)
 	var isPresent, isAbsent bool
@@ -57,7 +57,7 @@ func inheritChange(ctx context.Context, states *journal.PreviousStates, account 
 
 // verifyInheritedChange repeats inheritChange, because the earlier attempt may have been rolled back since the dry run.
 func (ap applier) verifyInheritedChange(ctx context.Context, account string,
-	detail *journal.MemberDetail) rollout.Result {
+	detail *history.MemberDetail) rollout.Result {
 	if detail.EarlierAttemptID == "" || len(ap.Plans[account].Steps) == 0 {
 		return rollout.Result{Code: rollout.Success}
 	}

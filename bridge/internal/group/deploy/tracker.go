@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -31,13 +32,13 @@ type tracker struct {
 
 // memberDetail returns a copy of the data that the rollout keeps for a member. The caller can modify the copy and store
 // it with setMemberDetail. No update is lost, because only one action runs on a member at a time.
-func (t *tracker) memberDetail(name string) *journal.MemberDetail {
+func (t *tracker) memberDetail(name string) *history.MemberDetail {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.detail.Members[name].Clone()
 }
 
-func (t *tracker) setMemberDetail(name string, m *journal.MemberDetail) {
+func (t *tracker) setMemberDetail(name string, m *history.MemberDetail) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.detail.Members[name] = m.Clone()
@@ -79,7 +80,7 @@ func (t *tracker) recordDisconnected(a member.Result) {
 
 // recordClaims stores the detail of a member. It also adds the objects that the member's plan changes to the rollout's
 // claims (see plan.Plan.ClaimedObjects).
-func (t *tracker) recordClaims(account string, detail *journal.MemberDetail) {
+func (t *tracker) recordClaims(account string, detail *history.MemberDetail) {
 	t.setMemberDetail(account, detail)
 	p := t.plans[account]
 	if p.PlanningFailed() {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
@@ -16,7 +17,7 @@ func (u *Update) FindDeletedContents(ctx context.Context) ([]string, error) {
 	// kinds has the names of the deleted CRDs, and the kinds of those that the group has deployed.
 	namespaces, kinds := map[string]bool{}, map[string]bool{}
 	for key := range u.Detail.DeletedObjects {
-		if ref := RefOf(key); ref.HasKind("namespace") {
+		if ref := history.RefOf(key); ref.HasKind("namespace") {
 			namespaces[ref.Name] = true
 		} else if ref.HasKind("customResourceDefinition") {
 			kinds[ref.Name] = true
@@ -39,7 +40,7 @@ func (u *Update) FindDeletedContents(ctx context.Context) ([]string, error) {
 	}
 	// The record also has the objects whose earlier delete a member has missed.
 	return slices.DeleteFunc(record.Keys(), func(key string) bool {
-		ref := RefOf(key)
+		ref := history.RefOf(key)
 		if kind := plan.ParseKindName(ref.Kind); kind.IsBuiltin() && !kind.IsNamespacedBuiltin() {
 			_, isNamed := u.Detail.DeletedObjects[key] // Clusters ignore the namespace in such a manifest.
 			return isNamed || !u.Detail.DeletedObjects[plan.Ref{Kind: ref.Kind, Name: ref.Name}.Key()]
@@ -61,7 +62,8 @@ func (c commit) storeDeletes(tx transaction) {
 		if variants, isCommon := c.findSteps(tx, key); len(variants) > 0 && !isCommon {
 			continue // Some members keep the object, so it stays outdated.
 		}
-		if hasEntry(key) || existed && !RefOf(key).IsJobOrPod() && !slices.ContainsFunc(EquivalentKeys(key), hasEntry) {
+		if hasEntry(key) || existed && !history.RefOf(key).IsJobOrPod() &&
+			!slices.ContainsFunc(history.EquivalentKeys(key), hasEntry) {
 			tx.record.RecordDelete(c.delivery, key, time.UnixMilli(tx.UpdatedAt))
 		}
 		tx.remove(key)

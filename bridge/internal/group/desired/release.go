@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -83,10 +84,14 @@ func (tx transaction) releaseOf(key string) release {
 	return r
 }
 
-// resolveKey returns the key of a stored object in the clusters. An unknown namespace is probably "default".
+// resolveKey returns the key of a stored object in the clusters.
 func (tx transaction) resolveKey(key string) string {
-	ref := RefOf(key)
-	ref.Namespace = *cmp.Or(tx.releaseOf(key).LiveNamespace, new(cmp.Or(ref.Namespace, "default")))
+	ref := history.RefOf(key)
+	namespace := tx.releaseOf(key).LiveNamespace
+	if namespace == nil {
+		return history.Object{Ref: ref}.ResolvedKey()
+	}
+	ref.Namespace = *namespace
 	return ref.Key()
 }
 

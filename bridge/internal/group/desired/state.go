@@ -13,7 +13,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -76,19 +75,6 @@ func ClusterOf(account call.Account) delivery.Cluster {
 	return c
 }
 
-// RefOf returns the object that has a key.
-func RefOf(key string) plan.Ref {
-	kind, rest, _ := strings.Cut(key, "/")
-	namespace, name, _ := strings.Cut(rest, "/")
-	return plan.Ref{Kind: plan.NormalizeKind(kind), Namespace: namespace, Name: name}
-}
-
-// EquivalentKeys returns a key, and the other key that the object probably has if it is in the default namespace.
-func EquivalentKeys(key string) []string {
-	return slices.Compact([]string{strings.Replace(key, "/default/", "//", 1),
-		strings.Replace(key, "//", "/default/", 1)})
-}
-
 // transaction is a group's desired state and its deliveries, which are stored together.
 type transaction struct {
 	*store.GroupDelivery
@@ -116,7 +102,8 @@ func (s *State) newTransaction(group string, row *store.GroupDelivery) transacti
 }
 
 func (tx transaction) set(row store.GroupObject) {
-	if tx.Objects[row.Object] = row; !RefOf(row.Object).IsJobOrPod() { // Only release 0.2.0 stored Jobs and Pods.
+	tx.Objects[row.Object] = row
+	if !history.RefOf(row.Object).IsJobOrPod() { // Only release 0.2.0 stored Jobs and Pods.
 		tx.versions[row.Object] = delivery.Object{Version: delivery.NewVersion(row.AppliedAt, row.Replicas),
 			IsOutdated: row.UntrackedChangeCount > 0}
 	}

@@ -27,7 +27,7 @@ func (j *Journal) convertLegacyRecord(ctx context.Context, r *Record) error {
 	if r.IsUnfinished() {
 		r.State.Outcome = rollout.Running
 	}
-	r.Detail.Members = map[string]*MemberDetail{}
+	r.Detail.Members = map[string]*history.MemberDetail{}
 	for i, wave := range r.Summary.Waves {
 		for _, name := range wave {
 			m := rollout.Member{Name: name, Wave: i + 1, Phase: rollout.Applied, Changed: true}
@@ -43,7 +43,7 @@ func (j *Journal) convertLegacyRecord(ctx context.Context, r *Record) error {
 			}
 			r.State.Members = append(r.State.Members, m)
 			if m.Changed {
-				r.Detail.Members[name] = &MemberDetail{
+				r.Detail.Members[name] = &history.MemberDetail{
 					AgentProcessIDs: r.Summary.AgentProcessIDs[name], StartedAt: time.Now().Add(-r.Row.Age),
 				}
 			}

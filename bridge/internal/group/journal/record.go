@@ -51,9 +51,9 @@ type Summary struct {
 type Detail struct {
 	// ClaimedObjects is the union of the claims of all members' plans (see plan.Plan.ClaimedObjects). DeletedObjects
 	// has the key of each object that the rollout deletes, and whether a member had the object.
-	ClaimedObjects map[string]string        `json:"claims,omitempty"`
-	DeletedObjects map[string]bool          `json:"deleted,omitempty"`
-	Members        map[string]*MemberDetail `json:"members,omitempty"`
+	ClaimedObjects map[string]string                `json:"claims,omitempty"`
+	DeletedObjects map[string]bool                  `json:"deleted,omitempty"`
+	Members        map[string]*history.MemberDetail `json:"members,omitempty"`
 	// NewRevisions is the set of keys of the workloads that get a new pod template in any member.
 	NewRevisions map[string]bool `json:"newRevisions,omitempty"`
 	// Values holds the values that the rollout started with. It is nil if the rollout does not substitute.
@@ -71,13 +71,6 @@ type Detail struct {
 	// RollbackPrepared is true once the previous desired state is stored.
 	RollbackPrepared bool `json:"rollbackPrepared,omitempty"`
 }
-
-// These types are stored in Detail.
-type (
-	MemberDetail  = history.MemberDetail
-	TrackedObject = history.TrackedObject
-	SoakedObject  = history.SoakedObject
-)
 
 // Record is a decoded row of the journal, which describes one rollout.
 type Record struct {
@@ -164,7 +157,7 @@ func Describe(row store.Rollout) string {
 
 // ApplicationOf returns the application of one of the rollout's objects. If that is unknown, it returns the application
 // of the rollout's pipeline, which Clouddriver assigns by default.
-func (r *Record) ApplicationOf(t TrackedObject) string {
+func (r *Record) ApplicationOf(t history.TrackedObject) string {
 	return cmp.Or(t.Application, r.Detail.Caller.Application)
 }
 

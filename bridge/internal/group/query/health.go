@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/check"
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
@@ -65,7 +65,7 @@ func (q *Reader) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 		if (status.object == nil || status.health != nil) && wait.HasCompleted() { // It is deleted or being deleted.
 			return wait.WriteResult(output)
 		}
-		wait.WasOnlyResized = func(account string, t journal.TrackedObject, live plan.Object) bool {
+		wait.WasOnlyResized = func(account string, t history.TrackedObject, live plan.Object) bool {
 			return check.WasOnlyResized(ctx, q.Pool.Client(r.Name).ForPolling(), account, t, live)
 		}
 		if status.health, err = wait.Observe(ctx, status.readings, status.application, status.health); err != nil {

@@ -8,8 +8,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -71,7 +71,7 @@ func (q *Reader) verifiedMembers(ctx context.Context, group string, members []st
 
 // healthyObjects returns an object's record for each member in which the group's last rollout of the object found it
 // healthy. It returns none unless that rollout has succeeded.
-func (q *Reader) healthyObjects(ctx context.Context, group string, ref plan.Ref) map[string]journal.TrackedObject {
+func (q *Reader) healthyObjects(ctx context.Context, group string, ref plan.Ref) map[string]history.TrackedObject {
 	rows, err := q.Journal.RolloutsOfObject(ctx, group, ref.Key(), 1)
 	if err != nil || len(rows) == 0 || !rollout.Outcome(rows[0].State).Succeeded() ||
 		call.CallerOf(ctx).Execution != "" && rows[0].HeartbeatAge > VerifiedRolloutTTL {
@@ -81,7 +81,7 @@ func (q *Reader) healthyObjects(ctx context.Context, group string, ref plan.Ref)
 	if err != nil {
 		return nil
 	}
-	objects := map[string]journal.TrackedObject{}
+	objects := map[string]history.TrackedObject{}
 	for _, m := range r.State.Members {
 		if t, tracked := r.Detail.Members[m.Name].FindObject(ref.Key()); tracked && m.Phase == rollout.Healthy {
 			objects[m.Name] = t
@@ -91,7 +91,7 @@ func (q *Reader) healthyObjects(ctx context.Context, group string, ref plan.Ref)
 }
 
 // isHealthyRow reports whether a member's cache row has a healthy object with the tracked change.
-func (q *Reader) isHealthyRow(account string, row plan.Object, t journal.TrackedObject) bool {
+func (q *Reader) isHealthyRow(account string, row plan.Object, t history.TrackedObject) bool {
 	object := row.NestedObject("attributes", "manifest")
 	if object == nil {
 		return false

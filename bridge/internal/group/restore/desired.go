@@ -3,7 +3,6 @@ package restore
 import (
 	"context"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
@@ -41,7 +40,7 @@ func (r *rollbackRun) recordDeliveries(ctx context.Context) error {
 				if record.Entries[o.Ref.Key()] == nil { // The manifest left the namespace to the account.
 					o.Ref.Namespace = ""
 				}
-				for _, key := range desired.EquivalentKeys(o.Ref.Key()) {
+				for _, key := range history.EquivalentKeys(o.Ref.Key()) {
 					isRemoved := o.State == rollback.Removed
 					if target.Verb == history.SyncVerb && (isRemoved || o.State == rollback.Restored) {
 						record.RevertSync(target.ID, target.StartedAt, m.Name, key)

@@ -38,7 +38,7 @@ type StageWait struct {
 	supervisor *Supervisor
 	ref        plan.Ref
 	// WasOnlyResized reports whether in-place resizes explain the restarts in a member. Observe requires it.
-	WasOnlyResized func(member string, t journal.TrackedObject, live plan.Object) bool
+	WasOnlyResized func(member string, t history.TrackedObject, live plan.Object) bool
 }
 
 // FindStageWait returns nil unless the caller is a later task of a stage whose rollout had succeeded, or whose Job has
@@ -103,7 +103,7 @@ func (w *StageWait) FindFailedJob() (account string, job plan.Ref) {
 
 // findObject returns a member's copy of the awaited object. A manifest without a namespace goes to the default
 // namespace of each member, but Orca knows only the namespace of one member.
-func (w *StageWait) findObject(member string) (journal.TrackedObject, bool) {
+func (w *StageWait) findObject(member string) (history.TrackedObject, bool) {
 	if t, tracked := w.Detail.Members[member].FindObject(w.ref.Key()); tracked {
 		return t, true
 	}
@@ -139,7 +139,7 @@ func (w *StageWait) HasCompleted() bool {
 
 // application returns the Spinnaker application of the awaited object.
 func (w *StageWait) application() string {
-	var t journal.TrackedObject
+	var t history.TrackedObject
 	for _, member := range w.ChangedMembers() {
 		if t, _ = w.findObject(member); t.Application != "" {
 			break

@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -258,7 +259,7 @@ func (a advisor) selectGaps(r *delivery.Record, members []call.Account, inUse ma
 		return claim{}
 	}
 	rank := func(gap delivery.Gap) int {
-		ref := desired.RefOf(gap.Key)
+		ref := history.RefOf(gap.Key)
 		return slices.Index([]bool{ref.HasKind("namespace", "customResourceDefinition"),
 			ref.HasKind("configMap", "secret", "serviceAccount"), true}, true)
 	}

@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
-	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -35,7 +35,7 @@ func withoutReplaced(gaps []delivery.Gap, c delivery.Cluster, own *cachedRecord,
 			// verification stays, because the later deploy may have had the same manifest.
 			return (gap.Kind == delivery.Missed || gap.Kind == delivery.MissedDelete && gap.DeployedAt > 0) &&
 				!gap.IsScaled && !gap.IsOutdated && !delivery.IsFailedVerification(gap.Hold.Code) &&
-				slices.ContainsFunc(desired.EquivalentKeys(gap.Key), func(key string) bool {
+				slices.ContainsFunc(history.EquivalentKeys(gap.Key), func(key string) bool {
 					return other.ReceivedVersion(c, key).DeployedAt > gap.DeployedAt
 				})
 		})
@@ -49,7 +49,7 @@ func (c *peerCheck) findLaterDeploys(ctx context.Context,
 	var keys []string
 	byKey, problems := map[string]*compare.DeployedObject{}, map[*compare.DeployedObject]rollout.Problem{}
 	for _, o := range c.missed[name] {
-		for _, key := range desired.EquivalentKeys(o.Key) {
+		for _, key := range history.EquivalentKeys(o.Key) {
 			keys, byKey[key] = append(keys, key), o
 		}
 	}

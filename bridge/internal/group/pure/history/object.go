@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
@@ -20,6 +21,11 @@ type Object struct {
 	LiveNamespace string
 	// isClusterScoped is true if the cluster has ignored the namespace of the reference.
 	isClusterScoped bool
+}
+
+// ResolvedKey returns the key that the object has, or probably has, in the cluster.
+func (o Object) ResolvedKey() string {
+	return plan.Ref{Kind: o.Kind, Namespace: o.namespace(), Name: o.Name}.Key()
 }
 
 func (o Object) namespace() string { return cmp.Or(o.Namespace, o.LiveNamespace, "default") }
@@ -48,8 +54,14 @@ func isSameKind(a, b string) bool {
 
 // LookupKeys returns the keys under which a rollout may have claimed the object.
 func (o Object) LookupKeys() []string {
-	return []string{plan.Ref{Kind: o.Kind, Name: o.Name}.Key(),
-		plan.Ref{Kind: o.Kind, Namespace: o.namespace(), Name: o.Name}.Key()}
+	return []string{plan.Ref{Kind: o.Kind, Name: o.Name}.Key(), o.ResolvedKey()}
+}
+
+// RefOf returns the reference for a key, with Clouddriver's spelling of the kind.
+func RefOf(key string) plan.Ref {
+	ref := parseKey(key)
+	ref.Kind = plan.NormalizeKind(ref.Kind)
+	return ref
 }
 
 // parseKey is the inverse of plan.Ref.Key.
@@ -73,4 +85,10 @@ func ManifestKeys(claims map[string]string) map[string]bool {
 		keys[key], keys[ref.Kind+"//"+ref.Name] = true, true
 	}
 	return keys
+}
+
+// EquivalentKeys returns a key, and the other key that the object probably has if it is in the default namespace.
+func EquivalentKeys(key string) []string {
+	return slices.Compact([]string{strings.Replace(key, "/default/", "//", 1),
+		strings.Replace(key, "//", "/default/", 1)})
 }
