@@ -57,6 +57,11 @@ type Stage struct {
 		} `json:"kato.tasks"`
 		// Jobs lists the names of the Jobs that the stage created, by namespace.
 		Jobs map[string][]string `json:"deploy.jobs"`
+		// JobStatus has the fields from which Deck builds the link to a Job's log.
+		JobStatus struct {
+			Location string
+			Pods     []struct{ Name string }
+		}
 	}
 }
 

@@ -67,6 +67,16 @@ func TestGroupFaults(t *testing.T) {
 		{"undo_with_different_revisions", defaultGroup, undoWithDifferentRevisions},
 		{"source_capacity_per_member", defaultGroup, sourceCapacityPerMember},
 		{"different_config_map_versions", defaultGroup, differentConfigMapVersions},
+
+		{"target_after_missed_release", defaultGroup, targetAfterMissedRelease},
+		{"target_in_new_member", defaultGroup, targetInNewMember},
+		{"target_after_partial_release", defaultGroup, targetAfterPartialRelease},
+		{"target_by_size", defaultGroup, targetBySize},
+
+		{"failed_job_keeps_log", defaultGroup, failedJobKeepsLog},
+		{"failed_job_without_wait", defaultGroup, failedJobWithoutWait},
+		{"failed_job_is_deleted", defaultGroup, failedJobIsDeleted},
+		{"job_with_zero_ttl", defaultGroup, jobWithZeroTTL},
 	} {
 		cases.Go(func() {
 			t.Run(gc.name, func(t *testing.T) {
