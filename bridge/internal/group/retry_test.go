@@ -199,3 +199,24 @@ func TestRetry_SkipsMemberThatWasRestartedAgain(t *testing.T) {
 		expectText(t, fmt.Sprint(w.changed), "[shop-01 shop-02]")
 	})
 }
+
+func TestRetry_PatchesEachMembersOwnTargetOnce(t *testing.T) {
+	invariant.AtMostOnce(t)
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyWeb("1"), applyCommand(workload("Deployment", "old", "1")))
+		patch := func() *stage {
+			s := newStage("Patch")
+			s.planFor = func(member string) ([]command, error) {
+				if member == "shop-01" {
+					return []command{{args: strings.Replace(appendArg().args, "web", "old", 1)}}, nil
+				}
+				return []command{appendArg()}, nil
+			}
+			return s
+		}
+		w.failStageIn(t, "shop-02", patch())
+		w.mustRollOut(t, patch())
+		w.expect(t, webKey, "[a x] [a] [a x]", argsField)
+		w.expect(t, "deployment/n/old", "[a] [a x] [a]", argsField)
+	})
+}

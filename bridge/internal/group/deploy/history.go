@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
@@ -28,44 +29,43 @@ type historyLookup struct {
 	restartedMembers []string
 }
 
-// nonIdempotentStep returns the plan's step, and true if the plan consists of a single JSON patch, restart or undo.
-func (r *rolloutRequest) nonIdempotentStep() (plan.Step, bool) {
-	for _, name := range r.Members {
-		if p := r.Plans[name]; !p.PlanningFailed() && len(p.Steps) > 0 {
-			step := p.Steps[0]
-			changesObject := step.Manifest == nil && step.Op.GetDelete() == nil
-			return step, len(p.Steps) == 1 && changesObject && !step.IsIdempotent() && !r.isSync
+// nonIdempotentTargets returns the objects of the plans that consist of a single JSON patch, restart or undo, each with
+// the plan digests of its members. A dynamic target can be another object in each member.
+func (r *rolloutRequest) nonIdempotentTargets() map[plan.Ref]map[string]string {
+	targets := map[plan.Ref]map[string]string{}
+	for name, p := range r.Plans {
+		if r.isSync || p.PlanningFailed() || len(p.Steps) != 1 {
+			continue
+		}
+		if step := p.Steps[0]; step.Manifest == nil && step.Op.GetDelete() == nil && !step.IsIdempotent() {
+			if targets[step.Ref] == nil {
+				targets[step.Ref] = map[string]string{}
+			}
+			targets[step.Ref][name] = p.Digest
 		}
 	}
-	return plan.Step{}, false
+	return targets
 }
 
-// loadHistory looks up the earlier rollouts of the object that a non-idempotent step changes.
+// loadHistory looks up the earlier rollouts of the objects that non-idempotent steps change.
 func (h *historyLookup) loadHistory(ctx context.Context, j *journal.Journal) error {
-	step, found := h.nonIdempotentStep()
-	if !found {
-		return nil
-	}
-	timeline, err := j.LoadTimeline(ctx, h.Spec.Name, h.Members, step.Ref)
-	if err != nil {
-		return err
-	}
-	digests := map[string]string{}
-	for name, p := range h.Plans {
-		if !p.PlanningFailed() {
-			digests[name] = p.Digest
+	h.earlierAttempts = map[string]history.Attempt{}
+	for ref, digests := range h.nonIdempotentTargets() {
+		timeline, err := j.LoadTimeline(ctx, h.Spec.Name, h.Members, ref)
+		if err != nil {
+			return err
 		}
-	}
-	var latest *history.Event
-	switch h.earlierAttempts, latest = timeline.FindAttempts(h.action(), digests); {
-	case latest != nil && latest.IsPartialUndo:
-		h.tracker.detail.IsPartialUndo = true
-		h.candidates = slices.DeleteFunc(slices.Clone(h.Members), func(name string) bool {
-			return latest.Details[name] == nil
-		})
-	case latest == nil && step.Op.GetRolloutUndo() != nil:
-		h.undoableChanges = timeline.UndoableChanges(h.Members)
-		h.tracker.detail.IsPartialUndo = h.undoableChanges != nil
+		attempts, latest := timeline.FindAttempts(h.action(), digests)
+		switch maps.Copy(h.earlierAttempts, attempts); {
+		case latest != nil && latest.IsPartialUndo:
+			h.tracker.detail.IsPartialUndo = true
+			h.candidates = slices.DeleteFunc(slices.Clone(h.Members), func(name string) bool {
+				return latest.Details[name] == nil
+			})
+		case latest == nil && h.IsUndo():
+			h.undoableChanges = timeline.UndoableChanges(h.Members)
+			h.tracker.detail.IsPartialUndo = h.undoableChanges != nil
+		}
 	}
 	return nil
 }

@@ -174,11 +174,14 @@ func (s sequencer) findOlderRollouts(ctx context.Context, members []string,
 
 // findHistoryWriters returns the older rollouts that may still add to the history on which this rollout depends.
 func (s sequencer) findHistoryWriters(ctx context.Context) ([]store.Rollout, error) {
-	step, found := s.nonIdempotentStep()
-	if !found {
+	claims := map[string]string{}
+	for ref := range s.nonIdempotentTargets() {
+		claims[ref.Key()] = ""
+	}
+	if len(claims) == 0 {
 		return nil, nil
 	}
-	older, err := s.findOlderRollouts(ctx, s.Members, map[string]string{step.Ref.Key(): ""})
+	older, err := s.findOlderRollouts(ctx, s.Members, claims)
 	return slices.DeleteFunc(older, s.waitsFor), err
 }
 

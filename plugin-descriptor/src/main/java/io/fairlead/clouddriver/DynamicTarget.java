@@ -5,6 +5,7 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.IntSummaryStatistics;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -125,7 +126,18 @@ final class DynamicTarget {
       return Set.of(DISABLE, DELETE).contains(operation);
     }
     int replicas = BridgeClient.JSON.valueToTree(field("replicas")).asInt();
-    return replicas == 0 || versions.values().stream().anyMatch(own -> replicas < own.getOrDefault(resolvedName, 0));
+    IntSummaryStatistics current = versions.values().stream()
+        .mapToInt(own -> own.getOrDefault(resolvedName, replicas)).summaryStatistics();
+    return replicas == 0 || replicas <= current.getMin() && replicas < current.getMax();
+  }
+
+  /**
+   * Reports whether an earlier attempt of the stage may have deleted a member's target. Another version has then taken
+   * its place, which the members that still have the target would keep.
+   */
+  private boolean mayBeDeletedAlready(Map<String, Integer> own, String name) {
+    return DELETE.equals(operation) && !own.containsKey(resolvedName)
+        && versions.values().stream().anyMatch(other -> other.containsKey(resolvedName) && other.containsKey(name));
   }
 
   private void select(Map<String, Integer> own, boolean retires, Checkpoint.Target target) {
@@ -140,7 +152,7 @@ final class DynamicTarget {
           + resolvedName + "; " + FIX;
     } else if (retires && !own.containsKey(newest) && name.equals(own.keySet().stream().max(byAge).orElseThrow())) {
       target.error = kind + " " + name + " is still the newest version here, because " + newest + " is missing; " + FIX;
-    } else {
+    } else if (!mayBeDeletedAlready(own, name)) {
       target.manifestName = kind + " " + name;
     }
   }

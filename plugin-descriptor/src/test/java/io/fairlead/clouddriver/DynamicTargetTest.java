@@ -56,7 +56,7 @@ class DynamicTargetTest {
 
   @Test
   void retiresEachMembersPreviousVersionButNeverItsLatest() {
-    for (String action : List.of("disable", "delete", "scale 0", "scale 1")) {
+    for (String action : List.of("disable", "scale 0", "scale 1")) {
       assertEquals("1 0 - error", resolve(stage(action, "second_newest", 1), "0 1 2", "0 2", "2", "0 1"), action);
       assertEquals("0 1 - error", resolve(stage(action, "oldest", 0), "0 1 2", "1 2", "2", "0"), action);
       assertEquals("2 -", resolve(stage(action, "newest", 2), "0 1 2", "0 1"), action);
@@ -70,6 +70,18 @@ class DynamicTargetTest {
       assertEquals("0 1 error", resolve(stage(action, "oldest", 0), "0 1 2", "1 2", "2"), action);
       assertEquals("2 error", resolve(stage(action, "newest", 2), "0 1 2", "0 1"), action);
     }
+  }
+
+  @Test
+  void deletesNoSecondVersionInARetry() {
+    assertEquals("- 0", resolve(stage("delete", "oldest", 0), "1 2", "0 1 2"));
+    assertEquals("- 1", resolve(stage("delete", "second_newest", 1), "0 2", "0 1 2"));
+    assertEquals("0 1 - error", resolve(stage("delete", "second_newest", 1), "0 2", "1 2", "2", "1"));
+  }
+
+  @Test
+  void scalesUpIfAnyMemberGrows() {
+    assertEquals("2 2 error", resolve(stage("scale 5", "newest", 2), "2:6", "2:1", "1"));
   }
 
   @Test

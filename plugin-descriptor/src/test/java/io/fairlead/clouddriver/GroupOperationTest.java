@@ -230,7 +230,7 @@ class GroupOperationTest {
   void keepsEachMembersTargetAfterAResume() throws IOException {
     bridge.execute = (request, out) -> {
       FakeBridge.frame(out, "stdout", DynamicTargetTest.list(
-          Map.of("a", "0 1 2", "b", "0 2", "c", "2").get(request.at("/planning/member").asText())).output);
+          Map.of("a", "1 2", "b", "0 2", "c", "2").get(request.at("/planning/member").asText())).output);
       FakeBridge.exit(out, "{}");
     };
     String result = "{'result':{'member':'b','outputs':[{'stdout':'" + base64("deleted") + "'}]}}";
