@@ -50,7 +50,9 @@ func failedJobIsDeleted(c *testCase) {
 }
 
 func jobWithZeroTTL(c *testCase) {
-	run := func(image string) object { return c.runJob(c.generatedJob(image).withSpec("ttlSecondsAfterFinished", 0)) }
+	run := func(image string) object {
+		return c.runJob(c.generatedJob(image).withSpec("ttlSecondsAfterFinished", 0))
+	}
 	c.runToSuccess(run("task:1"))
 	c.expectMemberNamed(c.runToFailure(run(crashingImage)), canary)
 }
