@@ -115,6 +115,12 @@ func (e *Env) Stop(ctx context.Context, component string, n int, kill bool) erro
 
 // Start starts a stopped component and waits until it is healthy.
 func (e *Env) Start(ctx context.Context, component string, n int) error {
+	return e.StartProgram(ctx, component, n, "")
+}
+
+// StartProgram is like Start, but the component runs another program from now on, such as a result of Release. An
+// empty path keeps the program.
+func (e *Env) StartProgram(ctx context.Context, component string, n int, path string) error {
 	old, err := e.findProcess(component, n)
 	if err != nil {
 		return err
@@ -125,6 +131,9 @@ func (e *Env) Start(ctx context.Context, component string, n int) error {
 		}
 	}
 	spec := old.Spec
+	if path != "" {
+		spec.Args = append([]string{path}, spec.Args[1:]...)
+	}
 	spec.DiesWithParent = e.diesWithParent
 	p, err := e.table.Start(spec)
 	if err != nil {
