@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +25,9 @@ type adminClient struct {
 	scope
 
 	autoRollback, checksHealth bool
-	createdGroups              map[string]bool
+	// skipsDisconnected and syncsOnConnect are true only during the steps that expect their effects.
+	skipsDisconnected, syncsOnConnect bool
+	createdGroups                     map[string]bool
 }
 
 func callAdmin[Request, Response any](sc scope,
@@ -40,23 +43,40 @@ func callAdmin[Request, Response any](sc scope,
 func (a adminClient) setGroup(name string, members ...int) {
 	var accounts []string
 	for _, n := range members {
-		accounts = append(accounts, a.env.accounts[n])
+		accounts = append(accounts, a.lane.accounts[n])
 	}
-	settings := map[string]any{"name": name, "accounts": accounts, "waves": []int{1}, "autoRollback": a.autoRollback}
+	settings := map[string]any{"name": name, "accounts": accounts, "autoRollback": a.autoRollback,
+		"waves":      []any{map[string]any{"size": 1, "soak": "0s"}},
+		"skipAbsent": a.skipsDisconnected, "syncOnConnect": a.syncsOnConnect && name == a.name}
 	if !a.checksHealth {
-		settings["settle"] = "0s"
+		settings["settle"], settings["waves"] = "0s", []int{1}
 	}
 	definition, err := json.Marshal(settings)
 	must.NoError(a.t, err)
 	callAdmin(a.scope, a.env.admin.SetGroup, &adminv1.SetGroupRequest{Definition: string(definition)})
 	if !a.createdGroups[name] {
 		a.createdGroups[name] = true
-		a.t.Cleanup(func() { callAdmin(a.scope, a.env.admin.DeleteGroup, &adminv1.DeleteGroupRequest{Name: name}) })
+		a.t.Cleanup(func() { a.deleteGroup(name) })
 	}
 }
 
-func (a adminClient) freeze(group string) (unfreeze func()) {
-	patterns := []string{group}
+// deleteGroup also aborts what a sequence has left running or waiting. After a failure, the group may remain.
+func (a adminClient) deleteGroup(name string) {
+	a.await("the deletion of the group", func() error {
+		_, err := a.env.admin.DeleteGroup(a.ctx, connect.NewRequest(&adminv1.DeleteGroupRequest{Name: name}))
+		if err != nil {
+			_, _ = a.env.admin.AbortRollouts(a.ctx, connect.NewRequest(&adminv1.AbortRolloutsRequest{Group: name}))
+		}
+		if a.t.Failed() {
+			return nil
+		}
+		return err
+	})
+}
+
+// freeze freezes a group or an account.
+func (a adminClient) freeze(name string) (unfreeze func()) {
+	patterns := []string{name}
 	callAdmin(a.scope, a.env.admin.FreezeAccounts, &adminv1.FreezeAccountsRequest{
 		Patterns: patterns, Until: timestamppb.New(time.Now().Add(time.Hour)), Reason: "maintenance",
 	})
@@ -65,9 +85,9 @@ func (a adminClient) freeze(group string) (unfreeze func()) {
 	}
 }
 
-// awaitRollback returns the result of a rollout's automatic rollback, or nil if it has none.
+// awaitRollback returns the result of a rollout's rollback once it neither runs nor waits, or nil if there is none.
 func (a adminClient) awaitRollback(id string) (result *adminv1.Rollback) {
-	must.NoError(a.t, testenv.Wait(a.ctx, func(context.Context) error {
+	a.await("the end of the rollback", func() error {
 		list := callAdmin(a.scope, a.env.admin.ListRollouts, &adminv1.ListRolloutsRequest{Group: a.name, Id: id})
 		for _, rollout := range list.GetRollouts() {
 			result = rollout.GetRollback()
@@ -75,16 +95,70 @@ func (a adminClient) awaitRollback(id string) (result *adminv1.Rollback) {
 		if state := result.GetState(); state == "pending" || state == "running" {
 			return fmt.Errorf("the rollback is %s", state)
 		}
+		for _, member := range result.GetMembers() {
+			if slices.Contains([]string{"Frozen", "Disconnected", "Unreachable", "OutcomeUnknown"},
+				member.GetReasonCode()) {
+				return fmt.Errorf("the rollback waits: %v", member)
+			}
+		}
 		return nil
-	}))
+	})
 	return result
+}
+
+func (a adminClient) listRunningRollouts() []*adminv1.Rollout {
+	request := &adminv1.ListRolloutsRequest{Group: a.name, State: "running"}
+	return callAdmin(a.scope, a.env.admin.ListRollouts, request).GetRollouts()
+}
+
+// isQueued reports whether a rollout waits for another rollout.
+func (a adminClient) isQueued(id string) bool {
+	return slices.ContainsFunc(a.listRunningRollouts(), func(r *adminv1.Rollout) bool {
+		return r.GetId() == id && r.GetReasonCode() == "WaitingForRollout"
+	})
+}
+
+// awaitAutomaticSync waits until no sync is due or running. It returns why the follower is still behind, or nil.
+func (a adminClient) awaitAutomaticSync() (behind *adminv1.BehindMembers) {
+	a.await("the automatic sync", func() error {
+		behind = nil
+		for _, group := range callAdmin(a.scope, a.env.admin.ListGroups, &adminv1.ListGroupsRequest{}).GetGroups() {
+			for _, b := range group.GetBehind() {
+				if group.GetName() == a.name && slices.Contains(b.GetAccounts(), a.lane.accounts[follower]) {
+					behind = b
+				}
+			}
+		}
+		if slices.Contains([]string{"WaitingForRollout", "Progressing", "Interrupted", "Disconnected", "Unreachable"},
+			behind.GetReasonCode()) {
+			return fmt.Errorf("a sync is due: %v", behind)
+		}
+		if list := a.listRunningRollouts(); len(list) > 0 {
+			return fmt.Errorf("a rollout is running: %v", list)
+		}
+		return nil
+	})
+	return behind
+}
+
+// awaitConnection waits until the bridge has noticed that the agent of cluster n is connected or disconnected.
+func (a adminClient) awaitConnection(n int, isConnected bool) {
+	a.await("the state of "+a.lane.accounts[n], func() error {
+		response, err := a.env.admin.GetAccount(a.ctx,
+			connect.NewRequest(&adminv1.GetAccountRequest{Name: a.lane.accounts[n]}))
+		if err == nil && (response.Msg.GetAccount().GetState() == "connected") != isConnected {
+			return fmt.Errorf("the account is %s", response.Msg.GetAccount().GetState())
+		}
+		return err
+	})
 }
 
 // runCLI decodes the output of a command into response, and returns an error if the exit code is not 0. Only the
 // commands whose exit code is a property use it, because a process costs more than a call.
 func (a adminClient) runCLI(response proto.Message, arguments string) error {
 	flags := []string{"--bridge", a.env.bridge.Admin, "--token-file", a.env.bridge.AdminTokenFile, "-o", "json"}
-	output, err := exec.CommandContext(a.ctx, a.env.cli, append(strings.Fields(arguments), flags...)...).Output()
+	output, err := exec.CommandContext(a.ctx, a.env.current[testenv.CLIProgram],
+		append(strings.Fields(arguments), flags...)...).Output()
 	must.NoError(a.t, a.ctx.Err())
 	if len(output) > 0 {
 		must.NoError(a.t, protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(output, response))

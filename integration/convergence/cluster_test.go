@@ -1,6 +1,7 @@
 package convergence
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -24,13 +25,27 @@ func (c clusterClient) resource(n int, k kind) dynamic.ResourceInterface {
 // empty namespace stays until the cluster stops, because its deletion would list every kind.
 func (c clusterClient) createNamespaces(kinds []kind) {
 	for n := range clusterCount {
-		c.create(n, namespace, manifest(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"`+c.name+`"}}`))
+		c.createNamespace(n)
 		c.t.Cleanup(func() {
 			for _, k := range kinds {
 				c.delete(n, k)
 			}
 		})
 	}
+}
+
+func (c clusterClient) createNamespace(n int) {
+	c.create(n, namespace, manifest(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"`+c.name+`"}}`))
+}
+
+// awaitDeletion waits until cluster n has no resource with the kind and name.
+func (c clusterClient) awaitDeletion(n int, k kind, name string) {
+	c.await("the deletion of "+string(k)+" "+name, func() error {
+		if _, err := c.resource(n, k).Get(c.ctx, name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+			return cmp.Or(err, errors.New("it exists"))
+		}
+		return nil
+	})
 }
 
 func (c clusterClient) create(n int, k kind, m manifest) {

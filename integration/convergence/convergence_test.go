@@ -2,12 +2,13 @@
 // servers, over random sequences of steps.
 //
 // The oracle reads the clusters with client-go, and must import none of the product's comparison code. A sequence
-// depends only on its seed: it has its own namespace and groups, and no step depends on the health of a pod.
+// depends only on its seed: it has its own namespace, groups and accounts, and it chooses when a fault affects it.
 package convergence
 
 import (
 	"cmp"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -18,9 +19,11 @@ import (
 const (
 	// sequencesVariable sets the number of sequences. Their seeds are consecutive.
 	sequencesVariable = "FAIRLEAD_TEST_SEQUENCES"
-	defaultSequences  = "20"
+	defaultSequences  = "24"
 	// maxConcurrentSequences exceeds the number of cores, because a sequence mostly waits.
-	maxConcurrentSequences = 8
+	maxConcurrentSequences = 16
+	// outageSeedDivisor selects the seeds whose sequences include outages of the bridge and the database.
+	outageSeedDivisor = 3
 )
 
 func TestGroups_AgreeWithClusters(t *testing.T) {
@@ -29,19 +32,40 @@ func TestGroups_AgreeWithClusters(t *testing.T) {
 	if err != nil || count == 0 {
 		t.Fatalf("invalid %s %q: set it to a positive integer", sequencesVariable, text)
 	}
-	first, env := seed.Get(t), newEnvironment(t)
-	seeds := make(chan uint64)
+	var independent, withOutages []uint64
+	for first, i := seed.Get(t), uint64(0); i < count; i++ {
+		if n := first + i; n%outageSeedDivisor == 0 {
+			withOutages = append(withOutages, n)
+		} else {
+			independent = append(independent, n)
+		}
+	}
+	env := newEnvironment(t)
+	lanes := newLanes(t, env, min(max(len(independent), len(withOutages)), maxConcurrentSequences))
+	runIndependently(t, lanes, independent)
+	for seeds := range slices.Chunk(withOutages, len(lanes)) {
+		runWithOutages(t, lanes, seeds)
+	}
+}
+
+// runIndependently runs each sequence as soon as a lane is free.
+func runIndependently(t *testing.T, lanes []*lane, seeds []uint64) {
+	ctx, queue := t.Context(), make(chan uint64)
 	var workers sync.WaitGroup
-	for range maxConcurrentSequences {
+	for _, l := range lanes {
 		workers.Go(func() {
-			for n := range seeds {
-				t.Run(strconv.FormatUint(n, 10), func(t *testing.T) { newSequence(t, env, n).run() })
+			for n := range queue {
+				// Consecutive sequences feature consecutive episodes, so that a short run has all of them.
+				featured := cycle(faultEpisodes(), n-n/outageSeedDivisor)
+				t.Run(strconv.FormatUint(n, 10), func(t *testing.T) { newSequence(ctx, t, l, n).run(featured) })
 			}
 		})
 	}
-	for i := range count {
-		seeds <- first + i
+	for _, n := range seeds {
+		queue <- n
 	}
-	close(seeds)
+	close(queue)
 	workers.Wait()
 }
+
+func cycle[T any](choices []T, n uint64) T { return choices[n%uint64(len(choices))] }

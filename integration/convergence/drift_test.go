@@ -34,8 +34,8 @@ func checkDiff(s *sequence, c change) {
 			if c.stated[k] == nil || len(s.live[n][k].lacking(c.stated[k])) > 0 {
 				continue
 			}
-			if v := findVariant(diff, k, s.env.accounts[n]); v.GetAction() != "unchanged" {
-				s.report(diffIsEmptyAfterDeploy, "%s in %s: %v", k, s.env.accounts[n], v)
+			if v := findVariant(diff, k, s.lane.accounts[n]); v.GetAction() != "unchanged" {
+				s.report(diffIsEmptyAfterDeploy, "%s in %s: %v", k, s.lane.accounts[n], v)
 			}
 		}
 	}
@@ -50,7 +50,7 @@ func checkDrift(s *sequence) {
 	for _, k := range s.random.kinds {
 		desired := s.history.desired(k)
 		for _, n := range s.members {
-			account, lacking := s.env.accounts[n], s.live[n].driftFrom(k, desired.stated)
+			account, lacking := s.lane.accounts[n], s.live[n].driftFrom(k, desired.stated)
 			v := findVariant(diff, k, account)
 			isChecked, isReported := v != nil && v.GetAction() != "unknown", v.GetAction() != "unchanged"
 			switch {

@@ -34,33 +34,34 @@ const (
 
 // environment is what all sequences share.
 type environment struct {
+	*testenv.Env
+
+	// current and previous map the names of the programs to their paths. previous has those of the last release.
+	current, previous map[string]string
+
 	bridge       testenv.Bridge
-	cli          string
 	admin        adminv1connect.AdminServiceClient
 	plugin       clouddriverv1connect.ClouddriverServiceClient
 	pluginSecret string
-	accounts     [clusterCount]string
 	clusters     [clusterCount]dynamic.Interface
 }
 
 func newEnvironment(t *testing.T) *environment {
-	e := &environment{}
-	options := testenv.Options{Clouddriver: testenv.NoClouddriver, Cluster: testenv.FullCluster,
-		Clusters: clusterCount, WithoutKubectl: true, Populate: populateCluster}
-	// In polling mode, no CPU time goes into a cache that the sequences never read.
-	options.ConfigureBridge = func(config map[string]any) { config["cache"] = map[string]any{"mode": "polling"} }
+	e := &environment{current: findPrograms(t), previous: testenv.Release(t, readLastReleaseCommit(t))}
+	// With this variable, the control planes are real, and their nodes simulate failing containers.
+	t.Setenv(testenv.ClusterVariable, testenv.FullCluster)
 	t.Setenv("GOGC", "400")
-	if dir := os.Getenv(programsVariable); dir != "" {
-		e.cli = filepath.Join(dir, testenv.CLIProgram)
-		options.Programs = map[string]string{
-			testenv.BridgeProgram: filepath.Join(dir, testenv.BridgeProgram),
-			testenv.AgentProgram:  filepath.Join(dir, testenv.AgentProgram),
-		}
-	} else {
-		e.cli = testenv.Program(t, testenv.CLIProgram)
-	}
-	env := testenv.UpForTest(t, options)
-	e.bridge = env.Bridges[0]
+	e.Env = testenv.UpForTest(t, testenv.Options{
+		Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster, Clusters: clusterCount,
+		WithoutKubectl: true, Populate: populateCluster, Programs: e.current,
+		ConfigureBridge: func(config map[string]any) {
+			// In polling mode, no CPU time goes into a cache that the sequences never read.
+			config["cache"] = map[string]any{"mode": "polling"}
+			// The circuit breaker would let the failures of some sequences stop the others.
+			config["accounts"] = map[string]any{"groupBrake": 0}
+		},
+	})
+	e.bridge = e.Bridges[0]
 	secret, err := os.ReadFile(e.bridge.PluginSecretFile)
 	must.NoError(t, err)
 	e.pluginSecret = strings.TrimSpace(string(secret))
@@ -68,12 +69,31 @@ func newEnvironment(t *testing.T) *environment {
 		&http.Client{Transport: &http.Transport{DisableCompression: true}}, e.bridge.Plugin, connect.WithProtoJSON())
 	e.admin, err = e.bridge.AdminClient()
 	must.NoError(t, err)
-	for n, cluster := range env.Clusters {
-		e.accounts[n] = cluster.Account
+	for n, cluster := range e.Clusters {
+		must.NoError(t, e.Stop(t.Context(), "agent", n, true)) // The lanes have their own agents.
 		e.clusters[n], err = newClusterClient(cluster.Kubeconfig)
 		must.NoError(t, err)
 	}
 	return e
+}
+
+func findPrograms(t *testing.T) map[string]string {
+	dir := os.Getenv(programsVariable)
+	if dir == "" {
+		return testenv.Programs(t)
+	}
+	programs := map[string]string{}
+	for _, name := range []string{testenv.BridgeProgram, testenv.AgentProgram, testenv.CLIProgram} {
+		programs[name] = filepath.Join(dir, name)
+	}
+	return programs
+}
+
+func readLastReleaseCommit(t *testing.T) string {
+	content, err := os.ReadFile("../compat/releases.txt")
+	must.NoError(t, err)
+	words := strings.Fields(string(content))
+	return words[len(words)-1]
 }
 
 func newClusterClient(kubeconfig string) (dynamic.Interface, error) {

@@ -12,10 +12,14 @@ type verb string
 
 const (
 	deployVerb  verb = "Deploy"
+	deleteVerb  verb = "Delete"
 	patchVerb   verb = "Patch"
 	scaleVerb   verb = "Scale"
 	restartVerb verb = "RollingRestart"
 )
+
+// repeatedVersions is the number of versions that ordinary releases choose from.
+const repeatedVersions = 3
 
 // change is the request of one stage.
 type change struct {
@@ -51,7 +55,7 @@ type generator struct {
 
 func newGenerator(seed uint64, name string) *generator {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), application: application{name: name}}
-	g.serverSide, g.isPaused, g.replicas = g.chance(50), g.chance(65), 1+g.IntN(2)
+	g.serverSide, g.isPaused, g.replicas = g.chance(50), g.chance(50), 1+g.IntN(2)
 	others := []kind{configMap, configMap, secret, service, service, widget, webhook, clusterRole}
 	g.kinds = []kind{pick(g, others...), pick(g, others...)}
 	g.kinds = append(g.kinds, pick(g, []kind{deployment}, []kind{deployment}, []kind{deployment, autoscaler},
@@ -73,15 +77,27 @@ func (g *generator) uniqueValue() string {
 
 // release returns a deploy of some of the sequence's resources. There are few versions, so that content repeats.
 func (g *generator) release() change {
-	c := change{verb: deployVerb, description: "deploy", stated: map[kind]fields{}}
 	required := pick(g, g.kinds...)
 	kinds := slices.DeleteFunc(slices.Clone(g.kinds), func(k kind) bool {
 		// An autoscaler usually replaces the replicas of an earlier release.
 		return k != required && (g.chance(15) || k == autoscaler && g.releaseCount == 0)
 	})
+	return g.newDeploy(kinds, func() int { return 1 + g.IntN(repeatedVersions) })
+}
+
+// uniqueRelease returns a deploy of a version that no cluster has had. The default is to deploy all resources.
+func (g *generator) uniqueRelease(kinds ...kind) change {
+	if len(kinds) == 0 {
+		kinds = g.kinds
+	}
+	return g.newDeploy(kinds, func() int { return repeatedVersions + g.releaseCount })
+}
+
+func (g *generator) newDeploy(kinds []kind, nextVersion func() int) change {
+	c := change{verb: deployVerb, description: "deploy", stated: map[kind]fields{}}
 	g.releaseCount++
 	for _, k := range kinds {
-		v := variant{version: 1 + g.IntN(3), usesOldAPI: (k == autoscaler || k == widget) && g.chance(50),
+		v := variant{version: nextVersion(), usesOldAPI: (k == autoscaler || k == widget) && g.chance(50),
 			hasOption: slices.Contains([]kind{configMap, service, deployment, widget}, k) && g.chance(50)}
 		if k == deployment && (!slices.Contains(kinds, autoscaler) || g.chance(20)) {
 			v.replicas = pick(g, g.replicas, g.replicas, g.replicas, 3)
@@ -105,11 +121,34 @@ func (g *generator) newChange(v verb, k kind, stated fields, arguments string) c
 }
 
 func (g *generator) newPatch(k kind, stated fields, patchType, body string) change {
-	name := strings.ToLower(string(k[:1])) + string(k[1:]) + textIf(k == widget, ".example.com")
 	c := g.newChange(patchVerb, k, stated,
-		fmt.Sprintf("patch %s %s --type %s --patch %s", name, g.name, patchType, body))
+		fmt.Sprintf("patch %s %s --type %s --patch %s", k.argument(), g.name, patchType, body))
 	c.patchType = patchType
 	return c
+}
+
+// include adds a resource to a sequence that has not started.
+func (g *generator) include(k kind) {
+	g.kinds = slices.Compact(slices.Sorted(slices.Values(append(g.kinds, k))))
+}
+
+// asOneCommand returns a deploy that applies all manifests together, after the manifest of an unrelated resource.
+func (g *generator) asOneCommand(c change) change {
+	all := `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"unrelated","namespace":"` + g.name + `"}}`
+	for _, apply := range c.commands {
+		all += "\n---\n" + string(apply.GetStdin())
+	}
+	c.commands = []*command{g.applyCommand(manifest("---\n" + all))}
+	c.description += " in one command"
+	return c
+}
+
+func (g *generator) deletion(k kind) change {
+	return g.newChange(deleteVerb, k, fields{}, "delete "+k.argument()+" "+g.name+" --ignore-not-found=true")
+}
+
+func (g *generator) restart() change {
+	return g.newChange(restartVerb, deployment, fields{}, "rollout restart deployment/"+g.name)
 }
 
 func (g *generator) scale() change {
@@ -129,7 +168,7 @@ func (g *generator) update(k kind) change {
 		`[{"op":"add","path":"/spec/template/spec/containers/0/args/-","value":"`+value+`"}]`)
 	appendArgument.appendedArgument = value
 	if !g.isPaused && g.chance(50) {
-		return g.newChange(restartVerb, k, fields{}, "rollout restart deployment/"+g.name)
+		return g.restart()
 	}
 	return pick(g, label, appendArgument, appendArgument, g.scale(), g.scale(),
 		g.newPatch(k, fields{containerPath + ".image": value}, "strategic", containerPatch(`"image":"`+value+`"`)),

@@ -1,6 +1,9 @@
 package convergence
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // route is how a change reached a cluster.
 type route int
@@ -35,6 +38,10 @@ func (r *record) touches(n int, k kind) bool {
 // history lists the changes that were not completely rolled back, oldest first.
 type history []*record
 
+func (h history) without(r *record) history {
+	return slices.DeleteFunc(h, func(other *record) bool { return other == r })
+}
+
 func (h history) after(r *record) history { return h[slices.Index(h, r)+1:] }
 
 // hasIncompleteBefore reports whether cluster n has an incomplete change from before r to one of the same resources.
@@ -51,10 +58,10 @@ func (h history) hasIncompleteBefore(r *record, n int) bool {
 
 // desiredState is what a group states about a resource.
 type desiredState struct {
-	// stated is nil if the resource was never deployed, or if isUnknown is true.
+	// stated is nil if the resource was never deployed or was deleted, or if isUnknown is true.
 	stated fields
 	source *record
-	// isUnknown is true after a patch or an incomplete rollout, which leave no manifest to compare with.
+	// isUnknown is true after an incomplete rollout, or a patch of a resource that the group has not deployed.
 	isUnknown bool
 }
 
@@ -62,8 +69,13 @@ func (h history) desired(k kind) (d desiredState) {
 	for _, r := range h {
 		switch {
 		case r.route != groupRoute || r.stated[k] == nil:
-		case r.isIncomplete || r.verb == patchVerb:
+		case r.isIncomplete || r.verb == patchVerb && d.stated == nil:
 			d = desiredState{isUnknown: true}
+		case r.verb == deleteVerb:
+			d = desiredState{}
+		case r.verb == patchVerb:
+			d.stated = maps.Clone(d.stated)
+			maps.Copy(d.stated, r.expected(k, d.stated))
 		case r.verb == deployVerb:
 			d = desiredState{stated: r.stated[k], source: r}
 		case r.verb == scaleVerb && d.stated != nil:
@@ -71,6 +83,23 @@ func (h history) desired(k kind) (d desiredState) {
 		}
 	}
 	return d
+}
+
+// hasReceived reports whether cluster n got a resource of r, from r itself or from a sync.
+func (h history) hasReceived(r *record, n int, k kind) bool {
+	return r.touches(n, k) || slices.ContainsFunc(h.after(r), func(later *record) bool {
+		return later.route == syncRoute && later.touches(n, k)
+	})
+}
+
+// endsWithDelete reports whether the newest change of a resource in cluster n is a delete.
+func (h history) endsWithDelete(n int, k kind) bool {
+	for _, r := range slices.Backward(h) {
+		if r.touches(n, k) {
+			return r.verb == deleteVerb
+		}
+	}
+	return false
 }
 
 // lastDeploy returns the newest deploy or sync of a resource in cluster n, or nil.

@@ -19,6 +19,7 @@ const (
 	service     kind = "Service"
 	deployment  kind = "Deployment"
 	autoscaler  kind = "HorizontalPodAutoscaler"
+	job         kind = "Job"
 	widget      kind = "Widget"
 	webhook     kind = "ValidatingWebhookConfiguration"
 )
@@ -27,12 +28,26 @@ const (
 func (k kind) resource() schema.GroupVersionResource {
 	version := schema.GroupVersion{Version: "v1", Group: map[kind]string{
 		clusterRole: "rbac.authorization.k8s.io", deployment: "apps", autoscaler: "autoscaling", widget: "example.com",
-		webhook: "admissionregistration.k8s.io",
+		webhook: "admissionregistration.k8s.io", job: "batch",
 	}[k]}
 	if k == autoscaler {
 		version.Version = "v2"
 	}
 	return version.WithResource(strings.ToLower(string(k)) + "s")
+}
+
+// argument returns the kind as Clouddriver passes it to kubectl.
+func (k kind) argument() string {
+	return strings.ToLower(string(k[:1])) + string(k[1:]) + textIf(k == widget, ".example.com")
+}
+
+// versionPath returns the path whose value identifies a release.
+func (k kind) versionPath() string {
+	return map[kind]string{
+		configMap: ".data.version", secret: ".data.version", clusterRole: ".metadata.labels.version",
+		service: ".spec.selector.version", deployment: containerPath + ".image", autoscaler: ".spec.maxReplicas",
+		widget: ".spec.version", webhook: ".webhooks[check.example.com].clientConfig.service.path",
+	}[k]
 }
 
 func (k kind) isNamespaced() bool { return k != namespace && k != clusterRole && k != webhook }
@@ -53,7 +68,7 @@ type application struct {
 	// name is the namespace, and the name of each resource.
 	name       string
 	serverSide bool
-	// isPaused saves the CPU time for ReplicaSets and pods, but rules out the Rolling Restart stage.
+	// isPaused saves the CPU time for ReplicaSets and pods, but rules out restarts and health checks.
 	isPaused bool
 }
 
@@ -107,12 +122,11 @@ func (v variant) body(k kind, app application) string {
 			{"name":"https","port":443,"protocol":"TCP"}` +
 			textIf(v.hasOption, `,{"name":"quic","port":443,"protocol":"UDP"}`) + `]}`
 	case deployment:
-		// The scheduling gate saves the work of running the pods.
 		return `"spec":{` + textIf(v.replicas > 0, fmt.Sprintf(`"replicas":%d,`, v.replicas)) +
 			textIf(app.isPaused, `"paused":true,`) + `
 			"selector":{"matchLabels":{"app":"web"}},"template":{"metadata":{"labels":{"app":"web"}},"spec":{
-			"schedulingGates":[{"name":"example.com/never"}],
-			"containers":[{"name":"app","image":"web:VERSION","args":["serve"],"resources":{"requests":{"cpu":"0.5"}},
+			"terminationGracePeriodSeconds":0,
+			"containers":[{"name":"app","image":"web:VERSION","args":["serve"],"resources":{"requests":{"cpu":"0.1"}},
 			"env":[{"name":"FIXED","value":"a"}` + textIf(v.hasOption, `,{"name":"OPTION","value":"on"}`) + `]}]}}}`
 	case autoscaler:
 		// The limits include all generated replica counts, so the real autoscaler never scales.

@@ -1,23 +1,37 @@
 package convergence
 
-// otherRouteStep deploys to one cluster through an overlapping group or the cluster's own account.
+// otherRouteStep deploys through an overlapping group or a cluster's own account.
 func otherRouteStep(s *sequence) {
 	n, c := s.random.IntN(clusterCount), s.random.release()
-	var err error
 	if s.random.chance(50) {
-		s.logStep("through another group of %s, %s", s.env.accounts[n], c.description)
-		err = newStage(s.scope, setOtherGroup(s, n), c).finish()
+		deployToOtherGroup(s, c, pick(s.random, []int{n}, []int{n}, []int{canary, follower})...)
 	} else {
-		s.logStep("through account %s, %s", s.env.accounts[n], c.description)
-		err = executeOnAccount(s.scope, n, c)
+		deployDirectly(s, pick(s.random, c, s.random.asOneCommand(c)), n)
 	}
+}
+
+func deployToOtherGroup(s *sequence, c change, clusters ...int) {
+	s.logStep("through another group of %s, %s", s.describeClusters(clusters), c.description)
+	s.releases.request(c.stated, clusters...)
+	checkOtherDeploy(s, c, newStage(s.scope, setOtherGroup(s, clusters...), c).finish(), clusters...)
+}
+
+func deployDirectly(s *sequence, c change, n int) {
+	s.logStep("through account %s, %s", s.lane.accounts[n], c.description)
+	s.releases.request(c.stated, n)
+	checkOtherDeploy(s, c, executeOnAccount(s.scope, n, c), n)
+}
+
+func checkOtherDeploy(s *sequence, c change, err error, clusters ...int) {
 	if err != nil {
 		s.fail(validChangeSucceeds, "the deploy failed: %v", err)
 	}
 	before := s.refresh()
-	s.requireContained(before, []int{n})
-	checkApplied(s, changeReachesMembers, c, before, n)
-	s.history = append(s.history, &record{change: c, route: otherRoute, clusters: []int{n}, after: s.live})
+	s.requireContained(before, clusters)
+	for _, n := range clusters {
+		checkApplied(s, changeReachesMembers, c, before, n)
+	}
+	s.history = append(s.history, &record{change: c, route: otherRoute, clusters: clusters, after: s.live})
 }
 
 func setOtherGroup(s *sequence, members ...int) (name string) {
@@ -42,7 +56,7 @@ func sendRejectedRequest(s *sequence, running *stage) {
 	s.logStep("through group %s, %s", group, c.description)
 	rejected := newStage(s.scope, group, c)
 	if running != nil {
-		running.holdDuring(rejected)
+		running.holdDuring(rejected, nil)
 	}
 	if rejected.finish() == nil {
 		s.fail(rejectionChangesNothing, "the request succeeded")

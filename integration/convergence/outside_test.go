@@ -31,8 +31,8 @@ func routineWrites(g *generator, state clusterState) []outsideWrite {
 	writes := []outsideWrite{
 		{kind: pick(g, g.kinds...), manager: "kubectl-annotate", patch: annotation("example.com/note")},
 		{kind: deployment, manager: "kubectl-rollout", patch: podAnnotation("kubectl.kubernetes.io/restartedAt")},
-		{kind: deployment, manager: "reloader", patch: pick(g, podAnnotation("example.com/reloaded"),
-			containerPatch(`"env":[{"name":"CONFIG_HASH","value":`+value+`}]`))},
+		{kind: deployment, manager: "reloader", patch: pick(g, podAnnotation("reloader.stakater.com/last-reloaded-from"),
+			containerPatch(`"env":[{"name":"STAKATER_CONFIG_HASH","value":`+value+`}]`))},
 		{kind: widget, manager: "widget-controller", patch: `{"spec":{"assigned":` + value + `}}`},
 		{kind: webhook, manager: "ca-injector",
 			patch: `{"webhooks":[{"name":"check.example.com","clientConfig":{"caBundle":` + value + `}}]}`},
@@ -72,7 +72,7 @@ func writeOutside(s *sequence, n int, writes []outsideWrite) {
 		return
 	}
 	w := pick(s.random, writes...)
-	s.logStep("%s patches %s in %s: %s", w.manager, w.kind, s.env.accounts[n], w.patch)
+	s.logStep("%s patches %s in %s: %s", w.manager, w.kind, s.lane.accounts[n], w.patch)
 	s.clusters.patch(n, w)
 	if w.manager == editManager {
 		s.edited = append(s.edited, location{n, w.kind})
@@ -90,7 +90,11 @@ func editStep(s *sequence) {
 		writeOutside(s, n, manualEdits(s.random))
 		return
 	}
-	s.logStep("delete %s in %s directly", k, s.env.accounts[n])
+	deleteDirectly(s, n, k)
+}
+
+func deleteDirectly(s *sequence, n int, k kind) {
+	s.logStep("delete %s in %s directly", k, s.lane.accounts[n])
 	s.clusters.delete(n, k)
 	s.refresh()
 }
@@ -100,7 +104,7 @@ func createExistingResources(s *sequence) {
 	for n := range clusterCount {
 		for _, k := range s.random.kinds {
 			if v := (variant{version: s.random.IntN(2)}); s.random.chance(15) {
-				s.logStep("create %s in %s directly", v.describe(k), s.env.accounts[n])
+				s.logStep("create %s in %s directly", v.describe(k), s.lane.accounts[n])
 				s.clusters.create(n, k, v.render(k, s.random.application))
 			}
 		}

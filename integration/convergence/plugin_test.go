@@ -74,7 +74,7 @@ func (s *stage) call(plannedWave uint32) error {
 func (s *stage) runCanary() {
 	commands := s.request.GetPlans()[0].GetCommands()
 	s.request.Plans = nil
-	for _, account := range s.env.accounts {
+	for _, account := range s.lane.accounts {
 		s.request.Plans = append(s.request.Plans,
 			&clouddriverv1.RolloutRequest_Plan{Member: account, Commands: commands})
 	}
@@ -83,21 +83,43 @@ func (s *stage) runCanary() {
 	}
 }
 
-// holdDuring runs another stage. The held stage keeps reconnecting without new plans, so that it can be stopped.
-func (s *stage) holdDuring(other *stage) {
+// holdDuring runs another stage until it ends or isWaiting, if set, returns true. The held stage keeps reconnecting
+// without new plans, so that it can be stopped. The returned function waits for the end of the other stage.
+func (s *stage) holdDuring(other *stage, isWaiting func() bool) (wait func()) {
 	done := make(chan error, 1)
 	go func() { done <- other.call(0) }()
-	for {
+	for isWaiting == nil || !isWaiting() {
 		select {
 		case err := <-done:
 			must.NoError(s.t, err)
-			return
+			return func() {}
 		case <-time.After(reconnectInterval):
 			if s.result == nil {
 				must.NoError(s.t, s.call(0))
 			}
 		}
 	}
+	return func() { must.NoError(s.t, <-done) }
+}
+
+// startUntil runs the remaining waves in the background until the proxy holds a request. The returned function waits
+// until the rollout has ended or has lost its bridge, after which the caller must call finish.
+func (s *stage) startUntil(h *hold) (wait func()) {
+	done := make(chan struct{})
+	var err error
+	go func() {
+		defer close(done)
+		for s.result == nil && err == nil {
+			err = s.call(s.nextWave)
+		}
+	}()
+	select {
+	case <-h.reached:
+	case <-done:
+		s.t.Fatalf("%s violated: the rollout ended without the expected write: %v, %v", changeReachesMembers,
+			s.result, err)
+	}
+	return func() { <-done }
 }
 
 // finish runs the remaining waves, and returns the error with which the stage fails.
@@ -120,7 +142,7 @@ func (s *stage) finish() error {
 func executeOnAccount(sc scope, n int, c change) error {
 	for _, next := range c.commands {
 		stream, err := sc.env.plugin.Execute(sc.ctx, newPluginRequest(sc.env, &clouddriverv1.ExecuteRequest{
-			Account: sc.env.accounts[n], User: "pipeline", Arguments: next.GetArguments(), Stdin: next.GetStdin(),
+			Account: sc.lane.accounts[n], User: "pipeline", Arguments: next.GetArguments(), Stdin: next.GetStdin(),
 		}))
 		must.NoError(sc.t, err)
 		var stderr []byte

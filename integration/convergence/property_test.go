@@ -13,14 +13,29 @@ const (
 	rejectionChangesNothing  property = "RejectionChangesNothing"
 	existingResourceSurvives property = "ExistingResourceSurvives"
 
+	withdrawnReleaseStaysOut property = "WithdrawnReleaseStaysOut"
+	newerDeployStays         property = "NewerDeployStays"
+	routineChangeKeepsDeploy property = "RoutineChangeKeepsDeploy"
+	deletedResourceStaysOut  property = "DeletedResourceStaysOut"
+	idleClusterIsUnchanged   property = "IdleClusterIsUnchanged"
+	rolloutSurvivesKill      property = "RolloutSurvivesKill"
+	restoreChangesNothing    property = "RestoreChangesNothing"
+
+	finishedJobSucceeds      property = "FinishedJobSucceeds"
+	verificationRunsOnce     property = "VerificationRunsOnce"
+	verificationStopsRollout property = "VerificationStopsRollout"
+
 	diffIsEmptyAfterDeploy property = "DiffIsEmptyAfterDeploy"
 	driftIsReported        property = "DriftIsReported"
 	driftIsReal            property = "DriftIsReal"
 	driftIsChecked         property = "DriftIsChecked"
 
-	syncSucceeds         property = "SyncSucceeds"
-	syncSuccessIsTrue    property = "SyncSuccessIsTrue"
-	syncKeepsNewerDeploy property = "SyncKeepsNewerDeploy"
+	automaticSyncCatchesUp property = "AutomaticSyncCatchesUp"
+	behindIsReported       property = "BehindIsReported"
+	syncIsolatesRejection  property = "SyncIsolatesRejection"
+	syncSucceeds           property = "SyncSucceeds"
+	syncSuccessIsTrue      property = "SyncSuccessIsTrue"
+	syncKeepsNewerDeploy   property = "SyncKeepsNewerDeploy"
 
 	rollbackSucceeds       property = "RollbackSucceeds"
 	rollbackRestores       property = "RollbackRestores"

@@ -10,7 +10,7 @@ import (
 // chooseRollout returns the group's newest rollout, or sometimes the rollout before later restarts and scales.
 func chooseRollout(s *sequence) *record {
 	for _, r := range slices.Backward(s.history) {
-		if r.route == groupRoute && (r.verb == deployVerb || r.verb == patchVerb || s.random.chance(40)) {
+		if r.route == groupRoute && (r.verb != scaleVerb && r.verb != restartVerb || s.random.chance(40)) {
 			return r
 		}
 	}
@@ -27,6 +27,7 @@ func rollbackStep(s *sequence) {
 		&adminv1.RollBackRolloutRequest{Group: s.name, Id: r.id, DryRun: true}).GetRollout().GetRollback()
 	s.requireState(dryRunChangesNothing, s.refresh(), canary, follower)
 
+	s.releases.requestRollback(r)
 	response := &adminv1.RollBackRolloutResponse{}
 	err := s.admin.runCLI(response, "group rollback --yes "+s.name+" "+r.id)
 	result := response.GetRollout().GetRollback()
@@ -35,7 +36,7 @@ func rollbackStep(s *sequence) {
 	}
 	s.logStep("  rollback: %s", result.GetState())
 	checkRollback(s, r, s.refresh(), result, err == nil)
-	for _, account := range s.env.accounts {
+	for _, account := range s.lane.accounts {
 		predicted, actual := findRefusal(prediction, account), findRefusal(result, account)
 		if (predicted == nil) != (actual == nil) {
 			s.report(dryRunPredictsRollback, "the dry run refused %v, and the rollback refused %v", predicted, actual)
@@ -56,7 +57,7 @@ func findRefusal(result *adminv1.Rollback, account string) *adminv1.Rollback_Mem
 // checkRollback checks and records a rollback that started from the state in current.
 func checkRollback(s *sequence, r *record, current snapshot, result *adminv1.Rollback, succeeded bool) {
 	keepsStoppedChange := false
-	for n, account := range s.env.accounts {
+	for n, account := range s.lane.accounts {
 		refusal := findRefusal(result, account)
 		// The cluster must be restored, but its earlier state has the change of a rollout that stopped.
 		if refusal.GetReasonCode() == "FailedEarlier" && s.history.hasIncompleteBefore(r, n) {
@@ -93,13 +94,13 @@ func checkRollback(s *sequence, r *record, current snapshot, result *adminv1.Rol
 	// A cluster that got the change from a later sync is not restored by this rollback.
 	wasSynced := slices.ContainsFunc(s.history.after(r), func(later *record) bool {
 		return later.route == syncRoute && !slices.Contains(r.clusters, later.clusters[0]) &&
-			findRefusal(result, s.env.accounts[later.clusters[0]]) != nil
+			findRefusal(result, s.lane.accounts[later.clusters[0]]) != nil
 	})
 	r.isIncomplete = len(r.restored) < len(r.clusters)
 	if (r.isIncomplete || wasSynced || keepsStoppedChange) == succeeded {
 		s.fail(rollbackResultIsTrue, "success is %t, but the result is %v", succeeded, result)
 	}
 	if !r.isIncomplete {
-		s.history = slices.DeleteFunc(s.history, func(other *record) bool { return other == r })
+		s.history = s.history.without(r)
 	}
 }

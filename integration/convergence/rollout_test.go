@@ -1,6 +1,7 @@
 package convergence
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -14,8 +15,19 @@ func deployStep(s *sequence) { rollOut(s, s.random.release(), 25) }
 func updateStep(s *sequence) {
 	k := pick(s.random, deployment, deployment, deployment, pick(s.random, s.random.kinds...))
 	if s.existsInMembers(s.live, k) {
-		rollOut(s, s.random.update(k), 70)
+		rollOut(s, chooseUpdate(s, k), 70)
 	}
+}
+
+// chooseUpdate returns a patch, scale or restart. It avoids a known limit: the desired state cannot follow a JSON patch
+// of a field that the manifest lacks.
+func chooseUpdate(s *sequence, k kind) change {
+	c, source := s.random.update(k), s.history.desired(k).source
+	if c.patchType == "json" && c.stated[k][replicasPath] != "" &&
+		source != nil && source.stated[k][replicasPath] == "" {
+		return s.random.scale()
+	}
+	return c
 }
 
 // rollout is a change through the sequence's group while it runs.
@@ -35,7 +47,25 @@ func newRollout(s *sequence, c change) rollout {
 	st := newStage(s.scope, s.name, c)
 	r := &record{change: c, id: st.request.GetId(), step: len(s.steps), clusters: s.members, before: s.live}
 	s.history = append(s.history, r)
+	s.releases.request(c.stated, s.members...)
+	if s.admin.autoRollback {
+		s.releases.requestRollback(r)
+	}
 	return rollout{record: r, s: s, stage: st}
+}
+
+// deploy runs a release without an interruption.
+func deploy(s *sequence, c change) *record {
+	r := newRollout(s, c)
+	r.complete(validChangeSucceeds)
+	s.checkReleases()
+	return r.record
+}
+
+// deployEverywhereStep makes all clusters members, and gives them the same release of all resources.
+func deployEverywhereStep(s *sequence) {
+	s.addAllMembers()
+	deploy(s, s.random.uniqueRelease())
 }
 
 // rollOut runs a change, and with the given probability interrupts it after the first wave.
@@ -45,13 +75,19 @@ func rollOut(s *sequence, c change, interruptPercent int) {
 		r.complete(validChangeSucceeds)
 		return
 	}
+	r.runCanary()
+	pick(s.random, r.abort, r.abort, r.abort, r.removeFollower, r.rejectOtherRequest, r.writeRoutinely, r.supersede)()
+}
+
+// runCanary runs and checks the first wave, and holds the rollout.
+func (r rollout) runCanary() {
+	s := r.s
 	if r.stage.runCanary(); r.stage.result != nil {
 		s.fail(validChangeSucceeds, "the rollout ended before its second wave: %v", r.stage.finish())
 	}
 	s.refresh()
 	r.after[canary] = s.live[canary]
-	checkApplied(s, changeReachesMembers, c, r.before, canary)
-	pick(s.random, r.abort, r.abort, r.removeFollower, r.rejectOtherRequest, r.writeRoutinely, r.scaleOrAbort)()
+	checkApplied(s, changeReachesMembers, r.change, r.before, canary)
 }
 
 // complete finishes a rollout that must succeed because of the property.
@@ -69,19 +105,19 @@ func (r rollout) complete(p property) {
 		r.after[n] = r.s.live[n]
 		checkApplied(r.s, changeReachesMembers, r.change, r.before, n)
 	}
-	if r.verb == deployVerb {
+	if r.verb == deployVerb && !r.s.lane.isAgentStopped { // A diff would wait for the agent.
 		checkDiff(r.s, r.change)
 	}
 }
 
-// checkStopped checks a rollout that ended after its first wave. held is the state without an automatic rollback.
-func (r rollout) checkStopped(p property, held snapshot) {
-	r.clusters, r.isIncomplete = []int{canary}, true
+// checkStopped checks a rollout that stopped after it changed the given clusters. held is the state without an
+// automatic rollback.
+func (r rollout) checkStopped(p property, held snapshot, changed ...int) {
+	r.clusters, r.isIncomplete = changed, true
 	result := r.s.admin.awaitRollback(r.id)
 	r.s.refresh()
-	r.s.requireState(p, held, follower)
 	if !r.s.admin.autoRollback {
-		r.s.requireState(p, held, canary)
+		r.s.requireState(p, held, canary, follower)
 		return
 	}
 	r.s.logStep("  automatic rollback: %s", result.GetState())
@@ -98,7 +134,7 @@ func (r rollout) abort() {
 	if r.stage.finish() == nil {
 		s.fail(abortStopsRollout, "the rollout succeeded")
 	}
-	r.checkStopped(abortStopsRollout, s.live)
+	r.checkStopped(abortStopsRollout, s.live, canary)
 	if r.verb == patchVerb || r.verb == restartVerb {
 		r.retry()
 	}
@@ -135,7 +171,7 @@ func (r rollout) removeFollower() {
 	if r.stage.finish() == nil {
 		r.complete(validChangeSucceeds)
 	} else {
-		r.checkStopped(nonMemberIsUnchanged, r.s.live)
+		r.checkStopped(nonMemberIsUnchanged, r.s.live, canary)
 	}
 }
 
@@ -151,29 +187,63 @@ func (r rollout) writeRoutinely() {
 	r.complete(validChangeSucceeds)
 }
 
-// scaleOrAbort stops a deploy with a newer Scale stage, if the order of the scale and the rollback does not matter.
-func (r rollout) scaleOrAbort() {
+// supersede deploys a newer release through an overlapping group.
+func (r rollout) supersede() {
 	s := r.s
-	if r.verb != deployVerb || r.stated[deployment] == nil || !s.existsInMembers(r.before, deployment) ||
-		r.before[canary][deployment][replicasPath] != r.after[canary][deployment][replicasPath] {
+	if r.verb != deployVerb {
 		r.abort()
 		return
 	}
-	s.logStep("  after the first wave, scale")
-	scale := newRollout(s, s.random.scale())
-	scale.id = ""
-	r.stage.holdDuring(scale.stage)
-	if err := scale.stage.finish(); err != nil {
-		s.fail(validChangeSucceeds, "the scale failed: %v", err)
+	c := s.random.uniqueRelease()
+	s.logStep("  after the first wave, through another group of all clusters, %s", c.description)
+	s.releases.request(c.stated, canary, follower)
+	newer := newStage(s.scope, setOtherGroup(s, canary, follower), c)
+	r.stage.holdDuring(newer, nil)
+	if err := newer.finish(); err != nil {
+		s.fail(validChangeSucceeds, "the newer rollout failed: %v", err)
 	}
 	if r.stage.finish() == nil {
-		s.fail(abortStopsRollout, "the older rollout succeeded")
+		s.fail(newerDeployStays, "the older rollout succeeded")
 	}
-	for n, state := range s.live {
-		scale.after[n] = maps.Clone(state)
-		scale.after[n][deployment] = state[deployment].with(replicasPath, scale.stated[deployment][replicasPath])
+	s.admin.awaitRollback(r.id)
+	before := s.refresh()
+	for n := range clusterCount {
+		checkApplied(s, newerDeployStays, c, before, n)
 	}
-	r.checkStopped(abortStopsRollout, scale.after)
+	s.history = append(s.history, &record{change: c, route: otherRoute, clusters: s.members, after: s.live})
+	r.id, r.clusters, r.isIncomplete = "", []int{canary}, true
+}
+
+func supersededDeployStep(s *sequence) {
+	s.addAllMembers()
+	r := newRollout(s, s.random.release())
+	r.runCanary()
+	r.supersede()
+}
+
+// duringDeploy returns a step that scales or restarts through the group between the waves of a deploy.
+func duringDeploy(newChange func(*generator) change) step {
+	return func(s *sequence) {
+		r := newRollout(s, s.random.uniqueRelease())
+		r.runCanary()
+		s.logStep("  after the first wave:")
+		routine := newRollout(s, newChange(s.random))
+		wait := r.stage.holdDuring(routine.stage, func() bool { return s.admin.isQueued(routine.id) })
+		err := r.stage.finish()
+		wait()
+		if err := errors.Join(err, routine.stage.finish()); err != nil {
+			s.fail(routineChangeKeepsDeploy, "a stage failed: %v", err)
+		}
+		s.refresh()
+		r.id, r.after, routine.id, routine.after = "", s.live, "", s.live
+		both := r.change
+		both.stated = maps.Clone(r.stated)
+		both.stated[deployment] = s.history.desired(deployment).stated
+		for n := range clusterCount {
+			checkApplied(s, routineChangeKeepsDeploy, both, r.before, n)
+			checkApplied(s, changeReachesMembers, routine.change, routine.before, n)
+		}
+	}
 }
 
 // checkApplied checks that cluster n has the change exactly once.
@@ -185,7 +255,7 @@ func checkApplied(s *sequence, p property, c change, before snapshot, n int) {
 			s.requireDroppedKey(n, k, want)
 		}
 		if c.verb == restartVerb && s.live[n][k][restartPath] == before[n][k][restartPath] {
-			s.fail(p, "%s in %s was not restarted", k, s.env.accounts[n])
+			s.fail(p, "%s in %s was not restarted", k, s.lane.accounts[n])
 		}
 	}
 }

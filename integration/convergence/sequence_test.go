@@ -9,21 +9,42 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/testing/seed"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 const (
-	// minSteps is the minimum number of random steps after the first deploy.
-	minSteps        = 6
-	sequenceTimeout = 3 * time.Minute
+	// minSteps is the minimum number of random steps before and after a fault.
+	minSteps = 3
+	// The timeouts only end a sequence that hangs, and allow for an overloaded machine.
+	sequenceTimeout, waitTimeout = 20 * time.Minute, 4 * time.Minute
+	// maxPollInterval keeps the waiting sequences from slowing down the others.
+	maxPollInterval = time.Second
 )
 
 // scope is what the clients of one sequence share.
 type scope struct {
-	t   *testing.T
-	ctx context.Context
-	env *environment
+	t    *testing.T
+	ctx  context.Context
+	env  *environment
+	lane *lane
 	// name is the name of the group, the namespace and every resource.
 	name string
+}
+
+// await polls a condition until it returns nil.
+func (sc scope) await(event string, condition func() error) {
+	sc.t.Helper()
+	deadline := time.Now().Add(waitTimeout)
+	for delay := testenv.WaitInterval; ; delay = min(2*delay, maxPollInterval) {
+		err := condition()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) || sc.ctx.Err() != nil {
+			sc.t.Fatalf("waiting for %s: %v", event, err)
+		}
+		time.Sleep(delay)
+	}
 }
 
 // sequence is one independent run of random steps.
@@ -33,6 +54,7 @@ type sequence struct {
 	random   *generator
 	clusters clusterClient
 	admin    adminClient
+	releases *releaseMonitor
 
 	members []int
 	// live is the state after the latest write.
@@ -41,19 +63,20 @@ type sequence struct {
 	// edited lists the resources that were edited manually.
 	edited []location
 
-	steps    []string
-	violated map[property]bool
+	startedAt time.Time
+	steps     []string
+	violated  map[property]bool
 }
 
-func newSequence(t *testing.T, env *environment, n uint64) *sequence {
-	// The cleanup functions need the context too.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), sequenceTimeout)
+// newSequence returns the sequence of seed n. ctx must outlive t, because the cleanup functions use it.
+func newSequence(ctx context.Context, t *testing.T, l *lane, n uint64) *sequence {
+	ctx, cancel := context.WithTimeout(ctx, sequenceTimeout)
 	t.Cleanup(cancel)
-	sc := scope{t: t, ctx: ctx, env: env, name: fmt.Sprint("s", n)}
+	sc := scope{t: t, ctx: ctx, env: l.env, lane: l, name: fmt.Sprint("s", n)}
 	g := newGenerator(n, sc.name)
 	s := &sequence{scope: sc, random: g, clusters: clusterClient{sc}, violated: map[property]bool{},
-		admin: adminClient{scope: sc, autoRollback: g.chance(50), checksHealth: !slices.Contains(g.kinds, deployment),
-			createdGroups: map[string]bool{}}}
+		releases: newReleaseMonitor(sc.name), startedAt: time.Now(),
+		admin: adminClient{scope: sc, autoRollback: g.chance(50), createdGroups: map[string]bool{}}}
 	t.Cleanup(func() {
 		t.Logf("seed %d, server-side apply: %t, autoRollback: %t\n%s\n"+
 			"rerun: %s=%d %s=1 go test -count=1 ./integration/convergence", n, g.serverSide, s.admin.autoRollback,
@@ -62,7 +85,26 @@ func newSequence(t *testing.T, env *environment, n uint64) *sequence {
 	return s
 }
 
-func (s *sequence) run() {
+// run runs the featured episode between random steps.
+func (s *sequence) run(featured episode) {
+	s.random.isPaused = s.random.isPaused && !featured.needsHealth
+	if featured.needsKind != "" {
+		s.random.include(featured.needsKind)
+	}
+	s.start(!featured.needsCurrentAgent && s.random.chance(25))
+	s.runRandomSteps()
+	s.runSteps(featured.steps...)
+	if other := pick(s.random, faultEpisodes()...); s.random.chance(25) && other.canRunIn(s) {
+		s.runSteps(other.steps...)
+	}
+	s.runRandomSteps()
+	s.requireState(idleClusterIsUnchanged, s.refresh(), canary, follower)
+}
+
+// start creates the group, and runs its first deploy.
+func (s *sequence) start(usesPreviousAgent bool) {
+	s.admin.checksHealth = !s.random.isPaused || !slices.Contains(s.random.kinds, deployment)
+	resetLane(s, usesPreviousAgent)
 	s.clusters.createNamespaces(s.random.kinds)
 	createExistingResources(s)
 	if s.random.chance(80) {
@@ -70,28 +112,26 @@ func (s *sequence) run() {
 	} else {
 		s.setMembers(canary)
 	}
-	deployStep(s)
-	checkDrift(s)
+	s.runSteps(deployStep)
+}
+
+func (s *sequence) runRandomSteps() {
 	for done := 0; done < minSteps; {
-		for _, step := range pick(s.random, episodes()...) {
-			count := len(s.steps)
-			if step(s); len(s.steps) > count { // A step does nothing if it has no target.
-				checkDrift(s)
-				done++
-			}
-		}
+		done += s.runSteps(pick(s.random, ordinaryEpisodes()...)...)
 	}
 }
 
-// episodes returns each step alone, and the combinations that independent choices would rarely produce.
-func episodes() [][]func(*sequence) {
-	return [][]func(*sequence){
-		{deployStep}, {updateStep}, {updateStep}, {routineStep}, {editStep}, {membershipStep}, {otherRouteStep},
-		{rejectedStep}, {syncStep}, {rollbackStep},
-		{deployStep, routineStep, rollbackStep}, {deployStep, routineStep, routineStep, rollbackStep},
-		{deployStep, editStep, rollbackStep}, {deployStep, updateStep, rollbackStep},
-		{editStep, syncStep}, {membershipStep, syncStep}, {otherRouteStep, syncStep},
+// runSteps checks the invariants after each step, and returns the number of steps that had a target.
+func (s *sequence) runSteps(steps ...step) (done int) {
+	for _, run := range steps {
+		count := len(s.steps)
+		if run(s); len(s.steps) > count {
+			s.checkReleases()
+			checkDrift(s)
+			done++
+		}
 	}
+	return done
 }
 
 func membershipStep(s *sequence) {
@@ -102,9 +142,21 @@ func membershipStep(s *sequence) {
 	}
 }
 
+func (s *sequence) addAllMembers() {
+	if len(s.members) < clusterCount {
+		s.setMembers(canary, follower)
+	}
+}
+
+func (s *sequence) describeClusters(clusters []int) string {
+	if len(clusters) == clusterCount {
+		return "all clusters"
+	}
+	return s.lane.accounts[clusters[0]]
+}
+
 func (s *sequence) setMembers(members ...int) {
-	s.logStep("set the members to %s", textIf(len(members) == 1, s.env.accounts[members[0]])+
-		textIf(len(members) > 1, "all clusters"))
+	s.logStep("set the members to %s", s.describeClusters(members))
 	s.members = members
 	s.admin.setGroup(s.name, members...)
 }
@@ -112,6 +164,7 @@ func (s *sequence) setMembers(members ...int) {
 // refresh reads the clusters, and returns their previous state.
 func (s *sequence) refresh() (previous snapshot) {
 	previous, s.live = s.live, s.clusters.read(s.random.kinds)
+	s.releases.observeState(s.live)
 	return previous
 }
 
@@ -130,7 +183,8 @@ func (s *sequence) mayLose(path string) bool {
 }
 
 func (s *sequence) logStep(format string, args ...any) {
-	s.steps = append(s.steps, fmt.Sprintf("%2d. ", len(s.steps)+1)+fmt.Sprintf(format, args...))
+	s.steps = append(s.steps, fmt.Sprintf("%2d. [%3.0fs] %s", len(s.steps)+1, time.Since(s.startedAt).Seconds(),
+		fmt.Sprintf(format, args...)))
 }
 
 // report records the first violation of a property. The sequence continues.
@@ -153,7 +207,7 @@ func (s *sequence) fail(p property, format string, args ...any) {
 func (s *sequence) requireMatch(p property, n int, k kind, want fields, mismatches []string) {
 	s.t.Helper()
 	if len(mismatches) > 0 {
-		s.fail(p, "%s in %s: %s", k, s.env.accounts[n], s.live[n][k].describe(want, mismatches))
+		s.fail(p, "%s in %s: %s", k, s.lane.accounts[n], s.live[n][k].describe(want, mismatches))
 	}
 }
 

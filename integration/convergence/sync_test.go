@@ -22,6 +22,7 @@ func syncStep(s *sequence) {
 func runSync(s *sequence, overwrite bool) bool {
 	run := syncRun{s: s, overwrite: overwrite}
 	arguments, response := "group sync "+s.name+textIf(run.overwrite, " --overwrite"), &adminv1.SyncGroupResponse{}
+	requestSync(s, overwrite)
 	err := s.admin.runCLI(response, arguments)
 	s.logStep("%s%s", arguments, textIf(err != nil, " (fails)"))
 	run.before, run.succeeded = s.refresh(), err == nil
@@ -41,6 +42,24 @@ func runSync(s *sequence, overwrite bool) bool {
 		}
 	}
 	return run.succeeded
+}
+
+// requestSync records the releases that a manual sync asks for. Unless the sync overwrites, that excludes a release
+// that a member has missed and the other member has received.
+func requestSync(s *sequence, overwrite bool) {
+	for _, n := range s.members {
+		for _, k := range s.random.kinds {
+			if d := s.history.desired(k); d.stated != nil &&
+				(overwrite || len(s.members) == 1 || s.history.hasReceived(d.source, n, k)) {
+				s.releases.request(clusterState{k: d.stated}, n)
+			}
+		}
+	}
+}
+
+func recordSync(s *sequence, n int, k kind) {
+	s.history = append(s.history, &record{route: syncRoute, clusters: []int{n},
+		change: change{verb: deployVerb, stated: map[kind]fields{k: s.history.desired(k).stated}}})
 }
 
 // requireOnlyPatched checks that a successful sync has skipped a resource only if its last change was a complete patch,
@@ -74,7 +93,7 @@ func requireOnlyPatched(s *sequence, k kind) {
 // The sequence creates such resources moments before its first deploy, and their times have whole seconds.
 func hasUnverifiedResource(s *sequence, response *adminv1.SyncGroupResponse) bool {
 	for _, account := range response.GetAccounts() {
-		n := slices.Index(s.env.accounts[:], account.GetName())
+		n := slices.Index(s.lane.accounts[:], account.GetName())
 		for _, lacked := range account.GetLacked() {
 			if lacked.GetProblemCode() == "Unverified" && slices.ContainsFunc(s.random.kinds, func(k kind) bool {
 				return strings.HasPrefix(lacked.GetObject(), strings.ToLower(string(k))) &&
@@ -100,6 +119,9 @@ func (r syncRun) checkResource(n int, k kind) (mayFail bool) {
 	s := r.s
 	desired, before := s.history.desired(k), r.before[n][k]
 	if desired.stated == nil {
+		if !desired.isUnknown {
+			s.requireMatch(deletedResourceStaysOut, n, k, before, s.live[n][k].differing(before))
+		}
 		return desired.isUnknown
 	}
 	newer, changed := s.history.after(desired.source).lastDeploy(n, k), s.live[n][k].differing(before)
@@ -107,6 +129,10 @@ func (r syncRun) checkResource(n int, k kind) (mayFail bool) {
 	// A sync may repair the resource if the newer deploy has been deleted, or agrees with the desired state.
 	if isProtected && before != nil && len(newer.after[n].driftFrom(k, desired.stated)) > 0 {
 		s.requireMatch(syncKeepsNewerDeploy, n, k, before, changed)
+	}
+	if !r.overwrite && before == nil && s.history.after(desired.source).endsWithDelete(n, k) {
+		s.requireMatch(deletedResourceStaysOut, n, k, nil, changed)
+		isProtected = true
 	}
 	lacking := s.live[n].driftFrom(k, desired.stated)
 	if r.succeeded {
@@ -116,8 +142,7 @@ func (r syncRun) checkResource(n int, k kind) (mayFail bool) {
 		}
 	}
 	if len(changed) > 0 {
-		s.history = append(s.history, &record{route: syncRoute, clusters: []int{n},
-			change: change{verb: deployVerb, stated: map[kind]fields{k: desired.stated}}})
+		recordSync(s, n, k)
 	}
 	keepsEdit := !r.overwrite && before != nil && len(lacking) > 0 && slices.Contains(s.edited, location{n, k})
 	return isProtected || keepsEdit || before != nil && slices.ContainsFunc(lacking, s.mayLose)

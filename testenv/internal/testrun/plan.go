@@ -1,6 +1,7 @@
 package testrun
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -52,6 +53,8 @@ type GoTest struct {
 	Race      bool
 	// Parallel is the number of packages that run at the same time. Zero means one.
 	Parallel int
+	// Timeout replaces packageTimeout unless it is zero.
+	Timeout time.Duration
 	// Cached accepts cached results.
 	Cached bool
 	// Command replaces `go test` and its packages with a wrapper that accepts the same flags.
@@ -76,8 +79,8 @@ func (g GoTest) command() []string {
 		command = slices.Clone(g.Command)
 	}
 	// The linter runs go vet. Debug information only slows down linking.
-	command = append(command, "-json", "-vet=off", "-ldflags=-w", "-timeout="+packageTimeout.String(),
-		fmt.Sprintf("-p=%d", max(g.Parallel, 1)))
+	command = append(command, "-json", "-vet=off", "-ldflags=-w",
+		"-timeout="+cmp.Or(g.Timeout, packageTimeout).String(), fmt.Sprintf("-p=%d", max(g.Parallel, 1)))
 	if !g.Cached {
 		command = append(command, "-count=1", "-exec=env -u GOGC -u GOMEMLIMIT")
 	}

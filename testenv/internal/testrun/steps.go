@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fairlead/fairlead/testenv/internal/build"
 )
@@ -153,6 +154,7 @@ func suiteStep(name string) Step {
 func convergenceSoakStep() Step {
 	step := suiteStep("convergence")
 	step.Env = []string{"FAIRLEAD_TEST_SEQUENCES=1000"}
+	step.NoTimeout, step.Test.Timeout = true, 4*time.Hour
 	return step
 }
 

@@ -1,0 +1,98 @@
+package convergence
+
+import adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+
+func deleteStep(s *sequence) {
+	if k := pick(s.random, s.random.kinds...); len(s.members) == clusterCount && s.existsInMembers(s.live, k) {
+		deleteThroughGroup(s, s.random.deletion(k))
+	}
+}
+
+func deleteThroughGroup(s *sequence, c change) {
+	r := newRollout(s, c)
+	if err := r.stage.finish(); err != nil {
+		s.fail(validChangeSucceeds, "the delete failed: %v", err)
+	}
+	for _, n := range s.members {
+		for k := range c.stated {
+			s.clusters.awaitDeletion(n, k, s.name)
+		}
+	}
+	s.refresh()
+	r.id, r.after = "", s.live
+}
+
+// deleteNamespaceStep deletes the sequence's namespace through the group, and creates an empty one directly.
+func deleteNamespaceStep(s *sequence) {
+	s.addAllMembers()
+	c := s.random.deletion(namespace)
+	for _, k := range s.random.kinds {
+		if k.isNamespaced() {
+			c.stated[k] = fields{}
+		}
+	}
+	deleteThroughGroup(s, c)
+	for n := range clusterCount {
+		s.clusters.createNamespace(n)
+	}
+}
+
+// preview is another application of the group, in its own namespace.
+type preview struct {
+	s        *sequence
+	random   *generator
+	clusters clusterClient
+}
+
+func deployPreview(s *sequence) preview {
+	sc := s.scope
+	sc.name = "preview-" + s.name + "-" + s.random.uniqueValue()
+	p := preview{s: s, random: newGenerator(s.random.Uint64(), sc.name), clusters: clusterClient{sc}}
+	for n := range clusterCount {
+		p.clusters.createNamespace(n)
+	}
+	p.run(p.random.uniqueRelease(configMap, widget))
+	return p
+}
+
+func (p preview) run(c change) {
+	p.s.logStep("for application %s, %s", p.random.name, c.description)
+	st := newStage(p.s.scope, p.s.name, c)
+	st.request.Application = "preview"
+	if err := st.finish(); err != nil {
+		p.s.fail(validChangeSucceeds, "the stage failed: %v", err)
+	}
+}
+
+func (p preview) delete() {
+	p.run(p.random.deletion(namespace))
+	for n := range clusterCount {
+		p.clusters.awaitDeletion(n, namespace, p.random.name)
+	}
+}
+
+// deletedPreviewStep checks that a sync works after another application's namespace was deleted through the group.
+func deletedPreviewStep(s *sequence) {
+	deployPreview(s).delete()
+	deleteDirectly(s, follower, pick(s.random, s.random.kinds...))
+	runSync(s, false)
+}
+
+// rejectedPreviewStep checks that a sync repairs one application although the cluster rejects another.
+func rejectedPreviewStep(s *sequence) {
+	p, n, k := deployPreview(s), pick(s.random, s.members...), pick(s.random, s.random.kinds...)
+	s.logStep("delete that namespace in %s directly", s.lane.accounts[n])
+	p.clusters.delete(n, namespace)
+	p.clusters.awaitDeletion(n, namespace, p.random.name)
+	deleteDirectly(s, n, k)
+	s.logStep("group sync %s", s.name)
+	response := &adminv1.SyncGroupResponse{}
+	if s.admin.runCLI(response, "group sync "+s.name) == nil {
+		s.fail(syncSuccessIsTrue, "the exit code is 0, but the namespace is missing: %v", response)
+	}
+	if s.refresh(); len(s.live[n].driftFrom(k, s.history.desired(k).stated)) > 0 {
+		s.fail(syncIsolatesRejection, "%s was not repaired: %v", k, response)
+	}
+	recordSync(s, n, k)
+	p.delete()
+}
