@@ -31,7 +31,8 @@ func routineWrites(g *generator, state clusterState) []outsideWrite {
 	writes := []outsideWrite{
 		{kind: pick(g, g.kinds...), manager: "kubectl-annotate", patch: annotation("example.com/note")},
 		{kind: deployment, manager: "kubectl-rollout", patch: podAnnotation("kubectl.kubernetes.io/restartedAt")},
-		{kind: deployment, manager: "reloader", patch: pick(g, podAnnotation("reloader.stakater.com/last-reloaded-from"),
+		{kind: deployment, manager: "reloader", patch: pick(g,
+			podAnnotation("reloader.stakater.com/last-reloaded-from"),
 			containerPatch(`"env":[{"name":"STAKATER_CONFIG_HASH","value":`+value+`}]`))},
 		{kind: widget, manager: "widget-controller", patch: `{"spec":{"assigned":` + value + `}}`},
 		{kind: webhook, manager: "ca-injector",
