@@ -2,6 +2,7 @@ package group
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -153,4 +154,17 @@ func TestRollout_PausesWhileOrcaDoesNotPoll(t *testing.T) {
 			w.expect(t, webKey, images, imageField)
 		})
 	}
+}
+
+func TestPreflight_RepeatsApplyOfObjectThatWasJustDeleted(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		var hasFailed atomic.Bool
+		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetRehearsal() == nil || hasFailed.Swap(true) {
+				return nil, "", nil
+			}
+			return serverError("NotFound", `error when applying patch: {}: deployments.apps "web" not found`), "", nil
+		}
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+	})
 }

@@ -127,6 +127,9 @@ func (pf *preflight) dryRunStep(ctx context.Context, client member.Client, accou
 	switch {
 	case step.Op.GetReplace() != nil && a.FailedWith("NotFound"):
 		return pf.dryRunOp(ctx, client, account, plan.AsCreate(step.Op))
+	case a.FailedWith("NotFound") && strings.Contains(a.ErrorMessage(nil), "error when applying patch"):
+		// The object was deleted between kubectl's read and its patch, such as by the rollback of the last attempt.
+		return pf.dryRunOp(ctx, client, account, step.Op)
 	case step.IsRecreate && step.Manifest != nil && !a.OK() && !a.IsDisconnected():
 		// Retry the dry run as a create. The dry run of the delete removed nothing, so the apply was validated as an
 		// update, which fails for immutable fields. AlreadyExists counts as a success, because the API server checks
