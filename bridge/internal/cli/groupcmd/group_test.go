@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -55,6 +56,16 @@ func TestPrintSync_ShowsStatusAndResults(t *testing.T) {
 			if !strings.Contains(out.String(), want) {
 				t.Errorf("%q is not in\n%s", want, &out)
 			}
+		}
+	}
+}
+
+func TestRunningOrLatestRollouts_IncludesDeployBehindAbortedScale(t *testing.T) {
+	for code, want := range map[reasoncode.Code]int{reasoncode.Aborted: 2, reasoncode.PreflightFailed: 1} {
+		list := []*adminv1.Rollout{{State: "refused", ReasonCode: string(code)}, {State: "stopped"},
+			{State: "complete"}}
+		if got := runningOrLatestRollouts(list); len(got) != want {
+			t.Errorf("%s: got %d rollouts, want %d", code, len(got), want)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/humantime"
@@ -62,13 +63,17 @@ func groupNotFoundError(name string) error {
 }
 
 // runningOrLatestRollouts returns the running rollouts in list, which is sorted newest first. If none is running, it
-// returns the newest rollout.
+// returns the newest rollout. One that was aborted while it waited must not hide the rollout that it waited for.
 func runningOrLatestRollouts(list []*adminv1.Rollout) []*adminv1.Rollout {
 	running := slices.DeleteFunc(slices.Clone(list), func(r *adminv1.Rollout) bool { return !rolloutview.IsRunning(r) })
 	if len(running) > 0 {
 		return running
 	}
-	return list[:min(len(list), 1)]
+	n := 0
+	for n < len(list) && list[n].GetState() == string(rollout.Rejected) && rolloutCode(list[n]) == reasoncode.Aborted {
+		n++
+	}
+	return list[:min(len(list), n+1)]
 }
 
 // formatMembers returns the member names for a table cell or a progress line. If there are many members and they need
