@@ -92,3 +92,20 @@ func TestSync_KeepsDeleteDespiteDeployToUnknownNamespace(t *testing.T) {
 		w.expectSync(t, "- Superseded -", "(delete) through the account")
 	})
 }
+
+func TestWaitingRollback_NamesWhatDirectDeployLeavesBehind(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		var s *stage
+		for _, value := range []string{"1", "2"} {
+			s = deployStage(applyCommand(configMap("a", value)), applyCommand(configMap("b", value)))
+			w.mustRollOut(t, s)
+		}
+		w.setOutage("shop-00", accountFrozen)
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "1 waiting")
+		w.setOutage("shop-00", noOutage)
+		w.runDirectly(t, "shop-00", applyCommand(configMap("b", "2")))
+		w.runRollbacks(t, time.Minute)
+		w.expect(t, "configmap/n/b", "2 1 1", dataField)
+		expectText(t, toJSON(w.storedRollback(s.id).FindMember("shop-00")), `"name":"a"`, "also deploys it")
+	})
+}

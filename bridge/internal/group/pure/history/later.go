@@ -147,16 +147,21 @@ func (l *LaterChanges) IsBusy(member string) bool { return l.isOtherRunning || l
 
 // ReplacedBy returns a later change that makes the rollback obsolete in a member, or nil. There is none while a
 // workload has the target's version, except for a ReplicaSet, whose successor has a new name. A Namespace does not
-// stand for a release, because unrelated applications deploy it too.
+// stand for a release, because unrelated applications deploy it too. Neither does a direct deploy of only some
+// objects other than workloads: the rollback resumes, and reports each object that it must keep.
 func (l *LaterChanges) ReplacedBy(member string) (later *Source) {
-	changes := l.Target.ChangesIn(member)
+	changes, hasWorkload, isPartial := l.Target.ChangesIn(member), false, false
 	for _, c := range changes {
 		switch replacement := l.replacements[MemberObject{member, c.Key}]; {
 		case replacement == nil && c.Ref.IsController() && !c.Ref.HasKind("replicaSet"):
 			return nil
 		case len(changes) == 1 || !parseKey(c.Key).HasKind("namespace"):
-			later = cmp.Or(later, replacement)
+			later, isPartial = cmp.Or(later, replacement), isPartial || replacement == nil
+			hasWorkload = hasWorkload || replacement != nil && c.Ref.IsController()
 		}
+	}
+	if later != nil && later.Group == "" && isPartial && !hasWorkload {
+		return nil
 	}
 	return later
 }
