@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -200,10 +201,13 @@ func TestShutdown_SendsGoodbye(t *testing.T) {
 func TestShutdown_WaitsForRunningOperations(t *testing.T) {
 	b := newFakeBridge(t)
 	proceed, running := make(chan struct{}), make(chan struct{})
+	var hasStarted atomic.Bool
 	a := startAgent(t, b.address, func(_ *Config, s *fakeBackend) {
 		s.run = func(context.Context, *linkv1.Operation, io.Writer) *linkv1.Outcome {
-			close(running)
-			<-proceed
+			if !hasStarted.Swap(true) {
+				close(running)
+				<-proceed
+			}
 			return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
 		}
 	})
@@ -214,12 +218,18 @@ func TestShutdown_WaitsForRunningOperations(t *testing.T) {
 	ops.mustSend(startFrame("op", true, 1<<20, 0))
 	must.Receive(t, waitTimeout, "the operation's start", running)
 	a.stop()
-	ops.mustSend(startFrame("late", true, 1<<20, 0))
-	if o := must.ReceiveFirst(t, waitTimeout, "the late operation's answer", ops.up,
-		isOutcomeOf("late")).GetOutcome(); o.GetState() != linkv1.Outcome_STATE_NOT_STARTED {
-		t.Errorf("an operation that came after the goodbye: %v", o)
+	// The agent sends no frame when its shutdown begins, so an operation can still arrive before that.
+	for i, ctx := 0, must.Context(t, waitTimeout); ; i++ {
+		id := fmt.Sprint("late-", i)
+		ops.mustSend(startFrame(id, true, 1<<20, 0))
+		o := must.ReceiveFirst(t, waitTimeout, "the late operation's answer", ops.up, isOutcomeOf(id)).GetOutcome()
+		if ops.mustSend(receivedFrame(id)); o.GetState() == linkv1.Outcome_STATE_NOT_STARTED {
+			break
+		}
+		if ctx.Err() != nil {
+			t.Fatalf("an operation that came after the goodbye: %v", o)
+		}
 	}
-	ops.mustSend(receivedFrame("late"))
 	close(proceed)
 	if o := must.ReceiveFirst(t, waitTimeout, "the outcome", ops.up,
 		isOutcomeOf("op")).GetOutcome(); o.GetState() != linkv1.Outcome_STATE_DONE {
