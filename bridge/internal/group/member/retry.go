@@ -53,7 +53,7 @@ func (c Client) ForPolling() Client {
 }
 
 // Retry calls send again while the agent is disconnected, and after a transient error of an operation that changed
-// nothing. Every read and dry run uses Retry. A write does not by itself, because its caller decides whether the change
+// nothing. Every read and dry run uses Retry. Write does not call it, because its caller decides whether the change
 // is still allowed.
 func (c Client) Retry(ctx context.Context, send func(attempt int) Result) Result {
 	agentDeadline, deadline := c.retry.agentDeadline(), time.Now().Add(c.retry.timeout)
