@@ -287,7 +287,7 @@ linters:
           credentials/(credentials|kubeconfig)|session/compression)_test|\
           bridge/internal/store/(operation|wave)|\
           bridge/internal/(config/(accounts|docs|policies)|armory/settings/check|operations/history)_test|\
-          docs/limits_test|integration/operations/kubelet_test|internal/kubeconfig/files_test|\
+          repocheck/limits_test|integration/operations/kubelet_test|internal/kubeconfig/files_test|\
           testenv/(kubesvc|embedded/(definition|differential)_test))\\.go$"
       # Kubernetes still creates Endpoints, and Clouddriver's views show them.
       - path: testenv/controllers/

@@ -43,7 +43,7 @@ const (
 func OmittedFromCustomKinds() []string { return []string{managedFields, resourceVersion, lastApplied} }
 
 // Table returns the fields of reduced resources of built-in kinds. A bridge may not rely on a new entry, because older
-// agents do not send it. After a change, run "go test ./docs -update".
+// agents do not send it. After a change, run "go test ./internal/repocheck -update".
 func Table() []Entry { return slices.Concat(commonEntries(), workloadEntries(), otherEntries()) }
 
 func commonEntries() []Entry {

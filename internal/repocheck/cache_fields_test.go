@@ -1,4 +1,4 @@
-package docs_test
+package repocheck_test
 
 import (
 	"cmp"
@@ -20,5 +20,5 @@ func TestDataPage_ListsCachedFields(t *testing.T) {
 	}
 	fmt.Fprintf(&text, "\nA reduced custom resource lacks only `%s`.\n",
 		strings.Join(cachefields.OmittedFromCustomKinds(), "`, `"))
-	checkSection(t, "secure/data.md", "fields", text.String())
+	checkSection(t, manual+"/secure/data.md", "fields", text.String())
 }

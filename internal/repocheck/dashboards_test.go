@@ -1,4 +1,4 @@
-package docs_test
+package repocheck_test
 
 import (
 	"os"
@@ -8,7 +8,7 @@ import (
 )
 
 func TestMonitoringReadme_ListsEveryDashboard(t *testing.T) {
-	const folder = "../operator/monitoring"
+	const folder = root + "/operator/monitoring"
 	page, err := os.ReadFile(filepath.Join(folder, "README.md"))
 	if err != nil {
 		t.Fatal(err)

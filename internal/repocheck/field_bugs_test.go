@@ -1,5 +1,4 @@
-// Package docs_test checks that the documentation matches the code.
-package docs_test
+package repocheck_test
 
 import (
 	"os"
@@ -13,7 +12,7 @@ import (
 var testReferencePattern = regexp.MustCompile("`([a-z][a-z0-9/-]*)` (?:`(\\w+)`|\"([^\"]+)\")")
 
 func TestFieldBugs_ReferencedTestsExist(t *testing.T) {
-	content, err := os.ReadFile("../integration/field-bugs.md")
+	content, err := os.ReadFile(root + "/integration/field-bugs.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +29,7 @@ func TestFieldBugs_ReferencedTestsExist(t *testing.T) {
 		}
 		for _, f := range found {
 			references++
-			dir, name, subtest := filepath.Join("..", f[1]), f[2], f[3]
+			dir, name, subtest := filepath.Join(root, f[1]), f[2], f[3]
 			if _, ok := sources[dir]; !ok {
 				sources[dir] = testSources(t, dir)
 			}

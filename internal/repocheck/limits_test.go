@@ -1,4 +1,4 @@
-package docs_test
+package repocheck_test
 
 import (
 	"flag"
@@ -19,7 +19,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the generated pages")
 
 const (
-	limitsFile   = "../internal/limits/limits.go"
+	limitsFile   = root + "/internal/limits/limits.go"
 	limitsHeader = `# Limits
 
 ## Configurable limits
@@ -75,7 +75,7 @@ var configurableLimits = []struct{ limit, setting string }{
 }
 
 func TestLimitsPage_NamesExistingSettings(t *testing.T) {
-	reference, err := os.ReadFile("reference/bridge-configuration.md")
+	reference, err := os.ReadFile(manual + "/reference/bridge-configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func TestLimitsPage_NamesExistingSettings(t *testing.T) {
 }
 
 func TestLimitsPage_MatchesCode(t *testing.T) {
-	generated.Check(t, "reference/limits.md", renderLimitsPage(t), *update)
+	generated.Check(t, manual+"/reference/limits.md", renderLimitsPage(t), *update)
 }
 
 // renderLimitsPage returns the page, with a section for each group of constants and a row for each constant.

@@ -1,4 +1,4 @@
-package docs_test
+package repocheck_test
 
 import (
 	"io/fs"
@@ -21,11 +21,11 @@ var (
 // This test checks the relative links in every Markdown file, and the pages that source code and manifests refer to.
 func TestLinks_ResolveToFilesAndHeadings(t *testing.T) {
 	pages, sources, links := map[string]string{}, map[string]string{}, 0
-	err := filepath.WalkDir("..", func(path string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		if entry.IsDir() && path != ".." && (strings.HasPrefix(entry.Name(), ".") || entry.Name() == "node_modules") {
+		if entry.IsDir() && path != root && (strings.HasPrefix(entry.Name(), ".") || entry.Name() == "node_modules") {
 			return filepath.SkipDir
 		}
 		contents := sources
@@ -63,7 +63,7 @@ func TestLinks_ResolveToFilesAndHeadings(t *testing.T) {
 	}
 	for source, text := range sources {
 		for _, found := range docReferencePattern.FindAllStringSubmatch(text, -1) {
-			page, ok := pages[filepath.Join("..", "docs", found[1])]
+			page, ok := pages[filepath.Join(manual, found[1])]
 			if !ok || found[2] != "" && !pageAnchors(page)[found[2]] {
 				t.Errorf("%s names %s, which is not there", source, found[0])
 			}
@@ -105,7 +105,7 @@ func TestLinks_KeepThoseThatReleasesPrint(t *testing.T) {
 		migrate-from-armory.md operate.md own-bridges.md runbooks/lost-key.md security.md sizing.md tested.md
 		troubleshooting.md`) {
 		page, fragment, _ := strings.Cut(printed, "#")
-		content, err := os.ReadFile(page)
+		content, err := os.ReadFile(filepath.Join(manual, page))
 		if err != nil {
 			t.Error(err)
 		} else if fragment != "" && !pageAnchors(string(content))[fragment] {

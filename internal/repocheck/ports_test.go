@@ -1,4 +1,4 @@
-package docs_test
+package repocheck_test
 
 import (
 	"fmt"
@@ -15,7 +15,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/generated"
 )
 
-// listenPort is a listening port, as shown in the diagram (images/ports.svg) and the table in security.md.
+// listenPort is a listening port, as shown in the diagram (images/ports.svg) and the table in portsPage.
 type listenPort struct {
 	// program is the program that listens on the port.
 	program string
@@ -27,7 +27,7 @@ type listenPort struct {
 
 const (
 	bridgeProgram, agentProgram = "bridge", "agent"
-	portsPage                   = "secure/README.md"
+	portsPage                   = manual + "/secure/README.md"
 	noAuthentication            = "none"
 )
 
@@ -63,7 +63,7 @@ var outboundConnections = []outboundConnection{
 
 func TestPorts_MatchManifests(t *testing.T) {
 	for _, m := range []struct{ program, folder string }{
-		{bridgeProgram, "../operator"}, {agentProgram, "../agent/deploy"},
+		{bridgeProgram, root + "/operator"}, {agentProgram, root + "/agent/deploy"},
 	} {
 		var listed, shipped []int
 		for _, p := range listenPorts {
@@ -90,7 +90,7 @@ func TestPorts_MatchManifests(t *testing.T) {
 			}
 		}
 	}
-	generated.Check(t, "images/ports.svg", renderPortsDiagram(), *update)
+	generated.Check(t, manual+"/images/ports.svg", renderPortsDiagram(), *update)
 	checkSection(t, portsPage, "ports", renderPortsTable())
 }
 
@@ -101,7 +101,7 @@ func checkSection(t *testing.T, file, name, content string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	begin, end := "<!-- "+name+": written by go test ./docs -update -->\n", "<!-- end of "+name+" -->\n"
+	begin, end := "<!-- "+name+": written by go test ./internal/repocheck -update -->\n", "<!-- end of "+name+" -->\n"
 	before, rest, begins := strings.Cut(string(page), begin)
 	_, after, ends := strings.Cut(rest, end)
 	if !begins || !ends {

@@ -1,4 +1,4 @@
-package docs_test
+package repocheck_test
 
 import (
 	"fmt"
@@ -28,11 +28,11 @@ not be determined.
 `
 
 func TestReasonCodesPage_MatchesCode(t *testing.T) {
-	generated.Check(t, "reference/reason-codes.md", renderReasonCodes(t), *update)
+	generated.Check(t, manual+"/reference/reason-codes.md", renderReasonCodes(t), *update)
 }
 
 func TestStageFailedPage_NamesExistingCodes(t *testing.T) {
-	page, err := os.ReadFile("deploy/stage-failed.md")
+	page, err := os.ReadFile(manual + "/deploy/stage-failed.md")
 	must.NoError(t, err)
 	reference := renderReasonCodes(t)
 	codes := regexp.MustCompile("`[A-Z][a-z]\\w+`").FindAllString(string(page), -1)
@@ -49,7 +49,7 @@ func TestStageFailedPage_NamesExistingCodes(t *testing.T) {
 // renderReasonCodes returns the page, with a section for each block of constants.
 func renderReasonCodes(t *testing.T) string {
 	t.Helper()
-	sources, err := filepath.Glob("../internal/reasoncode/*.go")
+	sources, err := filepath.Glob(root + "/internal/reasoncode/*.go")
 	must.NoError(t, err)
 	var page strings.Builder
 	page.WriteString(strings.ReplaceAll(reasonCodesHeader, "~", "`"))

@@ -1,4 +1,4 @@
-package docs_test
+package repocheck_test
 
 import (
 	"encoding/json"
@@ -41,7 +41,7 @@ func readTableRows(t *testing.T, page string, columns ...int) (lines []string) {
 }
 
 func TestReleased_Metrics(t *testing.T) {
-	released.Check(t, "metrics", readTableRows(t, "reference/metrics.md", 1, 2))
+	released.Check(t, "metrics", readTableRows(t, manual+"/reference/metrics.md", 1, 2))
 }
 
 // recordedWording maps rows of the policy tables to their wording in the release records. For these rows, the records
@@ -58,11 +58,11 @@ var recordedWording = map[string][]string{
 
 func TestReleased_Settings(t *testing.T) {
 	var keys []string
-	for _, row := range readTableRows(t, "reference/bridge-configuration.md", 1) {
+	for _, row := range readTableRows(t, manual+"/reference/bridge-configuration.md", 1) {
 		keys = append(append(keys, row), recordedWording[row]...)
 	}
 	released.Check(t, "bridge-keys", keys)
-	content, err := os.ReadFile("agent-configuration.schema.json")
+	content, err := os.ReadFile(manual + "/agent-configuration.schema.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func (d jsonSchema) keys(path string) (all []string) {
 }
 
 func TestReleased_ChartValues(t *testing.T) {
-	content, err := os.ReadFile("../agent/deploy/helm/fairlead-agent/values.yaml")
+	content, err := os.ReadFile(root + "/agent/deploy/helm/fairlead-agent/values.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func TestReleased_ChartValues(t *testing.T) {
 }
 
 func TestReleased_Routes(t *testing.T) {
-	content, err := os.ReadFile("../bridge/internal/api/dynamicapi/openapi.json")
+	content, err := os.ReadFile(root + "/bridge/internal/api/dynamicapi/openapi.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +150,7 @@ func relaxedNameConstraints(t *testing.T, openAPI []byte) []string {
 
 func TestReleased_GoAPI(t *testing.T) {
 	// Generated packages are omitted, because buf checks their API definitions for breaking changes.
-	lines, err := released.GoAPI(t.Context(), "..", "./agent", "./bridge", "./proto/busy", "./proto/cats",
+	lines, err := released.GoAPI(t.Context(), root, "./agent", "./bridge", "./proto/busy", "./proto/cats",
 		"./proto/certfile",
 		"./proto/compress", "./proto/link", "./proto/logs", "./proto/metricspage", "./proto/proof")
 	if err != nil {
@@ -160,7 +160,7 @@ func TestReleased_GoAPI(t *testing.T) {
 }
 
 func TestReleased_TestenvAPI(t *testing.T) {
-	lines, err := released.GoAPI(t.Context(), "../testenv", ".", "./controllers", "./embedded", "./fakekube",
+	lines, err := released.GoAPI(t.Context(), root+"/testenv", ".", "./controllers", "./embedded", "./fakekube",
 		"./faultnet", "./golden", "./httpproxy", "./kubectl/brisk", "./released", "./wallclock")
 	if err != nil {
 		t.Fatal(err)
@@ -178,7 +178,7 @@ func TestReleased_TestenvAPI(t *testing.T) {
 func TestReleased_Kustomizations(t *testing.T) {
 	var lines []string
 	for _, folder := range []string{"agent", "operator"} {
-		err := fs.WalkDir(os.DirFS(".."), folder, func(path string, _ fs.DirEntry, err error) error {
+		err := fs.WalkDir(os.DirFS(root), folder, func(path string, _ fs.DirEntry, err error) error {
 			if strings.HasSuffix(path, "/kustomization.yaml") {
 				lines = append(lines, strings.TrimSuffix(path, "/kustomization.yaml"))
 			}
