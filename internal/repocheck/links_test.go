@@ -98,12 +98,17 @@ func pageAnchors(text string) map[string]bool {
 // links of released alerts.
 func TestLinks_KeepThoseThatReleasesPrint(t *testing.T) {
 	for _, printed := range strings.Fields(`
-		accounts.md agent-configuration.md api.md at-most-once.md benchmarks.md bridge-configuration.md
-		databases.md dynamic-accounts.md group-rollback.md group-values.md groups.md
-		groups.md#clusters-that-join-later identity.md identity.md#the-plugins-endpoint install.md
-		install.md#bridges-of-their-own install.md#mysql install.md#other-plugins limits.md metrics.md
-		migrate-from-armory.md operate.md own-bridges.md runbooks/lost-key.md security.md sizing.md tested.md
-		troubleshooting.md`) {
+		accounts.md administer/accounts.md administer/backup.md administer/backup.md#restore
+		administer/dynamic-accounts.md at-most-once.md benchmarks.md bridge-configuration.md databases.md
+		deploy/groups.md deploy/rollback.md deploy/sync.md deploy/values.md dynamic-accounts.md group-rollback.md
+		group-values.md groups.md groups.md#clusters-that-join-later identity.md identity.md#the-plugins-endpoint
+		install.md install.md#bridges-of-their-own install.md#mysql install.md#other-plugins install/README.md
+		install/README.md#other-plugins install/README.md#the-deck-plugin install/databases.md
+		install/migrate-from-armory.md install/sizing.md install/standalone-bridges.md install/upgrade.md
+		migrate-from-armory.md own-bridges.md reference/bridge-configuration.md
+		reference/operations.md#at-most-once reference/rollouts.md reference/support-matrix.md
+		runbooks/lost-key.md secure/agent-identity.md secure/agent-identity.md#the-plugins-endpoint
+		secure/key-rotation.md security.md sizing.md tested.md troubleshoot/outages.md`) {
 		page, fragment, _ := strings.Cut(printed, "#")
 		content, err := os.ReadFile(filepath.Join(manual, page))
 		if err != nil {
