@@ -16,7 +16,7 @@ jobs:
     container: {image: "golang:1.26-bookworm", options: --init}
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           fetch-depth: 0 # The compatibility tests build earlier releases.
           persist-credentials: false

@@ -21,7 +21,7 @@ jobs:
       FAIRLEAD_FIAT_IMAGE: ghcr.io/spinnaker/fiat:${{ matrix.release }}-latest
       FAIRLEAD_FRONT50_IMAGE: ghcr.io/spinnaker/front50:${{ matrix.release }}-latest
     steps:
-      - uses: actions/checkout@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup

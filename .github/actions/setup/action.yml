@@ -6,7 +6,7 @@ runs:
     - name: Trust the checkout
       shell: bash
       run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
       with:
         init-shell: none
     - uses: actions/cache@v6
