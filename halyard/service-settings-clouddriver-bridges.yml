@@ -13,7 +13,3 @@ kubernetes:
     - id: fairlead
       type: emptyDir
       mountPath: /var/run/fairlead
-  # 10111 is the user in Clouddriver's images.
-  securityContext:
-    runAsUser: 10111
-    fsGroup: 10111

@@ -7,10 +7,8 @@ kubernetes:
       type: emptyDir
       mountPath: /opt/clouddriver/plugins
   # imagePullSecrets: [registry]  # Also list those of Clouddriver's ServiceAccount, which this replaces.
-  # Run Clouddriver and the bridge as the same user, because only the owner can read the shared plugin secret.
-  # 10111 is the user in Clouddriver's images.
+  # Lets Clouddriver read the shared plugin secret if its image has another user than the bridge's, 10111.
   securityContext:
-    runAsUser: 10111
     fsGroup: 10111
 # If a metric store is enabled, Halyard adds its monitoring daemon to the pod and mounts the bridge's volume there too,
 # so the daemon can read the plugin secret and the admin token. Uncomment to run Clouddriver without the daemon:

@@ -9,7 +9,6 @@ kind: Service
 metadata:
   name: fairlead-grpc
   namespace: spinnaker
-  labels: {app: spin, cluster: spin-clouddriver}
 spec:
   selector: {app: spin, cluster: spin-clouddriver}
   publishNotReadyAddresses: true

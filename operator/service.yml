@@ -6,7 +6,6 @@ kind: Service
 metadata:
   name: spin-clouddriver-grpc
   namespace: spinnaker
-  labels: {app: spin, cluster: spin-clouddriver}
 spec:
   selector: {app: spin, cluster: spin-clouddriver}
   publishNotReadyAddresses: true

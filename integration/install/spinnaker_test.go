@@ -204,8 +204,9 @@ func compareBridges(t *testing.T, paths []installPath) {
 			t.Errorf("%s: the pod's grace period is %v seconds, which is less than plugin.outlive and the bridge's own drain",
 				path.name, grace)
 		}
-		if s := d.Spec.Template.Spec.SecurityContext; s == nil || s.FSGroup == nil || *s.FSGroup != 10111 {
-			t.Errorf("%s: fsGroup %+v", path.name, s)
+		if s := d.Spec.Template.Spec.SecurityContext; s != nil && s.Size() > 0 &&
+			path.name != "spinnaker-kustomize" { // That base has its own.
+			t.Errorf("%s: the pod has the security context %+v", path.name, s)
 		}
 	}
 }
@@ -398,7 +399,11 @@ func TestHalyard_MountsVolumesForStandaloneBridges(t *testing.T) {
 	if a, b := mounted(byHalyard), mounted(byKustomize); !maps.Equal(a, b) || len(a) != 3 {
 		t.Errorf("Halyard mounts %v, spinnaker-kustomize %v", a, b)
 	}
-	for method, d := range map[string]*appsv1.Deployment{"Halyard": byHalyard, "spinnaker-kustomize": byKustomize,
+	// Halyard sets no file mode, so Clouddriver can read its certificate without a group.
+	if s := byHalyard.Spec.Template.Spec.SecurityContext; s != nil && s.Size() > 0 {
+		t.Errorf("Halyard: the pod has the security context %+v", s)
+	}
+	for method, d := range map[string]*appsv1.Deployment{"spinnaker-kustomize": byKustomize,
 		"an operator's patch": deploymentOf(t, renderObjects(t, func() ([]byte, error) {
 			return os.ReadFile(filepath.Join(operatorFolder, "kustomize-bridges/deployment.yml"))
 		}), "clouddriver")} {

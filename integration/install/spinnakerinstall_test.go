@@ -120,7 +120,7 @@ spec:
 func halyardBase(t *testing.T) string {
 	t.Helper()
 	return writeFiles(t, map[string]string{
-		"config":                                 "currentDeployment: default\ndeploymentConfigurations:\n- name: default\n",
+		"config":                                 "currentDeployment: default\ndeploymentConfigurations:\n- {name: default, version: 2026.2.3}\n",
 		"default/profiles/clouddriver-local.yml": sqlProfile,
 	})
 }
@@ -131,6 +131,7 @@ func (i installer) halyard(t *testing.T) (*appsv1.Deployment, []*object) {
 	var config struct{ DeploymentConfigurations []map[string]any }
 	must.NoError(t, yaml.Unmarshal([]byte(readFile(t, filepath.Join(directory, "halyard/config"))), &config))
 	delete(config.DeploymentConfigurations[0], "name")
+	delete(config.DeploymentConfigurations[0], "version")
 	deployment := writeFiles(t, map[string]string{"config.yml": asYAML(t, config.DeploymentConfigurations[0])})
 	files := filepath.Join(directory, "halyard/default")
 	d, err := HalyardDeployment("spin-clouddriver", filepath.Join(deployment, "config.yml"),

@@ -8,7 +8,8 @@ spec:
     profiles:
       # Every Spinnaker service reads this profile. Gate sends the names of all of a user's accounts in one header,
       # which exceeds the default limit of 8 KB at about 600 accounts.
-      # These values replace the same settings in your spinnaker profile. If you need more, raise them here.
+      # These values replace the same settings in your spinnaker profile. If you need more, raise them there,
+      # and run `fairlead install` again.
       spinnaker:
         server:
           max-http-request-header-size: 256KB # Spinnaker 2025.4 and later

@@ -57,7 +57,7 @@ func CheckSingleService(file string, profiles []Profile) error {
 // same name, the later one applies.
 func ServiceProfiles(file string, service *yaml.Node) (profiles []Profile, err error) {
 	config := NodeAt(service, "spec", "spinnakerConfig")
-	for _, section := range []string{"files", "profiles"} {
+	for _, section := range []string{"profiles", "files"} {
 		n := NodeAt(config, section)
 		if n.Kind != 0 && n.Kind != yaml.MappingNode && !yamltree.IsNull(n) {
 			return nil, fmt.Errorf("%s:%d: spec.spinnakerConfig.%s: expected a YAML mapping", file, n.Line, section)

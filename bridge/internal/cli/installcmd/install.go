@@ -2,7 +2,10 @@
 package installcmd
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -17,20 +20,24 @@ import (
 // NewCommand returns the "install" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
 	var settings detect.Options
-	var offline, split, openShift, besideArmory, deckPlugin bool
+	var apply, offline, split, openShift, besideArmory, deckPlugin bool
 	c := &cobra.Command{
 		Use:   "install",
 		Short: "Write the files that install the plugin and the bridge",
 		Long: `Write the files that add the Fairlead plugin and the bridge to Spinnaker, or that upgrade them.
 
-The command changes nothing in the cluster or in --base. It reads both to detect the method, the
-namespace, the cache mode, the database, and Clouddriver's layout, and shows each value with its
-source. Flags take precedence. With --offline, or without a kubeconfig, it reads only --base and
-lists the defaults that it assumed.
+Without --apply, the command changes nothing in the cluster or in --base. It reads both to detect
+the method, the namespace, the cache mode, the database, and Clouddriver's layout, and shows each
+value with its source. Flags take precedence. With --offline, or without a kubeconfig, it reads only
+--base and lists the defaults that it assumed.
+
+With --apply, it then runs "kubectl apply" and waits for Clouddriver. For Halyard, it also backs up
+and updates the files in --base, and runs "hal deploy apply".
 
 A first install includes a new encryption key. An upgrade keeps the installed key, cache mode,
-database settings, agent address, load balancer, bridge configuration, and --deck-plugin. For an
-offline upgrade, pass --existing-key and --bridge-config along with the flags of the first install.
+database settings, agent address, load balancer, bridge configuration, --bridge-extras, and
+--deck-plugin. For an offline upgrade, pass --existing-key and --bridge-config along with the flags
+of the first install.
 
 Methods:
   kustomize    A sidecar, for spinnaker-kustomize
@@ -90,13 +97,27 @@ Cache modes:
 					return cmdutil.UsageErrorf("%v; or pass --offline to use flags and defaults instead", err)
 				}
 			}
+			if apply && (settings.Cluster == nil || settings.BasePath == "") {
+				return cmdutil.UsageErrorf("--apply requires --base and access to Spinnaker's cluster; specify --base and a kubeconfig, without --offline")
+			}
 			done := o.StartProgress(c.ErrOrStderr(), "reading Spinnaker's configuration")
 			result, err := install.Run(c.Context(), settings)
 			done()
 			if err != nil {
 				return withExitCode(err)
 			}
-			return printInstallResult(o, c.OutOrStdout(), result, settings.OutputDir, offlineReason)
+			err = printSettings(o, c.OutOrStdout(), result.Report, settings.OutputDir, offlineReason, apply)
+			if err != nil {
+				return err
+			}
+			if apply {
+				var cli string
+				if cli, err = os.Executable(); err == nil {
+					fmt.Fprintln(c.ErrOrStderr())
+					err = result.Apply(c.Context(), cli, c.ErrOrStderr())
+				}
+			}
+			return cmp.Or(err, printResult(o, c.OutOrStdout(), result.Report))
 		},
 	}
 	flags := c.Flags()
@@ -107,6 +128,7 @@ Cache modes:
 		"your kustomization directory, SpinnakerService file, or Halyard directory")
 	flags.StringVar((*string)(&settings.Method), "method", "",
 		"kustomize, operator, halyard, or standalone (default: detected)")
+	flags.BoolVar(&apply, "apply", false, "also apply the files with kubectl and hal, and wait for Clouddriver")
 	flags.BoolVar(&offline, "offline", false, "do not read the cluster")
 	flags.StringVar(&settings.ImagePullSecret, "image-pull-secret", "",
 		"name of the Secret for pulling images, for bridges and agents")
@@ -133,6 +155,8 @@ Cache modes:
 		"omit the encryption key, because Secret fairlead-keys exists or you manage it")
 	flags.StringVar(&settings.BridgeConfigFile, "bridge-config", "",
 		"bridge configuration file to install (default: the installed one)")
+	flags.StringVar(&settings.BridgeExtrasFile, "bridge-extras", "",
+		"file with your env, envFrom, volumeMounts, volumes, and resources for the bridge (default: the installed ones)")
 	flags.StringVar(&settings.HealthFailAfter, "fail-after", "",
 		"how long a cause such as a crash loop may last before a stage fails; 0s means never (default: the installed value, or 5m in a first install)")
 	flags.StringVar(&settings.FiatURL, "fiat-url", "", "URL of Fiat (default: detected)")

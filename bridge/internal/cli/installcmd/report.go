@@ -15,23 +15,16 @@ import (
 	"github.com/fairlead/fairlead/internal/release"
 )
 
-func printInstallResult(o *cmdutil.Options, out io.Writer, result *report.Report, directory,
-	offlineReason string) error {
-	switch o.OutputFormat {
-	case "json":
-		encoder := json.NewEncoder(out)
-		encoder.SetIndent("", "  ")
-		encoder.SetEscapeHTML(false)
-		return encoder.Encode(result)
-	case "yaml":
-		content, err := yaml.Marshal(result)
-		if err == nil {
-			_, err = out.Write(content)
-		}
-		return err
+// printSettings prints the settings and the warnings, unless the output is JSON or YAML.
+func printSettings(o *cmdutil.Options, out io.Writer, result *report.Report, directory, offlineReason string,
+	apply bool) error {
+	if o.OutputFormat == "json" || o.OutputFormat == "yaml" {
+		return nil
 	}
 	if result.Context == "" {
 		fmt.Fprintf(out, "Did not read a cluster (%s). Check the assumed values.\n\n", output.OneLine(offlineReason))
+	} else if apply {
+		fmt.Fprintf(out, "Read the cluster of context %q.\n\n", result.Context)
 	} else {
 		fmt.Fprintf(out, "Read the cluster of context %q. Nothing in it was changed.\n\n", result.Context)
 	}
@@ -53,6 +46,24 @@ func printInstallResult(o *cmdutil.Options, out io.Writer, result *report.Report
 	for _, warning := range result.Warnings {
 		fmt.Fprintln(out)
 		printParagraph(out, "Warning: ", warning)
+	}
+	return nil
+}
+
+// printResult prints the next steps, or the whole report as JSON or YAML.
+func printResult(o *cmdutil.Options, out io.Writer, result *report.Report) error {
+	switch o.OutputFormat {
+	case "json":
+		encoder := json.NewEncoder(out)
+		encoder.SetIndent("", "  ")
+		encoder.SetEscapeHTML(false)
+		return encoder.Encode(result)
+	case "yaml":
+		content, err := yaml.Marshal(result)
+		if err == nil {
+			_, err = out.Write(content)
+		}
+		return err
 	}
 	fmt.Fprintln(out, "\nNext steps:")
 	for i, step := range result.Steps {

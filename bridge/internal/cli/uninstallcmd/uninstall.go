@@ -37,15 +37,16 @@ contain "kubernetes.v2:" and the account's name.
 // NewCommand returns the "uninstall" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
 	var accounts, tables, check, yes bool
-	var file string
+	var file, halyardDir string
 	c := &cobra.Command{
-		Use:   "uninstall --accounts | --tables | --check [ACCOUNT...]",
+		Use:   "uninstall --accounts | --halyard DIR | --tables | --check [ACCOUNT...]",
 		Short: "Remove Fairlead from Clouddriver's database",
 		Long: `Remove Fairlead from Clouddriver's database in three steps:
 
   1. While the bridges are running, use --accounts to return every account to the built-in
      Kubernetes provider and delete Fairlead's cached data.
-  2. Remove the plugin and the bridges from the Clouddriver pods.
+  2. Remove the plugin and the bridges from the Clouddriver pods. With Halyard, use --halyard to
+     revert its files, and run "hal deploy apply".
   3. Use --tables to drop Fairlead's tables and delete the cached data of any remaining accounts.
 
 --check lists what remains and changes nothing. It exits with code 0 if nothing remains, 2 if
@@ -60,6 +61,9 @@ In polling mode, Clouddriver writes its own cache, so no step reads or deletes c
 		Example: `  # Release all accounts while the bridges are running
   fairlead uninstall --accounts --yes
 
+  # Remove the plugin and the bridge from Halyard's files
+  fairlead uninstall --halyard ~/.hal --yes
+
   # Drop Fairlead's tables after the bridges have stopped
   fairlead uninstall --tables --yes --config fairlead-bridge.yml
 
@@ -71,6 +75,9 @@ In polling mode, Clouddriver writes its own cache, so no step reads or deletes c
 			}
 			if !check && !yes {
 				return cmdutil.UsageErrorf("uninstall requires confirmation, so nothing was changed; pass --yes to confirm")
+			}
+			if c.Flags().Changed("halyard") {
+				return removeFromHalyard(c.OutOrStdout(), halyardDir)
 			}
 			if accounts {
 				return releaseAllAccounts(c.Context(), o, c.OutOrStdout())
@@ -93,13 +100,14 @@ In polling mode, Clouddriver writes its own cache, so no step reads or deletes c
 	}
 	flags := c.Flags()
 	flags.BoolVar(&accounts, "accounts", false, "return all accounts to the built-in Kubernetes provider (requires a running bridge)")
+	flags.StringVar(&halyardDir, "halyard", "", "remove Fairlead from the files in this Halyard directory, after a backup")
 	flags.BoolVar(&tables, "tables", false, "drop Fairlead's tables (all bridges must be stopped)")
 	flags.BoolVar(&check, "check", false, "list what remains in the database")
-	flags.BoolVar(&yes, "yes", false, "confirm --accounts or --tables")
+	flags.BoolVar(&yes, "yes", false, "confirm --accounts, --halyard, or --tables")
 	flags.StringVar(&file, "config", os.Getenv("FAIRLEAD_CONFIG"),
 		"bridge configuration file (env FAIRLEAD_CONFIG); if unset, only environment variables are used")
-	c.MarkFlagsMutuallyExclusive("accounts", "tables", "check")
-	c.MarkFlagsOneRequired("accounts", "tables", "check")
+	c.MarkFlagsMutuallyExclusive("accounts", "tables", "check", "halyard")
+	c.MarkFlagsOneRequired("accounts", "tables", "check", "halyard")
 	return c
 }
 

@@ -132,7 +132,9 @@ func TestUpgrade_MovesHalyardToSQLMode(t *testing.T) {
 	for flag, want := range map[string]string{"": "polling", "sql": "sql"} {
 		out := run(t, detect.Options{BasePath: home, CacheMode: flag, UseExistingKey: true})
 		expectContains(t, out.read("halyard/config"), detect.CacheModeEnvVar+`: "`+want+`"`)
-		expectEqual(t, "variables", strings.Count(out.read("halyard/config"), detect.CacheModeEnvVar), 1)
+		expectEqual(t, "bridges in that mode",
+			strings.Count(out.read("halyard/config"), detect.CacheModeEnvVar+`: "`+want+`"`), 2)
+		expectEqual(t, "variables", strings.Count(out.read("halyard/config"), detect.CacheModeEnvVar), 2)
 		expectEqual(t, "new key", slices.Contains(out.Files, keyFile), false)
 	}
 }

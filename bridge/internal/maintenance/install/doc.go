@@ -8,7 +8,8 @@
 // kustomize, and moves them to the output directory.
 //
 // Invariants:
-//   - The cluster and the base are never modified.
+//   - Run never modifies the cluster or the base. Apply and RemoveFromHalyard back up the files that they replace.
+//   - Every edit of Fairlead's installed containers is kept (package extras), or named in a warning.
 //   - The output directory is either complete or untouched.
 //   - Passwords and keys never appear in errors or in the report. Files that contain them have mode 0600 and are listed
 //     in .gitignore.

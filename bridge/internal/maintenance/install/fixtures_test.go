@@ -86,7 +86,7 @@ func toYAML(t *testing.T, value any) string {
 
 func buildObjects(t *testing.T, directory string) objectSet {
 	t.Helper()
-	manifests, err := spinnaker.KustomizeBuild(directory)
+	manifests, err := spinnaker.KustomizeBuild(t.Context(), directory)
 	must.NoError(t, err)
 	return parseObjects(t, string(manifests))
 }
@@ -204,7 +204,7 @@ func overlayBase(t *testing.T, fields string) string {
 
 // output is the result of a successful run.
 type output struct {
-	*report.Report
+	*Result
 	t   *testing.T
 	dir string
 }
@@ -221,8 +221,8 @@ func run(t *testing.T, options detect.Options) output {
 		secrets = append(secrets, strings.TrimSpace(out.read(keyFile)))
 	}
 	for _, secret := range secrets {
-		if strings.Contains(fmt.Sprint(*result), secret) {
-			t.Errorf("the result contains a secret: %v", *result)
+		if strings.Contains(fmt.Sprint(*result.Report), secret) {
+			t.Errorf("the result contains a secret: %v", *result.Report)
 		}
 		for _, name := range result.Files {
 			info, err := os.Stat(filepath.Join(out.dir, name))

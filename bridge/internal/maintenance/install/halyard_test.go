@@ -84,7 +84,7 @@ func TestHalyard_MergesIntoTheUsersFiles(t *testing.T) {
 	expectEqual(t, "IDs",
 		yamledit.GetString(settings, "securityContext", "runAsUser")+" "+yamledit.GetString(settings, "securityContext",
 			"fsGroup"),
-		"2000 10111")
+		"2000 ")
 
 	const profileName = "halyard/prod/profiles/clouddriver-local.yml"
 	profile := out.document(profileName)
@@ -131,8 +131,7 @@ func TestHalyard_CoversEverySplitService(t *testing.T) {
 	}
 	expectContains(t, fmt.Sprint(out.Warnings), "Clouddriver has other plugins")
 	expectEqual(t, "selector", decode[corev1.Service](t, out.build(), "Service",
-		detect.SidecarServiceName).Spec.Selector["cluster"],
-		"spin-clouddriver-rw")
+		detect.SidecarServiceName).Spec.Selector[spinnaker.AgentsLabel], "true")
 }
 
 func TestHalyard_RunsStandaloneBridges(t *testing.T) {

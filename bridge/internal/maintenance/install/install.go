@@ -8,8 +8,14 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
 )
 
+// Result is a generated output directory.
+type Result struct {
+	*report.Report
+	plan *detect.Plan
+}
+
 // Run writes the files for an install or an upgrade to the output directory.
-func Run(ctx context.Context, options detect.Options) (*report.Report, error) {
+func Run(ctx context.Context, options detect.Options) (*Result, error) {
 	if err := options.Validate(); err != nil {
 		return nil, err
 	}
@@ -23,7 +29,7 @@ func Run(ctx context.Context, options detect.Options) (*report.Report, error) {
 		return nil, err
 	}
 	err = writeFiles(files, p.OutputDir, func(staged string) error {
-		if err := verifyOutput(p, staged); err != nil {
+		if err := verifyOutput(ctx, p, staged); err != nil {
 			return err
 		}
 		return ctx.Err()
@@ -33,5 +39,5 @@ func Run(ctx context.Context, options detect.Options) (*report.Report, error) {
 	}
 	warnAboutStagingDirs(p.OutputDir, result)
 	result.Files = files.Names()
-	return result, nil
+	return &Result{result, &p}, nil
 }

@@ -2,6 +2,7 @@ package install
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -62,8 +63,8 @@ func TestOperator_WrapsASpinnakerServiceFile(t *testing.T) {
 	expectEqual(t, "password", mountedFile(t, objects, d, bridge, detect.PasswordFileEnvVar), "password-from-profile")
 	expectEqual(t, "address", spinnaker.LiteralEnvValue(bridge, detect.AdvertiseAddressEnvVar),
 		"spin-clouddriver-grpc.delivery.svc:9091")
-	expectEqual(t, "IDs", fmt.Sprint(*bridge.SecurityContext.RunAsUser, *d.Spec.Template.Spec.SecurityContext.FSGroup),
-		"2000 4000")
+	expectEqual(t, "user", *bridge.SecurityContext.RunAsUser, 2000)
+	expectEqual(t, "the patches' pod security context", d.Spec.Template.Spec.SecurityContext, nil)
 	expectEqual(t, "volume of the jar", spinnaker.VolumeMountedAt(d, "/plugins/"+render.PluginJar),
 		spinnaker.PluginContainerName)
 	expectContains(t, toYAML(t, objects.find(spinnaker.SpinnakerServiceKind, "spinnaker")),
@@ -140,4 +141,38 @@ func TestOperator_VerifiesTheDatabaseIfACAIsGiven(t *testing.T) {
 func TestParseUserYAML_NamesANoBreakSpace(t *testing.T) {
 	_, err := yamledit.ParseUserFile("service.yml", []byte("a: b\nkind:\u00A0SpinnakerService\nc: d\n"))
 	expectContains(t, fmt.Sprint(err), "service.yml:2: the line contains a no-break space")
+}
+
+func TestOperator_ConvertsProfileFilesAndYAML11(t *testing.T) {
+	file := tempFile(t, fmt.Sprintf(`apiVersion: spinnaker.io/v1alpha2
+kind: SpinnakerService
+metadata: {name: spinnaker}
+spec:
+  spinnakerConfig:
+    config: {a: yes, b: Off, c: "no", d: 2020-01-02}
+    files: {profiles__clouddriver-local.yml: %q, profiles__spinnaker-local.yml: "{e: on, f: n}"}
+`, sqlProfile))
+	service := toYAML(t, run(t, detect.Options{BasePath: file}).build().find("SpinnakerService", "spinnaker"))
+	expectContains(t, service, " a: true", " b: false", ` c: "no"`, ` d: "2020-01-02"`, " e: true", ` f: "n"`,
+		"user: cd_migrate", "Fairlead.Bridge", "files: {}")
+
+	base := writeTree(t, filepath.Dir(file), map[string]string{render.KustomizationFile: "resources: [file.yml]"})
+	expectContains(t, runError(t, detect.Options{BasePath: base}), "file.yml: ",
+		"files.profiles__clouddriver-local.yml")
+	editFile(t, file, "    files:", "    profiles: {spinnaker: {a: b}}\n    files:")
+	expectContains(t, runError(t, detect.Options{BasePath: file}), "hides profiles.spinnaker")
+}
+
+func TestBase_FallsBackToTheUsersKubectl(t *testing.T) {
+	base := writeTree(t, filepath.Dir(spinnakerServiceFile(t)), map[string]string{
+		"recipes/all.yml": "resources: [service.yml]\nconfigurations: [references.yml]",
+		"references.yml":  "apiVersion: builtin\nnameReference: []"})
+	link := filepath.Join(base, "kustomization.yml")
+	must.NoError(t, os.Symlink("recipes/all.yml", link))
+	fakeCommands(t, nil)
+	expectContains(t, runError(t, detect.Options{BasePath: link}), "the field apiVersion in ", "references.yml")
+	fakeCommands(t, map[string]string{"kubectl": `/bin/cat "$2/service.yml"`})
+	loaded, err := spinnaker.LoadBase(t.Context(), link)
+	must.NoError(t, err)
+	expectEqual(t, "method", loaded.InstallMethod, spinnaker.Operator)
 }

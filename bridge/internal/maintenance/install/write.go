@@ -1,6 +1,7 @@
 package install
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -122,13 +123,13 @@ func moveIntoPlace(staged, directory string) error {
 
 // verifyOutput builds the staged files with kustomize. If Fairlead's component does not fit the base, the user gets the
 // error now instead of from a later "kubectl apply".
-func verifyOutput(p detect.Plan, staged string) error {
+func verifyOutput(ctx context.Context, p detect.Plan, staged string) error {
 	if !spinnaker.IsFile(filepath.Join(staged, render.KustomizationFile)) {
 		return nil
 	}
-	manifests, err := spinnaker.KustomizeBuild(staged)
+	manifests, err := spinnaker.KustomizeBuild(ctx, staged)
 	if err != nil {
-		return fmt.Errorf("cannot add Fairlead to --base %s: %s; fix the base, or omit --base and include the component "+
+		return fmt.Errorf("cannot add Fairlead to --base %s: %s; or omit --base and include the component "+
 			"yourself", p.BasePath, strings.ReplaceAll(err.Error(), staged, p.OutputDir))
 	}
 	if p.InstallMethod != spinnaker.Halyard &&

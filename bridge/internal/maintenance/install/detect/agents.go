@@ -37,8 +37,8 @@ type AgentAccess struct {
 	NeedsDNSRecord bool
 	TLSNames       []string
 	// ServiceSpec holds only the Service's type and its load balancer fields.
-	ServiceSpec corev1.ServiceSpec
-	Annotations map[string]string
+	ServiceSpec         corev1.ServiceSpec
+	Labels, Annotations map[string]string
 }
 
 func (a *AgentAccess) resolve(ctx context.Context, s *sources, bridgeConfig []byte) error {
@@ -126,10 +126,26 @@ func configuredAdvertiseAddress(bridgeConfig []byte) string {
 func (a *AgentAccess) resolveLoadBalancer(ctx context.Context, s *sources) error {
 	a.Annotations = map[string]string{}
 	source := "--load-balancer-source-range"
-	if s.PreviousBridge != nil {
+	if s.PreviousBridge != nil && s.cluster != nil {
 		var live corev1.Service
-		if _, err := s.cluster.get(ctx, s.Namespace, "services", a.ServiceName, &live); err != nil {
+		found, err := s.cluster.get(ctx, s.Namespace, "services", a.ServiceName, &live)
+		if err != nil {
 			return err
+		}
+		if !found && len(s.LoadBalancerSourceRanges) == 0 {
+			s.Warn("Service %s does not exist. If agents need a load balancer, pass --load-balancer-source-range.", a.ServiceName)
+		}
+		a.Labels = live.Labels
+		// Releases up to 0.4.0 copied the labels by which Halyard deletes a service.
+		if a.Labels["app"] == "spin" && strings.HasPrefix(a.Labels["cluster"], "spin-clouddriver") {
+			delete(a.Labels, "app")
+			delete(a.Labels, "cluster")
+		}
+		for _, port := range live.Spec.Ports {
+			isGenerated := port.Port == AgentPort || port.Name == "external"
+			if !isGenerated && (int(port.Port) != a.Port || live.Spec.Type != corev1.ServiceTypeLoadBalancer) {
+				s.RequireReview("The output omits port %d of Service %s. Expose it with a Service of your own.", port.Port, a.ServiceName)
+			}
 		}
 		maps.Copy(a.Annotations, live.Annotations)
 		delete(a.Annotations, corev1.LastAppliedConfigAnnotation)
@@ -162,7 +178,7 @@ func (a *AgentAccess) resolveLoadBalancer(ctx context.Context, s *sources) error
 			"clouds expose it to the internet.")
 	} else if len(a.Annotations) == 0 {
 		s.Warn("Most clouds give a load balancer a public address, which only your source ranges can connect to. For an " +
-			"internal address, pass your cloud'spec annotation with --service-annotation.")
+			"internal address, pass your cloud's annotation with --service-annotation.")
 	}
 	return nil
 }

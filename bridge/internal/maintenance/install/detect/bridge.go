@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/extras"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
@@ -29,12 +30,25 @@ type BridgeSettings struct {
 	InheritedPullSecrets []string
 	// HealthFailAfter is the value of HealthFailAfterEnvVar. It is empty if the output does not set the variable.
 	HealthFailAfter string
+	// Extras are the user's additions to the container. HasExtrasFile is true if they come from --bridge-extras.
+	Extras        extras.Extras
+	HasExtrasFile bool
 }
 
 func (b *BridgeSettings) resolveFiatURL(s *sources) error {
 	fiat := spinnaker.SpringProperty{Text: s.FiatURL, Origin: "--fiat-url"}
 	if fiat.Text == "" {
 		fiat = spinnaker.SpringProperty{Text: s.PreviousBridge.envValue(FiatURLEnvVar), Origin: PreviousBridgeSource}
+		if s.clouddriverConfig != nil && fiat.Text != "" {
+			const key = "services.fiat.baseUrl"
+			switch current := s.clouddriverConfig.IgnoringErrors().Get(key); {
+			case current.Text == "" || current.Text == fiat.Text:
+			case s.deployedConfig != nil && s.deployedConfig.IgnoringErrors().Get(key).Text == fiat.Text:
+				fiat = current
+			default:
+				s.Warn("The bridge keeps its Fiat URL, which differs from Clouddriver's %s. To change it, pass --fiat-url.", key)
+			}
+		}
 	}
 	if fiat.Text == "" && s.clouddriverConfig != nil {
 		if fiat = s.clouddriverConfig.Get("services.fiat.baseUrl"); s.clouddriverConfig.Err != nil {

@@ -5,8 +5,10 @@ import (
 	"path"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/halfiles"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
 )
 
 // ClouddriverSettings describes the Clouddriver services that load the plugin.
@@ -18,6 +20,8 @@ type ClouddriverSettings struct {
 	// It is empty if the user has configured none.
 	CustomPluginsPath string
 	HasOtherPlugins   bool
+	// SettingsOutsideBase are the deployed settings that come from an earlier output.
+	SettingsOutsideBase []halfiles.Setting
 }
 
 func (c *ClouddriverSettings) resolveServices(s *sources) error {
@@ -69,5 +73,30 @@ func (c *ClouddriverSettings) resolvePlugins(s *sources) error {
 		s.RecordDefault("Plugin directory", c.PluginsDirectory, "--plugins-root-path")
 	}
 	c.HasOtherPlugins = s.clouddriverConfig.EnablesOtherPlugins()
+	return nil
+}
+
+func (c *ClouddriverSettings) findSettingsOutsideBase(s *sources) error {
+	if s.deployedConfig == nil {
+		return nil
+	}
+	files, err := spinnaker.MountedProfiles(s.deployedSpinnaker.PrimaryClouddriver(), s.readSecretOrConfigMap)
+	if err != nil {
+		return err
+	}
+	names := map[spinnaker.Method][]string{
+		spinnaker.Kustomize: {"fairlead/clouddriver.yml", "fairlead/spinnaker.yml"},
+		spinnaker.Operator:  {"clouddriver-local.yml", "spinnaker-local.yml"},
+	}
+	for _, name := range names[s.InstallMethod] {
+		documents, _ := yamledit.ParseUserFile(name, files[name].Content) // An invalid profile has no settings.
+		for _, setting := range halfiles.Settings(documents...) {
+			_, isInBase := s.clouddriverConfig.FileProperties[spinnaker.NormalizeKey(setting.Name)]
+			// The operator adds Archaius settings to every profile.
+			if !isInBase && !strings.HasPrefix(setting.Name, "archaius.") {
+				c.SettingsOutsideBase = append(c.SettingsOutsideBase, setting)
+			}
+		}
+	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package detect
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -85,15 +86,7 @@ func (r *databaseResolver) resolvePassword() (err error) {
 		d.PasswordRef, err = r.referenceExistingSecret(setting, ref, "--database-password-secret")
 	case r.PreviousBridge.secretKeyForFileVariable(PasswordFileEnvVar) != nil &&
 		DSNUser(r.installedDSN()) == DSNUser(d.DSN):
-		ref := *r.PreviousBridge.secretKeyForFileVariable(PasswordFileEnvVar)
-		// An earlier run copied the password to the generated Secret, and the copy may be stale. Prefer the password in
-		// Clouddriver's configuration if it can be read.
-		if ref.Secret == DatabaseSecretName {
-			if current, err := r.clouddriverPassword(); err == nil && (current.Text != "" || current.Secret != nil) {
-				return r.setDatabasePassword(setting, current)
-			}
-		}
-		d.PasswordRef, err = r.referenceExistingSecret(setting, ref, PreviousBridgeSource)
+		return r.updatePassword(setting, *r.PreviousBridge.secretKeyForFileVariable(PasswordFileEnvVar))
 	case r.clouddriverConfig != nil:
 		password, err := r.clouddriverPassword()
 		if err != nil {
@@ -107,11 +100,56 @@ func (r *databaseResolver) resolvePassword() (err error) {
 				DatabaseSecretName, PasswordFlagsHint)
 		}
 		r.RecordDefault(setting, d.PasswordRef.String(), "--database-password-file")
-		r.AddStep("Store the database password, unless the Secret exists",
+		r.AddPrerequisite("Store the database password, unless the Secret exists",
 			fmt.Sprintf("%s create secret generic %s --from-file=%s=PASSWORD_FILE", r.KubectlCommand(true),
 				DatabaseSecretName, passwordSecretKey))
 	}
 	return err
+}
+
+// asDeployed returns a resolver that reads the running Clouddriver's configuration instead of the base.
+func (r *databaseResolver) asDeployed() *databaseResolver {
+	s, deployed := *r.sources, *r
+	s.clouddriverConfig, deployed.sources = s.deployedConfig, &s
+	return &deployed
+}
+
+// updatePassword selects the password for an installed bridge, which reads it from ref. A password that came from
+// Clouddriver's configuration follows that configuration. A Secret that the user chose is kept.
+func (r *databaseResolver) updatePassword(setting string, ref spinnaker.SecretKeyRef) (err error) {
+	isCopy := ref.Secret == DatabaseSecretName
+	// An error means that Clouddriver has no readable password for the bridge's user.
+	current, _ := r.clouddriverPassword()
+	var deployed spinnaker.SpringProperty
+	if r.deployedConfig != nil {
+		deployed, _ = r.asDeployed().clouddriverPassword()
+	}
+	isKnown := current.Text != "" || current.Secret != nil
+	if isKnown && (isCopy || deployed.Secret != nil && *deployed.Secret == ref) {
+		return r.setDatabasePassword(setting, current)
+	}
+	_, ref.Secret = r.Base.GeneratedName(spinnaker.ObjectRef{Kind: spinnaker.SecretKind, Name: ref.Secret})
+	if r.database.PasswordRef, err = r.referenceExistingSecret(setting, ref, PreviousBridgeSource); err != nil {
+		return err
+	}
+	switch {
+	case isCopy && r.mayUseClouddriverPassword():
+		r.Warn("The bridge keeps its copy of the database password, because Clouddriver's configuration has no readable "+
+			"password for user %q. If the password has changed, %s.", DSNUser(r.database.DSN), PasswordFlagsHint)
+	case isKnown && r.readPassword(current) != r.readPassword(spinnaker.SpringProperty{Secret: &ref}):
+		r.Warn("The bridge reads its password from %s, which may differ from Clouddriver's password for the same user. "+
+			"Update that Secret, or %s.", ref, PasswordFlagsHint)
+	}
+	return nil
+}
+
+// readPassword returns a password for comparison. If its Secret cannot be read, it returns the reference instead.
+func (r *databaseResolver) readPassword(p spinnaker.SpringProperty) string {
+	if p.Secret == nil {
+		return p.Text
+	}
+	data, _ := r.readSecretOrConfigMap(spinnaker.ObjectRef{Kind: spinnaker.SecretKind, Name: p.Secret.Secret})
+	return cmp.Or(strings.TrimSpace(string(data[p.Secret.Key])), p.Secret.String())
 }
 
 // DSNUser returns the user of a DSN, or "" if the DSN is invalid.
@@ -191,8 +229,12 @@ func (r *databaseResolver) resolveCA() (err error) {
 		ref, _ := parseSecretKey(r.DatabaseCASecret)
 		d.CACertRef, err = r.referenceExistingSecret(setting, ref, "--database-ca-secret")
 	case r.PreviousBridge.secretKeyForFileVariable(CAFileEnvVar) != nil:
-		d.CACertRef, err = r.referenceExistingSecret(setting, *r.PreviousBridge.secretKeyForFileVariable(CAFileEnvVar),
-			PreviousBridgeSource)
+		ref := *r.PreviousBridge.secretKeyForFileVariable(CAFileEnvVar)
+		if r.cluster == nil && ref.Secret == DatabaseSecretName && len(d.GeneratedSecretData) > 0 {
+			return report.InvalidOptionf("cannot keep the database CA in Secret %s without access to the cluster; pass --database-ca-file", ref.Secret)
+		}
+		_, ref.Secret = r.Base.GeneratedName(spinnaker.ObjectRef{Kind: spinnaker.SecretKind, Name: ref.Secret})
+		d.CACertRef, err = r.referenceExistingSecret(setting, ref, PreviousBridgeSource)
 	case d.trustStoreOption != "":
 		r.Warn("Clouddriver verifies the database's certificate with the CAs in %s, but bridges would use public CAs. "+
 			"Pass --database-ca-file with those CAs in PEM format.", d.trustStoreOption)

@@ -54,13 +54,13 @@ func (r *databaseResolver) checkDatabaseMove(selected dsn.Location) error {
 	clouddriver := r.clouddriverConfig.Databases()
 	switch {
 	case installed.Product != selected.Product:
-		r.Warn("The installed bridge uses %s, and its tables cannot be copied to %s. The bridges will start with a new "+
+		r.RequireReview("The installed bridge uses %s, and its tables cannot be copied to %s. The bridges will start with a new "+
 			"CA and no tokens or groups, and every agent must join again.", installed, selected.Product)
 	case differsOnlyInSchema(installed, selected):
 		r.addAdministratorStep("Just before you apply the changes, move the fairlead_* tables, which hold the CA, to "+
 			"the new schema", store.MoveTablesSQL(schemaName(installed), schemaName(selected)))
 	case !installed.IsSameDatabase(selected):
-		r.AddStep("Unless both are the same database, copy the " +
+		r.AddPrerequisite("Unless both are the same database, copy the " +
 			"fairlead_* tables from " + installed.String() + " to " + selected.String() + " just before you " +
 			"apply the changes. Without these tables, every agent must join again")
 	case r.cache.IsPolling() || r.DatabaseDSN != "" || len(clouddriver) == 0 || r.isClouddriverDatabase(installed):

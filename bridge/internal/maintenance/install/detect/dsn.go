@@ -36,6 +36,11 @@ func (r *databaseResolver) resolveDSN() error {
 			text = strings.NewReplacer("tls=preferred", "tls=true", "tls=skip-verify", "tls=true").Replace(text)
 		}
 		_, source, _ := r.installedVariable(DSNEnvVar)
+		location, _ := dsn.Locate(text)
+		if user := r.clouddriverUser(); settings.User == "" && user != "" && user != DSNUser(text) &&
+			r.isClouddriverDatabase(location) && r.asDeployed().clouddriverUser() == DSNUser(text) {
+			settings.User, source = user, source+", with Clouddriver's new user"
+		}
 		return r.setDSN(text, settings, source)
 	case r.cache.IsPolling() && !r.clouddriverConfig.HasDatabase():
 		reason := "polling mode needs"

@@ -55,7 +55,7 @@ func (k *EncryptionKey) resolve(ctx context.Context, s *sources) error {
 		case found && len(live.Data[KeySecretDataKey]) == 0:
 			return fmt.Errorf("the Secret %s in namespace %q has no %q entry; restore the encryption key from your backup, "+
 				"or delete the Secret if Fairlead was never installed", KeySecretName, s.Namespace, KeySecretDataKey)
-		case !found && s.PreviousBridge != nil:
+		case !found && s.PreviousBridge != nil && s.PreviousBridge.isDeployed:
 			return report.Errorf(report.NotFound, "a bridge is installed in namespace %q, but Secret %s does not exist; restore it from "+
 				"your backup, because a new key could not decrypt the stored secrets", s.Namespace, KeySecretName)
 		case !found && s.UseExistingKey:

@@ -54,6 +54,7 @@ type Options struct {
 
 	ImagePullSecret  string
 	BridgeConfigFile string
+	BridgeExtrasFile string
 	HealthFailAfter  string
 	FiatURL          string
 	PluginsRootPath  string

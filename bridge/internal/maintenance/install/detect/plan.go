@@ -7,6 +7,8 @@ package detect
 import (
 	"context"
 
+	appsv1 "k8s.io/api/apps/v1"
+
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
@@ -55,13 +57,18 @@ type Target struct {
 	// Spinnaker holds Spinnaker's Deployments. They come from the base if it has any, and otherwise from the cluster.
 	// The field is nil if neither has Deployments.
 	Spinnaker *spinnaker.Installation
-	// PreviousBridge is the bridge that is already installed. It is nil on a first install and in offline mode.
+	// PreviousBridge is the bridge that is already installed. It is nil if neither the cluster nor Halyard's
+	// configuration has one.
 	PreviousBridge *PreviousBridge
+	// DeployedClouddrivers are the Deployments in the cluster. There are none in offline mode.
+	DeployedClouddrivers []*appsv1.Deployment
+	// InstalledBridges are the Deployments whose bridges the output replaces.
+	InstalledBridges []*appsv1.Deployment
 }
 
 // Run detects the settings for valid options. It adds their sources, warnings and prerequisites to result.
 func Run(ctx context.Context, options Options, result *report.Report) (Plan, error) {
-	base, err := spinnaker.LoadBase(options.BasePath)
+	base, err := spinnaker.LoadBase(ctx, options.BasePath)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -70,6 +77,7 @@ func Run(ctx context.Context, options Options, result *report.Report) (Plan, err
 	for _, step := range []func() error{
 		s.checkBase,
 		func() error { return s.resolveNamespace(ctx) },
+		s.findInstalledBridges,
 		s.resolveMethod,
 		func() error { return s.readConfig(ctx) },
 		func() error { return p.Clouddriver.resolveServices(s) },
@@ -90,6 +98,8 @@ func Run(ctx context.Context, options Options, result *report.Report) (Plan, err
 			return err
 		},
 		func() error { return p.Istio.resolve(ctx, s, &p) },
+		func() error { return p.Bridge.resolveExtras(s, p.Clouddriver.Services) },
+		func() error { return p.Clouddriver.findSettingsOutsideBase(s) },
 		s.checkSpringConfigImport,
 	} {
 		if err := step(); err != nil {
@@ -110,13 +120,26 @@ func (t Target) OmitsNamespace() bool {
 	return t.Base.Path != "" && t.InstallMethod != spinnaker.Halyard && t.Base.Namespace == ""
 }
 
-// clusterFlags returns the flags that select the same cluster as this run, each with a leading space.
-func (t Target) clusterFlags(prefix string) (flags string) {
+// HasHalyardSidecar reports whether Halyard deploys the bridge.
+func (t Target) HasHalyardSidecar() bool {
+	return t.InstallMethod == spinnaker.Halyard && !t.Standalone
+}
+
+// ClusterArgs returns the arguments that select the same cluster as this run. prefix starts the name of each flag.
+func (t Target) ClusterArgs(prefix string) (args []string) {
 	if t.selection.KubeconfigPath != "" {
-		flags += " --" + prefix + "kubeconfig " + shell.Quote(t.selection.KubeconfigPath)
+		args = append(args, "--"+prefix+"kubeconfig", t.selection.KubeconfigPath)
 	}
 	if t.selection.Context != "" {
-		flags += " --" + prefix + "context " + shell.Quote(t.selection.Context)
+		args = append(args, "--"+prefix+"context", t.selection.Context)
+	}
+	return args
+}
+
+// clusterFlags returns ClusterArgs for a shell, each with a leading space.
+func (t Target) clusterFlags(prefix string) (flags string) {
+	for _, arg := range t.ClusterArgs(prefix) {
+		flags += " " + shell.Quote(arg)
 	}
 	return flags
 }

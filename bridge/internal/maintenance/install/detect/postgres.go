@@ -10,7 +10,7 @@ import (
 
 // addAdministratorStep adds a statement that must run in PostgreSQL before the bridges restart.
 func (r *databaseResolver) addAdministratorStep(description, statement string) {
-	r.AddStep(description+". Run this as the database administrator who created the users", statement+";")
+	r.AddPrerequisite(description+". Run this as the database administrator who created the users", statement+";")
 }
 
 // differsOnlyInSchema reports whether two locations name different schemas of one PostgreSQL database.

@@ -8,14 +8,13 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
 )
 
 const PreviousBridgeSource = "the installed bridge"
 
 // The environment variables of the bridge that depend on the installation.
 const (
-	databaseUserEnvVar     = "FAIRLEAD_DATABASE_USER"
+	DatabaseUserEnvVar     = "FAIRLEAD_DATABASE_USER"
 	DSNEnvVar              = "FAIRLEAD_DATABASE_DSN"
 	PasswordFileEnvVar     = "FAIRLEAD_DATABASE_PASSWORD_FILE"
 	CAFileEnvVar           = "FAIRLEAD_DATABASE_CA_FILE"
@@ -29,27 +28,68 @@ const (
 	PullSecretEnvVar       = "FAIRLEAD_AGENTS_IMAGE_PULL_SECRET"
 )
 
-// PreviousBridge is a bridge that already runs in the cluster. An upgrade keeps its settings unless a flag overrides
+// PreviousBridge is a bridge that an earlier run has installed. An upgrade keeps its settings unless a flag overrides
 // them, so that omitting a flag does not disconnect agents. Its methods accept a nil receiver.
 type PreviousBridge struct {
 	deployment *appsv1.Deployment
 	Container  *corev1.Container
+	// isDeployed is false if only Halyard's configuration has the bridge.
+	isDeployed bool
 }
 
-func findPreviousBridge(s *spinnaker.Installation) *PreviousBridge {
-	if s == nil {
-		return nil
-	}
-	candidates := slices.Clone(s.Clouddrivers)
-	for i := range s.Deployments {
-		candidates = append(candidates, &s.Deployments[i])
-	}
-	for _, d := range candidates {
-		if c := spinnaker.FindContainer(d, spinnaker.BridgeContainerName); c != nil {
-			return &PreviousBridge{d, c}
+// findInstalledBridges finds the bridges in the cluster and in Halyard's configuration. Halyard's are the ones that the
+// output replaces, because they can have edits that are not deployed yet.
+func (s *sources) findInstalledBridges() error {
+	var deployed, configured []*appsv1.Deployment
+	if live := s.deployedSpinnaker; live != nil {
+		s.DeployedClouddrivers = live.Clouddrivers
+		candidates := slices.Clone(live.Clouddrivers)
+		for i := range live.Deployments {
+			candidates = append(candidates, &live.Deployments[i])
+		}
+		for _, d := range candidates {
+			if spinnaker.FindContainer(d, spinnaker.BridgeContainerName) != nil && !slices.Contains(deployed, d) &&
+				(deployed == nil || spinnaker.ClouddriverSortOrder(d) >= 0) {
+				deployed = append(deployed, d)
+			}
 		}
 	}
+	if hal := s.Base.Halyard; hal != nil {
+		// If Clouddriver was split after an install of 0.4.0, only a service that is no longer deployed has a bridge.
+		for i, service := range slices.Concat(hal.ClouddriverServices(), spinnaker.AllClouddriverServices()) {
+			if d := spinnaker.HalyardBridge(hal.DeploymentEnvironment(), service); d != nil &&
+				(configured == nil || i < len(hal.ClouddriverServices())) {
+				configured = append(configured, d)
+			}
+		}
+	}
+	if all := slices.Concat(deployed, configured); len(all) > 0 {
+		s.PreviousBridge = &PreviousBridge{all[0], spinnaker.FindContainer(all[0], spinnaker.BridgeContainerName),
+			deployed != nil}
+	}
+	if s.InstalledBridges = configured; configured == nil {
+		s.InstalledBridges = deployed
+	}
 	return nil
+}
+
+// HasGeneratedSpread reports whether Clouddriver's pods have the constraint that releases up to 0.4.0 added.
+func (b *PreviousBridge) HasGeneratedSpread() bool {
+	return b != nil && !b.IsStandalone() &&
+		slices.ContainsFunc(b.deployment.Spec.Template.Spec.TopologySpreadConstraints,
+			func(c corev1.TopologySpreadConstraint) bool {
+				return c.TopologyKey == corev1.LabelHostname && c.MaxSkew == 1 &&
+					c.WhenUnsatisfiable == corev1.ScheduleAnyway
+			})
+}
+
+// UnlabeledDeployment returns the name of a sidecar's Deployment unless its pods are known to have
+// spinnaker.AgentsLabel. Otherwise, it returns "".
+func (b *PreviousBridge) UnlabeledDeployment() string {
+	if b == nil || b.IsStandalone() || b.deployment.Spec.Template.Labels[spinnaker.AgentsLabel] != "" {
+		return ""
+	}
+	return b.deployment.Name
 }
 
 func (b *PreviousBridge) IsStandalone() bool {
@@ -74,7 +114,7 @@ func (b *PreviousBridge) podAnnotation(key string) string {
 // password and therefore must not be copied.
 func (s *sources) installedDSN() string {
 	text, _, _ := s.installedVariable(DSNEnvVar)
-	user, _, _ := s.installedVariable(databaseUserEnvVar)
+	user, _, _ := s.installedVariable(DatabaseUserEnvVar)
 	caFile, _, _ := s.installedVariable(CAFileEnvVar)
 	connection, err := dsn.Parse(text, dsn.Settings{User: user, HasCA: dsn.IsPostgres(text) && caFile != ""})
 	if err != nil || connection.Password != "" {
@@ -95,15 +135,12 @@ func (b *PreviousBridge) secretKeyForFileVariable(name string) *spinnaker.Secret
 // installedVariable returns the value of a variable of the installed bridge, which it looks for in the cluster and then
 // in Halyard's configuration. found is false if neither has a bridge.
 func (s *sources) installedVariable(name string) (value, source string, found bool) {
-	if s.PreviousBridge != nil {
-		return s.PreviousBridge.envValue(name), PreviousBridgeSource, true
+	switch b := s.PreviousBridge; {
+	case b == nil:
+		return "", "", false
+	case b.isDeployed:
+		return b.envValue(name), PreviousBridgeSource, true
+	default:
+		return b.envValue(name), "--base", true
 	}
-	if s.Base.Halyard != nil {
-		for _, sidecars := range yamledit.Entries(yamledit.Get(s.Base.Halyard.DeploymentEnvironment(), "sidecars")) {
-			if bridge := yamledit.FindItem(sidecars, spinnaker.BridgeContainerName); bridge != nil {
-				return yamledit.GetString(bridge, "env", name), "--base", true
-			}
-		}
-	}
-	return "", "", false
 }

@@ -3,12 +3,12 @@ package detect
 import (
 	"cmp"
 	"context"
+	"regexp"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
 )
 
 // SecurityContext holds the user and group IDs of Fairlead's containers.
@@ -17,6 +17,8 @@ type SecurityContext struct {
 	// RunAsUser, RunAsGroup and FSGroup are copied from Clouddriver's security context. Each is nil if Clouddriver does
 	// not set it.
 	RunAsUser, RunAsGroup, FSGroup *int64
+	// NeedsFSGroup is true if Clouddriver's pods must get an fsGroup, unless the base sets one.
+	NeedsFSGroup bool
 }
 
 func (c *SecurityContext) resolve(ctx context.Context, s *sources, service string) (err error) {
@@ -34,21 +36,27 @@ func (c *SecurityContext) resolve(ctx context.Context, s *sources, service strin
 		s.RecordSetting(setting, "assigned by OpenShift", source)
 		return nil
 	}
-	switch {
-	case s.Spinnaker != nil:
+	if s.Spinnaker != nil {
 		d := s.Spinnaker.PrimaryClouddriver()
 		pod := cmp.Or(d.Spec.Template.Spec.SecurityContext, &corev1.PodSecurityContext{})
 		container := cmp.Or(spinnaker.MainContainer(d).SecurityContext, &corev1.SecurityContext{})
 		c.RunAsUser, c.RunAsGroup = cmp.Or(container.RunAsUser, pod.RunAsUser), cmp.Or(container.RunAsGroup,
 			pod.RunAsGroup)
 		c.FSGroup, source = pod.FSGroup, "Deployment "+d.Name
-	case s.Base.Halyard != nil:
-		settings := yamledit.Get(yamledit.Root(s.Base.Halyard.ServiceSettings[service]), "kubernetes",
-			"securityContext")
-		c.RunAsUser, c.FSGroup = parseID(yamledit.GetString(settings, "runAsUser")),
-			parseID(yamledit.GetString(settings, "fsGroup"))
-		source = "service settings in --base"
 	}
+	if declared := s.Base.DeclaredPod(service); s.Base.Halyard != nil {
+		user := declared.SecurityContext.RunAsUser
+		for _, container := range declared.Containers {
+			if container.Name == service && container.SecurityContext != nil {
+				user = cmp.Or(container.SecurityContext.RunAsUser, user)
+			}
+		}
+		if user != nil {
+			c.RunAsUser, source = user, "service settings in --base"
+		}
+		c.FSGroup = cmp.Or(declared.SecurityContext.FSGroup, c.FSGroup)
+	}
+	c.resolveFSGroup(s, service)
 	switch {
 	case c.RunAsUser != nil && *c.RunAsUser != 0:
 		s.RecordSetting(setting, strconv.FormatInt(*c.RunAsUser, 10), source)
@@ -65,10 +73,40 @@ func (c *SecurityContext) resolve(ctx context.Context, s *sources, service strin
 	return nil
 }
 
-func parseID(text string) *int64 {
-	id, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		return nil
+// resolveFSGroup decides whether Clouddriver's pods need a group. The plugin reads a file that only the bridge's user
+// and group can read, so a group is necessary if the bridge cannot run as Clouddriver's user.
+func (c *SecurityContext) resolveFSGroup(s *sources, service string) {
+	isInBase := s.Base.DeclaredPod(service).SecurityContext.FSGroup != nil
+	var deployed *corev1.PodSecurityContext
+	if s.PreviousBridge != nil && s.deployedSpinnaker != nil {
+		deployed = s.deployedSpinnaker.PrimaryClouddriver().Spec.Template.Spec.SecurityContext
 	}
-	return &id
+	source := "Clouddriver's image has an unknown user; set its runAsUser to avoid this"
+	// The user's volumes may rely on the group of an earlier install. Halyard's service settings keep it themselves.
+	if deployed != nil && deployed.FSGroup != nil && !isInBase && s.Base.InstallMethod != spinnaker.Halyard {
+		c.NeedsFSGroup, c.FSGroup, source = true, deployed.FSGroup, PreviousBridgeSource
+	} else {
+		c.NeedsFSGroup = !s.Standalone && c.RunAsUser == nil && !s.hasOfficialImage(service)
+	}
+	if c.NeedsFSGroup && !isInBase {
+		group := cmp.Or(c.FSGroup, new(int64(DefaultClouddriverUID)))
+		s.RecordSetting("Pod fsGroup", strconv.FormatInt(*group, 10), source)
+	}
+}
+
+var officialImagePattern = regexp.MustCompile(`^(ghcr\.io/spinnaker|us-docker\.pkg\.dev/spinnaker-community)/`)
+
+// hasOfficialImage reports whether Clouddriver is known to run an image with DefaultClouddriverUID.
+func (s *sources) hasOfficialImage(service string) bool {
+	var image string
+	if s.Spinnaker != nil {
+		image = spinnaker.MainContainer(s.Spinnaker.PrimaryClouddriver()).Image
+	}
+	for _, c := range s.Base.DeclaredPod(service).Containers {
+		if c.Name == service {
+			image = cmp.Or(c.Image, image)
+		}
+	}
+	return officialImagePattern.MatchString(image) || image == "" && s.Base.Halyard != nil &&
+		s.Base.Halyard.IsOfficialRelease()
 }

@@ -26,6 +26,9 @@ type sources struct {
 	// clouddriverConfig is nil if --base is not set and the command runs offline.
 	clouddriverConfig *spinnaker.SpringConfig
 	configSource      string
+	// deployedConfig is the running Clouddriver's configuration, or nil if it is unknown. A value that the installed
+	// bridge shares with it was copied, and follows clouddriverConfig.
+	deployedConfig *spinnaker.SpringConfig
 }
 
 // checkBase checks that the flags fit the base, and finds the path from the output directory to the base.
@@ -79,7 +82,6 @@ func (s *sources) resolveNamespace(ctx context.Context) (err error) {
 			s.Namespace, source = s.deployedSpinnaker.PrimaryClouddriver().Namespace, "Deployment "+
 				s.deployedSpinnaker.PrimaryClouddriver().Name
 		}
-		s.PreviousBridge = findPreviousBridge(s.deployedSpinnaker)
 		s.Context = s.Cluster.Context
 	}
 	if s.Namespace == "" {
@@ -136,9 +138,8 @@ func (s *sources) resolveMethod() error {
 	return nil
 }
 
-// readConfig reads Clouddriver's configuration. If the base is a kustomization, it takes precedence over the cluster,
-// because applying the output also applies the base. With Halyard or an operator, the cluster takes precedence, because
-// only the cluster has the profiles that Halyard generates.
+// readConfig reads Clouddriver's configuration. The base takes precedence over the cluster, because applying the output
+// also applies the base.
 func (s *sources) readConfig(ctx context.Context) (err error) {
 	cache := map[spinnaker.ObjectRef]map[string][]byte{}
 	s.readSecretOrConfigMap = func(ref spinnaker.ObjectRef) (data map[string][]byte, err error) {
@@ -154,7 +155,18 @@ func (s *sources) readConfig(ctx context.Context) (err error) {
 	if s.Spinnaker != nil && s.Spinnaker == s.deployedSpinnaker {
 		s.configSource = fmt.Sprintf("namespace %q", s.Namespace)
 	}
+	if s.deployedSpinnaker != nil && s.PreviousBridge != nil {
+		s.deployedConfig, err = spinnaker.ReadDeploymentConfig(s.deployedSpinnaker.PrimaryClouddriver(),
+			s.readSecretOrConfigMap)
+		// Other errors mean that the deployed configuration is invalid, which the base may fix.
+		if report.HasReason(err, report.Unreachable) {
+			return err
+		}
+	}
 	switch {
+	case s.Spinnaker != nil && s.Base.Halyard != nil:
+		s.configSource = s.BasePath
+		s.clouddriverConfig, err = s.Base.PendingConfig(s.Spinnaker.PrimaryClouddriver(), s.readSecretOrConfigMap)
 	case s.Spinnaker != nil:
 		s.clouddriverConfig, err = spinnaker.ReadDeploymentConfig(s.Spinnaker.PrimaryClouddriver(),
 			s.readSecretOrConfigMap)

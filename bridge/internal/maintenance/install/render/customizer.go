@@ -17,7 +17,11 @@ import (
 )
 
 // customizer applies a plan to the pods, Services and profiles of the embedded manifests.
-type customizer struct{ detect.Plan }
+type customizer struct {
+	detect.Plan
+	// extras is Bridge.Extras as YAML.
+	extras *yaml.Node
+}
 
 func podSpec(object *yaml.Node) *yaml.Node { return yamledit.Get(object, "spec", "template", "spec") }
 
@@ -132,6 +136,32 @@ func (c *customizer) customizePodSpec(pod *yaml.Node) {
 	c.setUserAndGroupIDs(pod)
 }
 
+// customizeClouddriverPod is like customizePodSpec for a patch of the user's services.
+func (c *customizer) customizeClouddriverPod(pod *yaml.Node, services ...string) {
+	c.customizePodSpec(pod)
+	c.removePodWideSettings(pod, services...)
+	c.addExtras(pod)
+}
+
+// removePodWideSettings removes what would also affect the user's containers from a patch of the user's services. It
+// keeps the settings of an earlier install, and a group that the plugin needs.
+func (c *customizer) removePodWideSettings(pod *yaml.Node, services ...string) {
+	var needsGroup, hasOwnSpread bool
+	for _, service := range services {
+		declared := c.Base.DeclaredPod(service)
+		needsGroup = needsGroup || c.Security.NeedsFSGroup && declared.SecurityContext.FSGroup == nil
+		hasOwnSpread = hasOwnSpread || len(declared.TopologySpreadConstraints) > 0
+	}
+	if hasOwnSpread || !c.PreviousBridge.HasGeneratedSpread() {
+		yamledit.RemoveKeys(pod, "topologySpreadConstraints")
+	}
+	if !needsGroup {
+		yamledit.RemoveKeys(pod, "securityContext")
+		// Without a group, the files of a Secret belong to root. Only the containers that mount them can read them.
+		yamledit.Walk(pod, func(n *yaml.Node) { yamledit.RemoveKeys(n, "defaultMode") })
+	}
+}
+
 // setUserAndGroupIDs replaces the user and group IDs in every SecurityContext under n with Clouddriver's IDs. On
 // OpenShift, which assigns the IDs itself, it removes them.
 func (c *customizer) setUserAndGroupIDs(n *yaml.Node) {
@@ -163,6 +193,7 @@ func (c *customizer) customizeResources(f *File) {
 		object := yamledit.Root(document)
 		if pod := podSpec(object); pod != nil {
 			c.customizePodSpec(pod)
+			c.addExtras(pod)
 			c.annotatePods(yamledit.GetString(object, "metadata", "name"), object)
 		}
 		if yamledit.GetString(object, "kind") == "Service" &&
@@ -191,6 +222,9 @@ func (c *customizer) editAgentService(service *yaml.Node) {
 	for _, key := range slices.Sorted(maps.Keys(a.Annotations)) {
 		yamledit.Set(yamledit.EnsureMapping(service, "metadata", "annotations"), key,
 			yamledit.Quoted(a.Annotations[key]))
+	}
+	for _, key := range slices.Sorted(maps.Keys(a.Labels)) {
+		yamledit.Set(yamledit.EnsureMapping(service, "metadata", "labels"), key, yamledit.Quoted(a.Labels[key]))
 	}
 	if c.EncryptionKey.NeedsExistingKeyAnnotation {
 		yamledit.Set(yamledit.EnsureMapping(service, "metadata", "annotations"), detect.ExistingKeyAnnotation,
@@ -238,5 +272,5 @@ func secretMountPath(secret string) string {
 	if secret == detect.KeySecretName {
 		return "/etc/fairlead"
 	}
-	return path.Join("/etc/fairlead-secrets", secret)
+	return path.Join(detect.SecretsDirectory, secret)
 }

@@ -97,7 +97,7 @@ func (d deckPluginRenderer) patchDeployments() error {
 	if d.Spinnaker != nil {
 		clear(byIndex)
 		for _, gate := range d.Spinnaker.ServiceDeployments("gate") {
-			index := configVolumeIndex(gate)
+			index := d.configVolumeIndex(gate)
 			if index < 0 {
 				return fmt.Errorf("the volume of Deployment %s at %s is not a projected volume", gate.Name,
 					spinnaker.ConfigDirectory)

@@ -1,7 +1,6 @@
 package render
 
 import (
-	"bytes"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -43,19 +42,13 @@ type FileSet map[string]*File
 
 func (s FileSet) Names() []string { return slices.Sorted(maps.Keys(s)) }
 
-func (s FileSet) containsText(text string) bool {
-	return slices.ContainsFunc(s.Names(), func(name string) bool {
-		content, err := s[name].Content()
-		return err == nil && bytes.Contains(content, []byte(text))
-	})
-}
-
 // manualStepCommentPattern matches the comments in the embedded manifests that describe manual edits. The command makes
 // those edits itself, so it removes the comments.
 var manualStepCommentPattern = regexp.MustCompile(`(?m)^ *# (?:Copy to |For standalone bridges .*, copy to |Merge these settings |` +
 	`Uncomment if the fairlead-keys|.*FAIRLEAD_DATABASE_CA_FILE|imagePullSecrets:|Releases of spinnaker-kustomize|` +
 	`If Spinnaker runs in another namespace|If you use a different plugins-root-path|Set the same database address|` +
-	`For agents in other clusters, set type|.fairlead agent join. uses the first name|On OpenShift, which assigns).*\n|` +
+	`For agents in other clusters, set type|.fairlead agent join. uses the first name|On OpenShift, which assigns|` +
+	`Each patch spreads|Operator 1.2 ignores topology).*\n|` +
 	` To create this Secret, see docs/install\.md\.| Add the name of your load balancer\.|` +
 	` Created by operator/bridge-config\.yml\.`)
 

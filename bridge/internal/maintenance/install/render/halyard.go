@@ -8,9 +8,12 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/extras"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/halfiles"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
@@ -66,8 +69,16 @@ func (r halyardRenderer) render(files FileSet) error {
 	if r.Standalone {
 		settings = source["service-settings-clouddriver-bridges.yml"]
 	}
-	for _, service := range r.Clouddriver.Services {
+	r.halyardEnvironment = yamledit.EnsureMapping(deployment, "deploymentEnvironment")
+	// Also configure the services that Halyard does not deploy now, so that the user can split Clouddriver later.
+	undeployed := slices.DeleteFunc(spinnaker.AllClouddriverServices(), r.isDeployed)
+	var sharedVolume string
+	for _, service := range slices.Concat(r.Clouddriver.Services, undeployed) {
 		merged, pluginVolume, err := r.renderServiceSettings(service, hal.ServiceSettings[service], settings)
+		if err != nil && !r.isDeployed(service) {
+			r.Warn("Before you enable %s, fix its settings and run this command again: %v.", service, err)
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -75,10 +86,17 @@ func (r halyardRenderer) render(files FileSet) error {
 			r.warnAboutHiddenPlugins()
 		}
 		files[directory+"/service-settings/"+service+".yml"] = merged
-		r.mergeEnvironment(yamledit.EnsureMapping(deployment, "deploymentEnvironment"),
-			yamledit.Clone(yamledit.Get(config.root(), "deploymentEnvironment")), service, pluginVolume)
+		template := yamledit.Clone(yamledit.Get(config.root(), "deploymentEnvironment"))
+		sharedVolume = r.mergeInitContainer(template, service, pluginVolume, sharedVolume)
+		if err := r.mergeSidecar(template, service); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+func (r halyardRenderer) isDeployed(service string) bool {
+	return slices.Contains(r.Clouddriver.Services, service)
 }
 
 func (r halyardRenderer) addHalyardResources(files FileSet, profile *yaml.Node) error {
@@ -103,10 +121,9 @@ func (r halyardRenderer) addHalyardResources(files FileSet, profile *yaml.Node) 
 	}
 	service := files[componentDir+"/service.yml"]
 	r.customizeResources(service)
-	yamledit.Set(yamledit.Get(service.root(), "spec", "selector"), "cluster",
-		yamledit.Scalar("spin-"+r.Clouddriver.Services[0]))
-	yamledit.Set(yamledit.Get(service.root(), "metadata", "labels"), "cluster",
-		yamledit.Scalar("spin-"+r.Clouddriver.Services[0]))
+	selector := yamledit.Mapping()
+	yamledit.Set(selector, spinnaker.AgentsLabel, yamledit.Quoted("true"))
+	yamledit.Set(yamledit.Get(service.root(), "spec"), "selector", selector)
 	yamledit.PutItem(component.root(), "resources", yamledit.Scalar("service.yml"))
 	return cmp.Or(r.checkHalyardSecrets(), r.checkHalyardVariables())
 }
@@ -127,22 +144,30 @@ func (r halyardRenderer) checkHalyardVariables() error {
 // as the volume name. The name must therefore be a valid volume name that the pod does not use yet.
 func (r halyardRenderer) checkHalyardSecrets() error {
 	for secret := range r.databaseSecrets() {
-		mounted := r.Base.Halyard != nil &&
-			yamledit.FindItem(yamledit.Get(yamledit.Root(r.Base.Halyard.ServiceSettings[r.Clouddriver.Services[0]]),
-				"kubernetes",
-				"volumes"),
-				secret) != nil
-		if r.Spinnaker != nil {
-			for _, mount := range spinnaker.MainContainer(r.Spinnaker.PrimaryClouddriver()).VolumeMounts {
-				mounted = mounted || mount.Name == secret
-			}
-		}
-		if mounted || len(validation.IsDNS1123Label(secret)) > 0 {
+		if !r.isFreeVolumeName(secret) {
 			return report.InvalidOptionf("cannot mount Secret %s in the bridge, because Halyard would give its volume an invalid or "+
 				"duplicate name; use --database-password-file and --database-ca-file, or another Secret", secret)
 		}
 	}
 	return nil
+}
+
+// isFreeVolumeName reports whether name is a valid volume name that only the bridge uses in Clouddriver's pods.
+func (r halyardRenderer) isFreeVolumeName(name string) bool {
+	for _, service := range r.Clouddriver.Services {
+		if extras.FindVolume(r.Base.DeclaredPod(service).Volumes, name) != nil {
+			return false
+		}
+	}
+	if r.Spinnaker != nil {
+		for _, c := range r.Spinnaker.PrimaryClouddriver().Spec.Template.Spec.Containers {
+			if c.Name != spinnaker.BridgeContainerName &&
+				slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == name }) {
+				return false
+			}
+		}
+	}
+	return len(validation.IsDNS1123Label(name)) == 0
 }
 
 // mergeProfile merges the generated settings into a copy of the user's profile. It uses the last YAML document that has
@@ -170,26 +195,19 @@ func mergeProfile(userConfig spinnaker.ProfileFile, generated *File) (*File, err
 	if target < 0 {
 		documents, target = slices.Insert(documents, 0, yamledit.NewDocument()), 0
 	}
-	removeOverriddenSettings(yamledit.Root(documents[target]), "", generated.root())
-	yamledit.MergeMappings(yamledit.Root(documents[target]), generated.root())
-	return &File{documents: documents, IsSensitive: true}, nil
-}
-
-// removeOverriddenSettings removes the settings from n that generated also defines. It matches every spelling that
-// Spring accepts, such as the dotted key "kubernetes.enabled". Otherwise the merged profile could define a setting
-// twice.
-func removeOverriddenSettings(n *yaml.Node, prefix string, generated *yaml.Node) {
-	values := map[string]spinnaker.SpringProperty{}
-	spinnaker.FlattenProperties(values, "", generated, "")
-	for key, value := range yamledit.Entries(n) {
-		if value.Kind == yaml.MappingNode {
-			if removeOverriddenSettings(value, prefix+spinnaker.NormalizeKey(key), generated); len(value.Content) == 0 {
-				value.Style = yaml.FlowStyle
+	// Replace a setting where the user wrote it, in any spelling that Spring accepts, such as the dotted key
+	// "kubernetes.enabled". Otherwise the merged profile could define it twice.
+	missing, existing := yamledit.Clone(generated.root()), halfiles.Settings(documents[target])
+	yamledit.Prune(missing, "", func(name string, n *yaml.Node) (found bool) {
+		for _, s := range existing {
+			if n.Kind == yaml.ScalarNode && s.HasName(name) {
+				s.Node.Value, s.Node.Tag, s.Node.Style, found = n.Value, n.Tag, n.Style, true
 			}
-		} else if _, ok := values[prefix+spinnaker.NormalizeKey(key)]; ok {
-			yamledit.RemoveKeys(n, key)
 		}
-	}
+		return found
+	})
+	yamledit.MergeMappings(yamledit.Root(documents[target]), missing)
+	return &File{documents: documents, IsSensitive: true}, nil
 }
 
 // renderServiceSettings returns the service-settings file for one service, merged with the user's file. It also returns
@@ -204,12 +222,16 @@ func (r halyardRenderer) renderServiceSettings(service string, userConfig *yaml.
 		yamledit.PutItem(kubernetes, "imagePullSecrets", yamledit.Scalar(secret))
 	}
 	r.setUserAndGroupIDs(kubernetes)
+	r.removePodWideSettings(kubernetes, service)
 	r.setIstioAnnotations(service, kubernetes, "podAnnotations")
+	if !r.Standalone && (service == "clouddriver" || service == "clouddriver-rw") {
+		yamledit.Set(yamledit.EnsureMapping(kubernetes, "podLabels"), spinnaker.AgentsLabel, yamledit.Quoted("true"))
+	}
 
 	// Only one volume can be mounted at the plugin directory. If the user already mounts one for other plugins,
 	// Fairlead's init container writes to that volume.
 	volume := spinnaker.PluginContainerName
-	if r.Spinnaker != nil && userConfig == nil {
+	if r.Spinnaker != nil && r.Base.Halyard == nil && r.isDeployed(service) {
 		volume = cmp.Or(spinnaker.VolumeMountedAt(r.Spinnaker.PrimaryClouddriver(), r.Clouddriver.PluginsDirectory),
 			volume)
 	}
@@ -233,9 +255,6 @@ func (r halyardRenderer) renderServiceSettings(service string, userConfig *yaml.
 		return nil, "", err
 	}
 	merged := &File{documents: []*yaml.Node{yamledit.Clone(userConfig)}, IsSensitive: true}
-	for field := range yamledit.Entries(yamledit.Get(merged.root(), "kubernetes", "securityContext")) {
-		yamledit.RemoveKeys(yamledit.Get(kubernetes, "securityContext"), field)
-	}
 	if security := yamledit.Get(merged.root(), "kubernetes", "securityContext"); r.Security.OpenShift &&
 		(yamledit.Get(security, "runAsUser") != nil || yamledit.Get(security, "fsGroup") != nil) {
 		r.Warn("Your service settings for %s set a user or group ID, which OpenShift's restricted-v2 constraint rejects.",
@@ -245,41 +264,56 @@ func (r halyardRenderer) renderServiceSettings(service string, userConfig *yaml.
 	return merged, volume, nil
 }
 
-// mergeEnvironment adds the init container, the sidecar and the affinity for one service to a DeploymentEnvironment.
-func (r halyardRenderer) mergeEnvironment(environment, template *yaml.Node, service, pluginVolume string) {
-	first := func(section string) *yaml.Node { return yamledit.Get(template, section).Content[1] }
-	// key returns the name of the entry to edit in a section, such as "sidecars". Halyard uses the shared "clouddriver"
-	// entry only if the service has no entry of its own. If only the shared entry exists, key selects that entry,
-	// because a new entry for the service would hide the user's containers.
-	key := func(section string) string {
-		isSet := func(key string) bool {
-			n := yamledit.Get(environment, section, key)
-			return n != nil && len(n.Content) > 0
-		}
-		if !isSet("spin-"+service) && isSet("clouddriver") {
-			return "clouddriver"
-		}
-		return "spin-" + service
+// entryKey returns the name of a service's entry in a section, such as "sidecars". Halyard uses the shared entry only
+// if the service has no entry of its own, so a new entry for the service would hide the user's shared containers.
+func (r halyardRenderer) entryKey(section, service string) string {
+	isSet := func(key string) bool {
+		return len(yamledit.Items(yamledit.Get(r.halyardEnvironment, section, key))) > 0
 	}
+	if !isSet("spin-"+service) && (isSet(spinnaker.SharedHalyardKey) || !r.isDeployed(service)) {
+		return spinnaker.SharedHalyardKey
+	}
+	return "spin-" + service
+}
 
-	if len(r.Clouddriver.Services) > 1 && pluginVolume != spinnaker.PluginContainerName &&
-		key("initContainers") == "clouddriver" {
-		// Give this service its own copy of the shared init containers, because the other services may not have the
-		// plugin volume.
-		lists := yamledit.Get(environment, "initContainers")
-		yamledit.Set(lists, "spin-"+service, yamledit.Clone(yamledit.Get(lists, "clouddriver")))
+// mergeInitContainer adds the init container of a service, which writes to volume. It takes and returns the volume of
+// the shared entry, which is "" until a service uses that entry.
+func (r halyardRenderer) mergeInitContainer(template *yaml.Node, service, volume, sharedVolume string) string {
+	const section = "initContainers"
+	lists, key := yamledit.EnsureMapping(r.halyardEnvironment, section), r.entryKey(section, service)
+	if key == spinnaker.SharedHalyardKey {
+		if sharedVolume = cmp.Or(sharedVolume, volume); sharedVolume != volume {
+			key = "spin-" + service
+			yamledit.Set(lists, key, yamledit.Clone(yamledit.Get(lists, spinnaker.SharedHalyardKey)))
+		}
 	}
-	plugin := yamledit.FindItem(first("initContainers"), spinnaker.PluginContainerName)
+	plugin := spinnaker.HalyardContainer(template, section, "clouddriver", spinnaker.PluginContainerName)
 	yamledit.Set(yamledit.FindItem(yamledit.Get(plugin, "volumeMounts"), spinnaker.PluginContainerName), "name",
-		yamledit.Scalar(pluginVolume))
-	r.setUserAndGroupIDs(plugin)
-	yamledit.PutItem(yamledit.EnsureMapping(environment, "initContainers"), key("initContainers"), plugin)
-	if r.Standalone {
-		yamledit.RemoveItems(yamledit.Get(environment, "sidecars"), key("sidecars"), spinnaker.BridgeContainerName)
-		return
-	}
+		yamledit.Scalar(volume))
+	keepFields(plugin, yamledit.Get(lists, key), "resources", "securityContext", "imagePullPolicy", "env")
+	yamledit.PutItem(lists, key, plugin)
+	return sharedVolume
+}
 
-	bridge := yamledit.FindItem(first("sidecars"), spinnaker.BridgeContainerName)
+// keepFields copies fields to a generated container from the container that it replaces in a list.
+func keepFields(generated, list *yaml.Node, fields ...string) {
+	for _, field := range fields {
+		if value := yamledit.Get(yamledit.FindItem(list, yamledit.ItemName(generated)), field); value != nil {
+			yamledit.Set(generated, field, value)
+		}
+	}
+}
+
+// mergeSidecar adds the bridge to a service, or removes it if the bridges are standalone.
+func (r halyardRenderer) mergeSidecar(template *yaml.Node, service string) error {
+	const section = "sidecars"
+	if r.Standalone {
+		for _, key := range []string{"spin-" + service, spinnaker.SharedHalyardKey} {
+			yamledit.RemoveItems(yamledit.Get(r.halyardEnvironment, section), key, spinnaker.BridgeContainerName)
+		}
+		return nil
+	}
+	bridge := spinnaker.HalyardContainer(template, section, "clouddriver", spinnaker.BridgeContainerName)
 	for _, v := range r.bridgeVariables() {
 		if v.value == "" {
 			yamledit.RemoveKeys(yamledit.Get(bridge, "env"), v.name)
@@ -297,28 +331,47 @@ func (r halyardRenderer) mergeEnvironment(environment, template *yaml.Node, serv
 				secretMountPath(secret)))
 		}
 	}
-	yamledit.PutItem(yamledit.EnsureMapping(environment, "sidecars"), key("sidecars"), bridge)
-
-	// Add the default affinity, which spreads the pods that agents connect to. Keep the user's affinity if there is
-	// one.
-	if own := yamledit.Get(environment, "affinity", key("affinity")); service == r.Clouddriver.Services[0] &&
-		(own == nil || len(own.Content) == 0) {
-		yamledit.Set(yamledit.EnsureMapping(environment, "affinity"), key("affinity"), first("affinity"))
-	}
+	lists, key := yamledit.EnsureMapping(r.halyardEnvironment, section), r.entryKey(section, service)
+	keepFields(bridge, yamledit.Get(lists, key), "args", "command", "securityContext")
+	yamledit.PutItem(lists, key, bridge)
+	return r.addSidecarExtras(bridge)
 }
 
-// CheckDuplicateKeys returns an error if a mapping has a duplicate key. Fairlead's settings would be merged into the
-// first occurrence, and the second occurrence would then override them.
-func CheckDuplicateKeys(name string, document *yaml.Node) (err error) {
-	yamledit.Walk(document, func(n *yaml.Node) {
-		seen := map[string]bool{}
-		for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
-			key := n.Content[i]
-			if seen[key.Value] && err == nil {
-				err = report.InvalidOptionf("--base: %s:%d: duplicate key %q; combine the two entries", name, key.Line, key.Value)
-			}
-			seen[key.Value] = true
+// CheckDuplicateKeys rejects a file of the base that has a duplicate key.
+func CheckDuplicateKeys(name string, document *yaml.Node) error {
+	if err := yamledit.CheckDuplicateKeys(name, document); err != nil {
+		return report.InvalidOptionf("--base: %v", err)
+	}
+	return nil
+}
+
+// recordChanges adds the record from which an uninstall reverts the user's files.
+func (r halyardRenderer) recordChanges(files FileSet) error {
+	hal := r.Base.Halyard
+	record, err := halfiles.Load(hal)
+	if err != nil {
+		return err
+	}
+	halfiles.WarnAboutUncertainSettings(hal, r.Report)
+	directory := HalyardDir + "/" + hal.DeploymentName + "/"
+	for _, name := range spinnaker.EditedHalyardFiles() {
+		merged := files[directory+name]
+		if merged == nil {
+			continue
 		}
-	})
+		if record.RemovePodUser(name, merged.documents[0]) {
+			r.Warn("The output removes the runAsUser that an earlier release added to %s. Each container in the pod "+
+				"runs as its image's user again.", name)
+		}
+		original, err := yamledit.ParseUserFile(name, hal.Files[name])
+		if err != nil {
+			return err
+		}
+		if replaced := record.Update(name, original, merged.documents); len(replaced) > 0 {
+			r.Warn("The output replaces your value of %s in %s.", strings.Join(replaced, ", "), name)
+		}
+	}
+	content, err := record.Encode()
+	files[directory+spinnaker.HalyardRecordFile] = &File{RawContent: content}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/extras"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
 	"github.com/fairlead/fairlead/operator"
@@ -105,15 +106,9 @@ func (r kustomizeRenderer) clouddriverPatches(files FileSet, entry *yaml.Node) (
 		for _, constraint := range yamledit.Items(yamledit.Get(pod, "topologySpreadConstraints")) {
 			yamledit.Set(yamledit.Get(constraint, "labelSelector"), "matchLabels", r.podLabels(i))
 		}
-		if r.Base.Spinnaker != nil &&
-			len(r.Spinnaker.Clouddrivers[i].Spec.Template.Spec.TopologySpreadConstraints) > 0 {
-			// Keep the user's constraints, which the patch would replace.
-			yamledit.RemoveKeys(pod, "topologySpreadConstraints")
-		}
-		// Set FSGroup, because the containers need group access to read their mounted Secrets.
 		yamledit.Set(yamledit.EnsureMapping(pod, "securityContext"), "fsGroup",
 			yamledit.Number(detect.DefaultClouddriverUID))
-		r.customizePodSpec(pod)
+		r.customizeClouddriverPod(pod, service)
 		r.annotatePods(service, patch.root())
 
 		name := service + ".yml"
@@ -151,7 +146,7 @@ func (r kustomizeRenderer) profilePatches(template *yaml.Node) ([]*yaml.Node, er
 			if !isClouddriver && !slices.Contains(services, spinnaker.ServiceName(d)) {
 				continue
 			}
-			switch index := configVolumeIndex(d); {
+			switch index := r.configVolumeIndex(d); {
 			case index >= 0:
 				byIndex[index] = append(byIndex[index], d.Name)
 			case isClouddriver:
@@ -189,9 +184,13 @@ func configVolumePatches(template *yaml.Node, byIndex map[int][]string) (patches
 
 // configVolumeIndex returns the index of the Deployment's projected configuration volume, not counting Fairlead's own
 // volumes. It returns -1 if there is no such volume.
-func configVolumeIndex(d *appsv1.Deployment) int {
+func (r *renderer) configVolumeIndex(d *appsv1.Deployment) int {
 	volumes := slices.DeleteFunc(slices.Clone(d.Spec.Template.Spec.Volumes),
-		func(v corev1.Volume) bool { return strings.HasPrefix(v.Name, "fairlead") })
+		func(v corev1.Volume) bool {
+			// Only a deployed pod has the volumes of an earlier install.
+			return r.Base.Spinnaker == nil && (extras.IsGeneratedVolume(v.Name) ||
+				spinnaker.ClouddriverSortOrder(d) >= 0 && extras.FindVolume(r.Bridge.Extras.Volumes, v.Name) != nil)
+		})
 	name := spinnaker.VolumeMountedAt(d, spinnaker.ConfigDirectory)
 	return slices.IndexFunc(volumes, func(v corev1.Volume) bool { return v.Name == name && v.Projected != nil })
 }

@@ -26,7 +26,7 @@ func (r operatorRenderer) render(files FileSet) error {
 	component := files[componentDir+"/"+KustomizationFile].root()
 	profiles := yamledit.Get(files[componentDir+"/profile.yml"].root(), "spec", "spinnakerConfig", "profiles")
 	r.keepLargerHeaderLimits(yamledit.Get(profiles, "spinnaker"))
-	editPatch := r.customizePodSpec
+	editPatch := func(*yaml.Node) {}
 	if r.Standalone {
 		plugin, err := r.addStandaloneBridges(files, yamledit.Get(profiles, "clouddriver"))
 		if err != nil {
@@ -34,10 +34,7 @@ func (r operatorRenderer) render(files FileSet) error {
 		}
 		delete(files, componentDir+"/service.yml")
 		yamledit.RemoveItems(component, "resources", "service.yml")
-		editPatch = func(pod *yaml.Node) {
-			removeSidecar(pod, plugin)
-			r.customizePodSpec(pod)
-		}
+		editPatch = func(pod *yaml.Node) { removeSidecar(pod, plugin) }
 	} else {
 		r.editAgentService(files[componentDir+"/service.yml"].root())
 	}
@@ -50,6 +47,7 @@ func (r operatorRenderer) render(files FileSet) error {
 	var err error
 	edit := func(patch *yaml.Node) {
 		editPatch(podSpec(patch))
+		r.customizeClouddriverPod(podSpec(patch), r.Clouddriver.Services...)
 		r.remountPluginJar(podSpec(patch))
 	}
 	for _, name := range files.Names() {

@@ -33,11 +33,17 @@ const (
 type renderer struct {
 	customizer
 	*report.Report
+	// halyardEnvironment is the deploymentEnvironment in the output for Halyard.
+	halyardEnvironment *yaml.Node
 }
 
 // Run generates all output files in memory. It adds warnings and the user's next steps to result.
 func Run(p detect.Plan, result *report.Report) (FileSet, error) {
-	r := &renderer{customizer{p}, result}
+	encoded, err := encodeExtras(p)
+	if err != nil {
+		return nil, err
+	}
+	r := &renderer{customizer: customizer{p, encoded}, Report: result}
 	files := FileSet{}
 	render := map[spinnaker.Method]func(FileSet) error{
 		spinnaker.Kustomize: kustomizeRenderer{r}.render,
@@ -57,7 +63,15 @@ func Run(p detect.Plan, result *report.Report) (FileSet, error) {
 	if err := r.addRootKustomization(files); err != nil {
 		return nil, err
 	}
-	r.warnAboutDroppedVariables(files)
+	if r.Base.InstallMethod == spinnaker.Halyard {
+		if err := (halyardRenderer{r}).recordChanges(files); err != nil {
+			return nil, err
+		}
+	}
+	r.addExtrasFile(files)
+	if err := r.checkOutput(files); err != nil {
+		return nil, err
+	}
 	r.addNextSteps()
 
 	ignored := "# These files may contain secrets. Keep them out of version control.\n"
@@ -158,12 +172,9 @@ func (r *renderer) addRootKustomization(files FileSet) error {
 		// directory.
 		files[copiedBaseFile] = &File{RawContent: r.Base.SpinnakerServiceYAML, IsSensitive: true}
 		yamledit.Set(outer.root(), "resources", yamledit.List(copiedBaseFile))
-		if r.Base.IsRewritten {
-			r.Warn("The output has a copy of %s that was converted for kustomize. Make later changes in %s.",
-				r.BasePath, r.outputPath(copiedBaseFile))
-		} else {
-			r.Warn("The output has a copy of %s. After you change that file, copy it to %s again.", r.BasePath,
-				r.outputPath(copiedBaseFile))
+		r.Warn("The output has a copy of %s. After you change that file, run this command again.", r.BasePath)
+		if r.PreviousBridge != nil {
+			r.Warn("If you edited %s in an earlier output, pass that copy as --base instead.", copiedBaseFile)
 		}
 	default:
 		yamledit.Set(outer.root(), "resources", yamledit.List(r.RelativeBasePath))
@@ -202,24 +213,13 @@ func (r *renderer) addStandaloneBridges(files FileSet, profile *yaml.Node) (*yam
 	return podSpec(source["deployment.yml"].root()), nil
 }
 
-// warnAboutDroppedVariables warns about FAIRLEAD_ environment variables that the installed bridge has but the output
-// does not set.
-func (r *renderer) warnAboutDroppedVariables(files FileSet) {
-	if r.PreviousBridge == nil {
-		return
+// checkOutput warns about everything that the bridge or the plugin would lose if the user applied the files.
+func (r *renderer) checkOutput(files FileSet) error {
+	generated, err := r.generatedBridge(files)
+	if err != nil {
+		return err
 	}
-	// Do not warn about the variables that only a sidecar bridge needs. They are dropped on purpose when the user
-	// switches to standalone bridges.
-	sidecarVariables := []string{"FAIRLEAD_PLUGIN_SECRET_FILE", "FAIRLEAD_PLUGIN_OUTLIVE"}
-	var dropped []string
-	for _, e := range r.PreviousBridge.Container.Env {
-		if strings.HasPrefix(e.Name, "FAIRLEAD_") && !files.containsText(e.Name) &&
-			!slices.Contains(sidecarVariables, e.Name) && !r.Bridge.IsReplacedByConfig(e.Name) {
-			dropped = append(dropped, e.Name)
-		}
-	}
-	if len(dropped) > 0 {
-		r.Warn("The installed bridge sets %s, and the new files do not. Move these settings to the bridge "+
-			"configuration and pass it with --bridge-config.", strings.Join(dropped, ", "))
-	}
+	r.warnAboutUnmountedFiles(spinnaker.FindContainer(generated, spinnaker.BridgeContainerName))
+	r.warnAboutRevertedSettings(files)
+	return cmp.Or(r.warnAboutRevertedEdits(generated), r.warnAboutRemovedPodFields(files))
 }

@@ -3,6 +3,7 @@ package render
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
@@ -24,6 +25,11 @@ func (r *renderer) addNextSteps() {
 	if !r.EncryptionKey.AlreadyExists {
 		add("Back up the encryption key in your password manager, separately from database backups. It is in " +
 			r.outputPath(componentDir+"/"+secretsDir+"/"+detect.KeySecretName+"/"+detect.KeySecretDataKey))
+	}
+	firstAutomatic := len(r.Steps)
+	if args := LabelPodsArgs(r.Plan); args != nil {
+		add("Label the running pods, so that the agents' Service keeps selecting them",
+			r.KubectlCommand(true)+" "+strings.Join(args, " "))
 	}
 	switch {
 	case r.InstallMethod == spinnaker.Halyard:
@@ -52,6 +58,9 @@ func (r *renderer) addNextSteps() {
 		add("Replace Halyard's files with the merged copies, and deploy", "hal backup create",
 			fmt.Sprintf("cp -R %s/. %s", r.outputPath(HalyardDir), shell.Quote(r.BasePath)), "hal deploy apply")
 	}
+	for i := firstAutomatic; i < len(r.Steps); i++ {
+		r.Steps[i].IsAutomatic = true
+	}
 	if r.AgentAccess.NeedsDNSRecord {
 		add("Point "+r.AgentAccess.Host+" at the load balancer's external address", r.KubectlCommand(true)+" get service "+r.AgentAccess.ServiceName)
 	}
@@ -61,4 +70,14 @@ func (r *renderer) addNextSteps() {
 		add("Check the bridges, and add a cluster", fairlead+" status",
 			fairlead+" agent join --account NAME --enroll-within 1h --read ROLE --write ROLE")
 	}
+}
+
+// LabelPodsArgs returns kubectl's arguments to add spinnaker.AgentsLabel to the pods that Halyard deployed for an
+// earlier release. It returns nil if no pods need the label.
+func LabelPodsArgs(p detect.Plan) []string {
+	name := p.PreviousBridge.UnlabeledDeployment()
+	if !p.HasHalyardSidecar() || name == "" {
+		return nil
+	}
+	return []string{"label", "pods", "--overwrite", "-l", "cluster=" + name, spinnaker.AgentsLabel + "=true"}
 }

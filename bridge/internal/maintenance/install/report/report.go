@@ -15,6 +15,8 @@ type Report struct {
 	// Notes explain the consequences of a setting.
 	Notes []string `json:"notes,omitempty"`
 	Steps []Step   `json:"steps"`
+// NeedsReview is true if the output must not be applied automatically.
+NeedsReview bool `json:"needsReview,omitempty"`
 }
 
 // Setting is a value that was used to generate the files. Source names the flag or resource that supplied the value.
@@ -30,6 +32,8 @@ type Setting struct {
 type Step struct {
 	Description string   `json:"description"`
 	Commands    []string `json:"commands,omitempty"`
+// IsAutomatic is true if --apply performs the step.
+IsAutomatic bool `json:"-"`
 }
 
 // RecordSetting records a setting and where its value came from.
@@ -45,10 +49,22 @@ func (r *Report) RecordDefault(setting, value, flag string) {
 
 // AddStep adds an action that the user must take after the earlier ones.
 func (r *Report) AddStep(description string, commands ...string) {
-	r.Steps = append(r.Steps, Step{description, commands})
+	r.Steps = append(r.Steps, Step{Description: description, Commands: commands})
 }
 
 // Warn adds a warning.
 func (r *Report) Warn(format string, args ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// RequireReview adds a warning that stops --apply.
+func (r *Report) RequireReview(format string, args ...any) {
+r.Warn(format, args...)
+r.NeedsReview = true
+}
+
+// AddPrerequisite adds a step that must precede applying the output, and that therefore stops --apply.
+func (r *Report) AddPrerequisite(description string, commands ...string) {
+r.AddStep(description, commands...)
+r.NeedsReview = true
 }

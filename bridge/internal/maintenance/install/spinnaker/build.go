@@ -1,8 +1,15 @@
 package spinnaker
 
 import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 	"sigs.k8s.io/kustomize/api/konfig"
@@ -11,13 +18,61 @@ import (
 )
 
 // KustomizeBuild returns the output of "kubectl kustomize" for a directory.
-func KustomizeBuild(directory string) ([]byte, error) {
-	resources, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(
-		commonLabelsRewriter{filesys.MakeFsOnDisk()}, directory)
-	if err != nil {
-		return nil, err
+func KustomizeBuild(ctx context.Context, directory string) ([]byte, error) {
+	manifests, _, err := build(ctx, directory)
+	return manifests, err
+}
+
+// kubectlBuildTimeout allows for remote resources.
+const kubectlBuildTimeout = 2 * time.Minute
+
+// build is like KustomizeBuild, and also returns the files that it read. If the embedded kustomize fails, build uses
+// the user's kubectl, because earlier versions accept more.
+func build(ctx context.Context, directory string) (manifests []byte, files []string, err error) {
+	disk := &readRecorder{FileSystem: commonLabelsRewriter{filesys.MakeFsOnDisk()}}
+	resources, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(disk, directory)
+	if err == nil {
+		manifests, err = resources.AsYaml()
+		return manifests, disk.files, err
 	}
-	return resources.AsYaml()
+	ctx, cancel := context.WithTimeout(ctx, kubectlBuildTimeout)
+	defer cancel()
+	manifests, kubectlErr := exec.CommandContext(ctx, "kubectl", "kustomize", directory).Output()
+	if kubectlErr == nil {
+		return manifests, disk.files, nil
+	}
+	fix := `fix it so that "kubectl kustomize" succeeds`
+	if len(disk.files) > 0 {
+		last := disk.files[len(disk.files)-1]
+		if m := unknownFieldPattern.FindStringSubmatch(err.Error()); m != nil && fileContains(last, m[1]) {
+			fix = fmt.Sprintf("remove or correct the field %s in %s", m[1], last)
+		} else {
+			fix += " (the last file read was " + last + ")"
+		}
+	}
+	return nil, nil, fmt.Errorf("%w; %s, or put a kubectl that builds it on your PATH", err, fix)
+}
+
+// unknownFieldPattern matches an error for which kustomize names no file.
+var unknownFieldPattern = regexp.MustCompile(`unknown field \\*"(\w+)`)
+
+func fileContains(file, text string) bool {
+	content, err := os.ReadFile(file)
+	return err == nil && bytes.Contains(content, []byte(text))
+}
+
+// readRecorder is a file system that lists the files that were read.
+type readRecorder struct {
+	filesys.FileSystem
+	files []string
+}
+
+func (r *readRecorder) ReadFile(path string) ([]byte, error) {
+	content, err := r.FileSystem.ReadFile(path)
+	if err == nil {
+		r.files = append(r.files, path)
+	}
+	return content, err
 }
 
 // commonLabelsRewriter is a file system that rewrites the deprecated commonLabels field of a kustomization to the

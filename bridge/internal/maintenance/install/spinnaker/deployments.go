@@ -17,6 +17,8 @@ const (
 	BridgeConfigMap     = "fairlead-bridge-config"
 	PluginContainerName = "fairlead-plugin"
 	ConfigDirectory     = "/opt/spinnaker/config"
+	// AgentsLabel marks the pods that agents connect to, with Halyard or an operator.
+	AgentsLabel = "fairlead.io/agents"
 )
 
 // SplitClouddriverServices returns the service names of a Clouddriver that is split into several Deployments (Halyard's
@@ -24,6 +26,9 @@ const (
 func SplitClouddriverServices() []string {
 	return []string{"clouddriver-rw", "clouddriver-caching", "clouddriver-ro", "clouddriver-ro-deck"}
 }
+
+// AllClouddriverServices returns the service names of both layouts.
+func AllClouddriverServices() []string { return append(SplitClouddriverServices(), "clouddriver") }
 
 // ClouddriverSortOrder returns the sort order of a Clouddriver Deployment. The service that agents connect to has the
 // lowest rank. It returns -1 if the Deployment does not run Clouddriver.

@@ -4,13 +4,14 @@ package spinnaker
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 	appsv1 "k8s.io/api/apps/v1"
@@ -44,18 +45,22 @@ type Base struct {
 	Spinnaker *Installation
 	// SpinnakerServiceYAML is the content of the base if the base is a single SpinnakerService file.
 	SpinnakerServiceYAML []byte
-	// IsRewritten is true if SpinnakerServiceYAML was edited, so that it is no longer a plain copy of the file.
-	IsRewritten bool
+	// sourceFiles are the local files of a kustomization.
+	sourceFiles []string
 	// Halyard is the Halyard configuration. It is set only if InstallMethod is Operator or Halyard.
 	Halyard *HalyardConfig
 }
 
 // LoadBase reads the base at a path. An empty path gives the zero value.
-func LoadBase(basePath string) (Base, error) {
+func LoadBase(ctx context.Context, basePath string) (Base, error) {
 	if basePath == "" {
 		return Base{}, nil
 	}
 	path, err := filepath.Abs(basePath)
+	// A kustomization file can be a symbolic link, and its paths are relative to the link.
+	if IsFile(path) && slices.Contains(konfig.RecognizedKustomizationFileNames(), filepath.Base(path)) {
+		path = filepath.Dir(path)
+	}
 	if err == nil {
 		path, err = filepath.EvalSymlinks(path)
 	}
@@ -79,12 +84,12 @@ func LoadBase(basePath string) (Base, error) {
 		manifests = b.SpinnakerServiceYAML
 	case slices.ContainsFunc(konfig.RecognizedKustomizationFileNames(),
 		func(name string) bool { return IsFile(filepath.Join(path, name)) }):
-		if manifests, err = KustomizeBuild(path); err != nil {
-			return Base{}, report.InvalidOptionf(`--base: cannot build %s: %v; fix it so that "kubectl kustomize" succeeds`, basePath, err)
+		if manifests, b.sourceFiles, err = build(ctx, path); err != nil {
+			return Base{}, report.InvalidOptionf("--base: cannot build %s: %v", basePath, err)
 		}
 	case IsFile(filepath.Join(path, "config")):
 		b.InstallMethod = Halyard
-		b.Halyard, err = readHalyardDirectory(path)
+		b.Halyard, err = ReadHalyardDirectory(path)
 		if err != nil {
 			return Base{}, report.InvalidOptionf("--base: %v", err)
 		}
@@ -119,6 +124,11 @@ func (b *Base) readManifests(name string, manifests []byte) error {
 		switch kind := yamledit.GetString(object, "kind"); kind {
 		case SpinnakerServiceKind:
 			services = append(services, object)
+		case "Kustomization":
+			if b.SpinnakerServiceYAML != nil && len(objects) == 1 {
+				err = errors.New("kustomize reads a kustomization only under the name kustomization.yml; link or copy the " +
+					"file to that name, and specify its directory")
+			}
 		case "Deployment":
 			deployments = append(deployments, appsv1.Deployment{})
 			err = decodeObject(object, &deployments[len(deployments)-1])
@@ -176,11 +186,25 @@ func decodeObject(object *yaml.Node, into any) error {
 // Secrets. The generated manifests must use this name, so that kustomize updates the reference when the Secret's
 // content changes.
 func (b *Base) SecretNameWithoutHash(secret string) string {
-	const hashLength, hashAlphabet = 10, "2456789bcdfghkmt"
-	i := strings.LastIndex(secret, "-")
-	if b.InstallMethod == Kustomize && b.SecretsAndConfigMaps[ObjectRef{SecretKind, secret}] != nil && i > 0 &&
-		len(secret[i+1:]) == hashLength && strings.Trim(secret[i+1:], hashAlphabet) == "" {
-		return secret[:i]
+	name, _ := b.GeneratedName(ObjectRef{SecretKind, secret})
+	return name
+}
+
+var hashSuffixPattern = regexp.MustCompile(`-[2456789bcdfghkmt]{10}$`)
+
+// GeneratedName returns the name without a hash and the current name of a Secret or ConfigMap that the base generates.
+// ref can have the hash of earlier content. For any other resource, both results are the name in ref.
+func (b *Base) GeneratedName(ref ObjectRef) (plain, current string) {
+	plain = hashSuffixPattern.ReplaceAllString(ref.Name, "")
+	for other := range b.SecretsAndConfigMaps {
+		if plain == ref.Name || other.Kind != ref.Kind || other.Name == plain ||
+			hashSuffixPattern.ReplaceAllString(other.Name, "") != plain {
+			continue
+		}
+		if b.InstallMethod != Kustomize { // Kustomize does not update the names in an operator's patches.
+			return other.Name, other.Name
+		}
+		return plain, other.Name
 	}
-	return secret
+	return ref.Name, ref.Name
 }

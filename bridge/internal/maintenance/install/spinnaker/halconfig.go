@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 
 	"go.yaml.in/yaml/v3"
 
@@ -23,6 +24,8 @@ type HalyardConfig struct {
 	// ServiceSettings holds the files in the service-settings directory, by service name.
 	ServiceSettings map[string]*yaml.Node
 	Gate            GateConfig
+	// Files holds those of EditedHalyardFiles and HalyardRecordFile that Halyard's directory has.
+	Files map[string][]byte
 	// patches is spec.kustomize of a SpinnakerService.
 	patches *yaml.Node
 }
@@ -32,7 +35,20 @@ func (h *HalyardConfig) DeploymentEnvironment() *yaml.Node {
 }
 
 func (h *HalyardConfig) isClouddriverSplit() bool {
-	return yamledit.GetString(h.DeploymentEnvironment(), "haServices", "clouddriver", "enabled") == "true"
+	return profile.IsTrue(yamledit.GetString(h.DeploymentEnvironment(), "haServices", "clouddriver", "enabled"))
+}
+
+// EnablesKubernetes reports whether Halyard enables the Kubernetes provider.
+func (h *HalyardConfig) EnablesKubernetes() bool {
+	return profile.IsTrue(yamledit.GetString(h.deployment, "providers", "kubernetes", "enabled"))
+}
+
+// officialVersionPattern matches Spinnaker's releases, but not Armory's (2.x) or a custom bill of materials.
+var officialVersionPattern = regexp.MustCompile(`^(1|20\d\d)\.\d+\.\d+$`)
+
+// IsOfficialRelease reports whether the configuration selects a release of open source Spinnaker.
+func (h *HalyardConfig) IsOfficialRelease() bool {
+	return officialVersionPattern.MatchString(yamledit.GetString(h.deployment, "version"))
 }
 
 // HasPlugin reports whether the configuration already has Fairlead's init container.
@@ -50,8 +66,8 @@ func (h *HalyardConfig) ClouddriverServices() []string {
 	if !h.isClouddriverSplit() {
 		return []string{"clouddriver"}
 	}
-	if yamledit.GetString(h.DeploymentEnvironment(), "haServices", "clouddriver",
-		"disableClouddriverRoDeck") == "true" {
+	if profile.IsTrue(yamledit.GetString(h.DeploymentEnvironment(), "haServices", "clouddriver",
+		"disableClouddriverRoDeck")) {
 		return SplitClouddriverServices()[:3]
 	}
 	return SplitClouddriverServices()
@@ -71,7 +87,21 @@ func (h *HalyardConfig) SpringConfig(read SecretOrConfigMapReader) (*SpringConfi
 	return newSpringConfig(h.Profiles, env, read)
 }
 
-func readHalyardDirectory(directory string) (*HalyardConfig, error) {
+// HalyardRecordFile lists the settings that installs have changed. It is in the directory of a Halyard deployment.
+const HalyardRecordFile = "fairlead-changes.yml"
+
+// EditedHalyardFiles returns the files in the directory of a Halyard deployment that an install can change.
+func EditedHalyardFiles() []string {
+	files := []string{"profiles/clouddriver-local.yml", "profiles/spinnaker-local.yml", GateProfilePath,
+		GateSettingsPath}
+	for _, service := range AllClouddriverServices() {
+		files = append(files, "service-settings/"+service+".yml")
+	}
+	return files
+}
+
+// ReadHalyardDirectory reads the current deployment in Halyard's directory.
+func ReadHalyardDirectory(directory string) (*HalyardConfig, error) {
 	file := filepath.Join(directory, "config")
 	document, err := readUserDocument(file)
 	if err != nil {
@@ -92,11 +122,19 @@ func readHalyardDirectory(directory string) (*HalyardConfig, error) {
 			return nil, err
 		}
 		name := filepath.Base(file)
-		h.Profiles[name] = ProfileFile{content, h.DeploymentName + "/profiles/" + name}
+		h.Profiles[name] = ProfileFile{Content: content, Origin: h.DeploymentName + "/profiles/" + name}
 	}
-	for _, service := range append(SplitClouddriverServices(), "clouddriver") {
+	for _, service := range AllClouddriverServices() {
 		if file := filepath.Join(directory, h.DeploymentName, "service-settings", service+".yml"); IsFile(file) {
 			if h.ServiceSettings[service], err = readUserDocument(file); err != nil {
+				return nil, err
+			}
+		}
+	}
+	h.Files = map[string][]byte{}
+	for _, name := range append(EditedHalyardFiles(), HalyardRecordFile) {
+		if file := filepath.Join(directory, h.DeploymentName, name); IsFile(file) {
+			if h.Files[name], err = os.ReadFile(file); err != nil {
 				return nil, err
 			}
 		}

@@ -34,9 +34,16 @@ func readSpinnakerService(file string, service *yaml.Node) (*HalyardConfig, erro
 			}
 			content = fmt.Appendf(content, "---\n%s", text)
 		}
-		h.Profiles[p.Name] = ProfileFile{content, p.Origin + " of the SpinnakerService"}
+		h.Profiles[p.Name] = ProfileFile{Content: content, Origin: p.Origin + " of the SpinnakerService"}
 	}
 	maps.Insert(h.ServiceSettings, yamledit.Entries(yamledit.Get(config, "service-settings")))
+	for _, name := range AllClouddriverServices() {
+		if n := yamledit.Get(config, "files", "service-settings__"+name+".yml"); n != nil &&
+			h.ServiceSettings[name] == nil {
+			documents, _ := profile.EmbeddedDocuments(file, n) // Halyard validates the file.
+			h.ServiceSettings[name] = cmp.Or(documents...)
+		}
+	}
 	h.Gate.Err = checkOperatorGate(config)
 	return h, nil
 }
@@ -55,33 +62,46 @@ func (h *HalyardConfig) PodAnnotation(service, key string) string {
 	return value
 }
 
-// stringProfiles returns the names of the profiles that Fairlead patches and that a SpinnakerService has as strings.
-// Kustomize cannot merge a patch into a string.
-func stringProfiles(service *yaml.Node) (names []string) {
+// textProfile is a profile that a SpinnakerService has as a string at spec.spinnakerConfig.SECTION.KEY.
+type textProfile struct{ name, section, key string }
+
+// textProfiles returns the profiles that Fairlead cannot patch. Kustomize cannot merge a patch into a string, and a
+// profile under files replaces the one under profiles.
+func textProfiles(service *yaml.Node) (found []textProfile) {
 	for _, name := range []string{"clouddriver", "spinnaker"} {
-		n := yamledit.Get(service, "spec", "spinnakerConfig", "profiles", name)
-		if n != nil && n.Kind == yaml.ScalarNode && !yamltree.IsNull(n) {
-			names = append(names, name)
+		for _, p := range []textProfile{{name, "profiles", name}, {name, "files", "profiles__" + name + "-local.yml"}} {
+			n := yamledit.Get(service, "spec", "spinnakerConfig", p.section, p.key)
+			if n != nil && n.Kind == yaml.ScalarNode && !yamltree.IsNull(n) {
+				found = append(found, p)
+			}
 		}
 	}
-	return names
+	return found
 }
 
 // prepareForKustomize edits a SpinnakerService so that it can be patched and applied, and reports whether that was
 // necessary. It converts string profiles to mappings, and removes the fields that the API server sets. With an old
 // resourceVersion, "kubectl apply" would fail.
 func prepareForKustomize(file string, service *yaml.Node) (edited bool, err error) {
-	profiles := yamledit.Get(service, "spec", "spinnakerConfig", "profiles")
-	for _, name := range stringProfiles(service) {
-		documents, err := profile.EmbeddedDocuments(file, yamledit.Get(profiles, name))
+	config := yamledit.Get(service, "spec", "spinnakerConfig")
+	for _, p := range textProfiles(service) {
+		text := yamledit.Get(config, p.section, p.key)
+		documents, err := profile.EmbeddedDocuments(file, text)
 		if err != nil {
 			return false, err
 		}
 		if len(documents) > 1 {
-			return false, fmt.Errorf("%s:%d: profiles.%s has several YAML documents; combine them into one", file,
-				documents[1].Line, name)
+			return false, fmt.Errorf("%s:%d: %s.%s has several YAML documents; combine them into one", file,
+				documents[1].Line, p.section, p.key)
 		}
-		yamledit.Set(profiles, name, yamledit.Clone(append(documents, yamledit.Mapping())[0]))
+		if hidden := yamledit.Get(config, "profiles", p.name); hidden != nil && len(hidden.Content) > 0 {
+			return false, fmt.Errorf("%s:%d: files.%s hides profiles.%s; combine them in spec.spinnakerConfig.profiles.%[4]s",
+				file, text.Line, p.key, p.name)
+		}
+		converted := yamledit.Clone(append(documents, yamledit.Mapping())[0])
+		yamledit.ConvertYAML11(converted, false)
+		yamledit.RemoveKeys(yamledit.Get(config, p.section), p.key)
+		yamledit.Set(yamledit.EnsureMapping(config, "profiles"), p.name, converted)
 		edited = true
 	}
 	if metadata := yamledit.Get(service, "metadata"); yamledit.Get(metadata, "resourceVersion") != nil ||
@@ -103,13 +123,22 @@ func (b *Base) loadSpinnakerService(file string, service *yaml.Node, objects []*
 		return err
 	}
 	if b.SpinnakerServiceYAML == nil {
-		if names := stringProfiles(service); len(names) > 0 {
-			return fmt.Errorf("%s: kustomize cannot add Fairlead to spec.spinnakerConfig.profiles.%s, because it is a "+
-				"string; write the profile as a YAML mapping", file, names[0])
+		found := textProfiles(service)
+		if len(found) == 0 {
+			return nil
 		}
-		return nil
+		p := found[0]
+		for _, source := range b.sourceFiles {
+			if fileContains(source, p.key+": |") || p.section == "files" && fileContains(source, p.key) {
+				file = source
+			}
+		}
+		return fmt.Errorf("%s: kustomize cannot add Fairlead to spec.spinnakerConfig.%s.%s, because it is a string; "+
+			"write the profile as a YAML mapping in spec.spinnakerConfig.profiles.%s", file, p.section, p.key, p.name)
 	}
-	if b.IsRewritten, err = prepareForKustomize(file, service); err == nil && b.IsRewritten {
+	converted := yamledit.ConvertYAML11(&yaml.Node{Kind: yaml.SequenceNode, Content: objects}, true)
+	edited, err := prepareForKustomize(file, service)
+	if err == nil && (edited || converted) {
 		b.SpinnakerServiceYAML, err = yamledit.Encode(objects, false)
 	}
 	return err

@@ -36,6 +36,8 @@ type SpringProperty struct {
 type ProfileFile struct {
 	Content []byte
 	Origin  string
+	// object is the name of the Secret or ConfigMap of a mounted file.
+	object string
 }
 
 // SpringConfig resolves Clouddriver's settings with the precedence that Spring Boot uses.
@@ -73,7 +75,8 @@ func newSpringConfig(files map[string]ProfileFile, env map[string]SpringProperty
 		}
 	}
 	if inline := c.Get("SPRING_APPLICATION_JSON"); inline.Text != "" {
-		if err := LoadProfile(c.Overrides, ProfileFile{[]byte(inline.Text), inline.Origin}, nil); err != nil {
+		file := ProfileFile{Content: []byte(inline.Text), Origin: inline.Origin}
+		if err := LoadProfile(c.Overrides, file, nil); err != nil {
 			return nil, err
 		}
 	}

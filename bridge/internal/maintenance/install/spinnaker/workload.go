@@ -97,7 +97,7 @@ func MountedProfiles(d *appsv1.Deployment, read SecretOrConfigMapReader) (map[st
 				if below, ok := strings.CutPrefix(item.Path, mount.SubPath); ok &&
 					(mount.SubPath == "" || below == "" || below[0] == '/') {
 					name := strings.TrimPrefix(path.Join(mount.MountPath, below), ConfigDirectory+"/")
-					files[name] = ProfileFile{data[item.Key], item.Key + " in " + source.ref.String()}
+					files[name] = ProfileFile{data[item.Key], item.Key + " in " + source.ref.String(), source.ref.Name}
 				}
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"iter"
 	"slices"
 	"strconv"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -323,4 +324,44 @@ func EditString(n *yaml.Node, edit func(*yaml.Node)) error {
 	content, err := Encode(documents, false)
 	n.Value = string(content)
 	return err
+}
+
+// Append adds items to the list under a key.
+func Append(n *yaml.Node, key string, items ...*yaml.Node) {
+	sequence := ensureChildNode(n, key, yaml.SequenceNode)
+	sequence.Content = append(sequence.Content, items...)
+}
+
+// CheckDuplicateKeys returns an error if a mapping has a duplicate key. Fairlead's settings would be merged into the
+// first occurrence, and the second occurrence would then override them.
+func CheckDuplicateKeys(name string, document *yaml.Node) (err error) {
+	Walk(document, func(n *yaml.Node) {
+		seen := map[string]bool{}
+		for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
+			key := n.Content[i]
+			if seen[key.Value] && err == nil {
+				err = fmt.Errorf("%s:%d: duplicate key %q; combine the two entries", name, key.Line, key.Value)
+			}
+			seen[key.Value] = true
+		}
+	})
+	return err
+}
+
+// Prune removes the nodes below n that match, and the parents that this leaves empty. It reports whether any matched.
+// name is the dotted path of a node; a list item has the name of its list.
+func Prune(n *yaml.Node, name string, matches func(name string, n *yaml.Node) bool) (changed bool) {
+	if count := len(Items(n)); count > 0 {
+		n.Content = slices.DeleteFunc(n.Content, func(item *yaml.Node) bool { return matches(name, item) })
+		return len(n.Content) < count
+	}
+	for key, value := range Entries(n) {
+		below := strings.TrimPrefix(name+"."+key, ".")
+		if isMatch := matches(below, value); isMatch || Prune(value, below, matches) {
+			if changed = true; isMatch || len(value.Content) == 0 {
+				RemoveKeys(n, key)
+			}
+		}
+	}
+	return changed
 }

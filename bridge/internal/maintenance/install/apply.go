@@ -1,0 +1,191 @@
+package install
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/render"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+	"github.com/fairlead/fairlead/internal/release"
+)
+
+const (
+	// commandTimeout limits each command. Clouddriver's old pods may take 12 minutes to stop.
+	commandTimeout = 30 * time.Minute
+	// reconcileTimeout is how long an operator may take to update Clouddriver's Deployment.
+	reconcileTimeout  = 5 * time.Minute
+	reconcileInterval = 2 * time.Second
+)
+
+// Apply performs the automatic steps with the user's kubectl and hal, and then removes those steps from the report.
+// cli is the path of the fairlead command. Every step can be repeated after a failure.
+func (r *Result) Apply(ctx context.Context, cli string, log io.Writer) error {
+	if r.NeedsReview {
+		return errors.New("nothing was applied, because the output reverts an edit or needs a manual step first; " +
+			"review the warnings, and follow the next steps")
+	}
+	a := applier{r, cli, log}
+	if err := a.checkTools(); err != nil {
+		return err
+	}
+	for _, step := range []func(context.Context) error{a.applyResources, a.issueCertificate, a.deployWithHalyard,
+		a.waitForClouddriver} {
+		if err := step(ctx); err != nil {
+			return fmt.Errorf("the installation is incomplete: %w; fix the cause, and follow the next steps", err)
+		}
+	}
+	r.Steps = slices.DeleteFunc(r.Steps, func(s report.Step) bool { return s.IsAutomatic })
+	return nil
+}
+
+type applier struct {
+	*Result
+	cli string
+	log io.Writer
+}
+
+func (a applier) checkTools() error {
+	_, err := exec.LookPath("kubectl")
+	if err == nil && a.plan.InstallMethod == spinnaker.Halyard {
+		_, err = exec.LookPath("hal")
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was applied: %w; follow the next steps where that command is available", err)
+	}
+	return nil
+}
+
+// quotedObjectPattern matches the resources and patches that kubectl quotes in errors, which can contain Secrets.
+var quotedObjectPattern = regexp.MustCompile(`(\{\\*"|map\[).*[}\]]`)
+
+// runCommand runs a command, and copies its standard output to out.
+func runCommand(ctx context.Context, in io.Reader, out io.Writer, command ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	// The daemon that hal starts can keep the pipes open.
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = in, out, &stderr, 5*time.Second
+	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		return fmt.Errorf("%q failed (%w): %s", strings.Join(command, " "), cmp.Or(ctx.Err(), err),
+			quotedObjectPattern.ReplaceAllString(strings.TrimSpace(stderr.String()), "(omitted)"))
+	}
+	return nil
+}
+
+func (a applier) run(ctx context.Context, in io.Reader, command ...string) error {
+	fmt.Fprintln(a.log, "+", strings.Join(command, " "))
+	return runCommand(ctx, in, a.log, command...)
+}
+
+func (a applier) kubectl(args ...string) []string {
+	return slices.Concat([]string{"kubectl"}, a.plan.ClusterArgs(""), []string{"-n", a.plan.Namespace}, args)
+}
+
+func (a applier) applyResources(ctx context.Context) error {
+	if args := render.LabelPodsArgs(*a.plan); args != nil {
+		if err := a.run(ctx, nil, a.kubectl(args...)...); err != nil {
+			return err
+		}
+	}
+	command := a.kubectl()
+	if !a.plan.OmitsNamespace() { // The base can also have resources in other namespaces.
+		command = append([]string{"kubectl"}, a.plan.ClusterArgs("")...)
+	}
+	return a.run(ctx, nil, append(command, "apply", "-k", a.plan.OutputDir)...)
+}
+
+// issueCertificate waits for standalone bridges, and issues the plugin's certificate unless its Secret exists.
+func (a applier) issueCertificate(ctx context.Context) error {
+	if !a.plan.Standalone {
+		return nil
+	}
+	if err := a.run(ctx, nil, a.kubectl("rollout", "status", "deployment/fairlead-bridge")...); err != nil {
+		return err
+	}
+	var existing, secret bytes.Buffer
+	err := runCommand(ctx, nil, &existing,
+		a.kubectl("get", "secret", render.PluginCertSecret, "--ignore-not-found", "-o", "name")...)
+	if err != nil || existing.Len() > 0 && a.plan.PreviousBridge.IsStandalone() {
+		return err
+	}
+	issue := []string{a.cli, "plugin", "certificate", "--secret", render.PluginCertSecret, "--bridge-namespace",
+		a.plan.Namespace}
+	if err := runCommand(ctx, nil, &secret, append(issue, a.plan.ClusterArgs("bridge-")...)...); err != nil {
+		return err
+	}
+	return a.run(ctx, &secret, a.kubectl("apply", "-f", "-")...)
+}
+
+func (a applier) deployWithHalyard(ctx context.Context) (err error) {
+	if a.plan.InstallMethod != spinnaker.Halyard {
+		return nil
+	}
+	files := map[string][]byte{}
+	for _, file := range a.Files {
+		if name, ok := strings.CutPrefix(file, render.HalyardDir+"/"); ok {
+			if files[name], err = os.ReadFile(filepath.Join(a.plan.OutputDir, file)); err != nil {
+				return err
+			}
+		}
+	}
+	backup, err := replaceFiles(a.plan.Base.Path, files)
+	if err != nil {
+		return err
+	}
+	if backup != "" {
+		fmt.Fprintf(a.log, "Updated %s. The previous files are in %s.\n", a.plan.BasePath, backup)
+	}
+	return a.run(ctx, nil, "hal", "deploy", "apply")
+}
+
+func (a applier) waitForClouddriver(ctx context.Context) error {
+	for i, service := range a.plan.Clouddriver.Services {
+		deployment := "deployment/spin-" + service
+		if a.plan.InstallMethod == spinnaker.Kustomize {
+			deployment = "deployment/" + a.plan.Spinnaker.Clouddrivers[i].Name
+		} else if err := a.waitForPlugin(ctx, deployment); err != nil {
+			return err
+		}
+		if err := a.run(ctx, nil, a.kubectl("rollout", "status", deployment)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// waitForPlugin waits until Halyard or the operator has added this version of the plugin to a Deployment.
+func (a applier) waitForPlugin(ctx context.Context, deployment string) error {
+	image := "/clouddriver-plugin:" + release.Current().Tag()
+	for deadline := time.Now().Add(reconcileTimeout); ; {
+		var images strings.Builder
+		err := runCommand(ctx, nil, &images, a.kubectl("get", deployment, "--ignore-not-found", "-o",
+			"jsonpath={.spec.template.spec.initContainers[*].image}")...)
+		switch {
+		case err != nil || strings.Contains(images.String(), image):
+			return err
+		case a.plan.InstallMethod == spinnaker.Halyard:
+			return fmt.Errorf("hal did not add the plugin to %s (check that it reads %s and deploys to context %q)",
+				deployment, a.plan.BasePath, a.Context)
+		case time.Now().After(deadline):
+			return fmt.Errorf("the operator did not add the plugin to %s within %s (check its log)", deployment, reconcileTimeout)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(reconcileInterval):
+		}
+	}
+}

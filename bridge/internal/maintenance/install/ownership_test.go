@@ -1,0 +1,143 @@
+package install
+
+import (
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/render"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+// halyardFixture returns a copy of a directory in testdata. The version "0.4.0" is "original" with that release's
+// changes for --agent-address bridges.example.com.
+func halyardFixture(t *testing.T, version string) string {
+	t.Setenv("TMPDIR", t.TempDir()) // for backups
+	home := t.TempDir()
+	must.NoError(t, os.CopyFS(home, os.DirFS("testdata/halyard-"+version)))
+	return home
+}
+
+func readTree(t *testing.T, directory string) (all string) {
+	must.NoError(t, filepath.WalkDir(directory, func(file string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := os.ReadFile(file)
+		all += strings.TrimPrefix(file, directory) + "\n" + string(content)
+		return err
+	}))
+	return all
+}
+
+func TestInstall_SetsNothingForTheWholePod(t *testing.T) {
+	forEachMethod(t, func(t *testing.T, options detect.Options) {
+		out := run(t, options)
+		podWide := regexp.MustCompile(`(fsGroup|topologySpreadConstraints|affinity|defaultMode):`)
+		for _, name := range out.Files {
+			if name != "fairlead/bridges.yml" && name != "spinnakerservice.yml" && name != render.UninstallFile {
+				expectEqual(t, name, podWide.FindString(out.read(name)), "")
+			}
+		}
+		expectEqual(t, "labels", len(out.build().find("Service", out.plan.AgentAccess.ServiceName).GetLabels()), 0)
+	})
+}
+
+func TestHalyard_SetsAGroupOnlyForAnUnknownImage(t *testing.T) {
+	const settings = "default/service-settings/clouddriver.yml"
+	for content, want := range map[string]string{"{}": "map[]", "artifactId: example.com/cd": "map[fsGroup:10111]"} {
+		home := writeTree(t, halyardFixture(t, "original"), map[string]string{settings: content})
+		document := run(t, detect.Options{BasePath: home}).document("halyard/" + settings)
+		context := yamledit.Get(document, "kubernetes", "securityContext")
+		expectEqual(t, "security context", fmt.Sprint(yamledit.Flatten(context)), want)
+	}
+}
+
+func TestHalyard_UpgradesAnEditedInstallForEveryLayout(t *testing.T) {
+	for _, split := range []string{"false", "yes"} {
+		home := halyardFixture(t, "0.4.0")
+		editFile(t, home+"/config", "enabled: false", "enabled: "+split)
+		editFile(t, home+"/config", "env:\n", "env:\n          HTTPS_PROXY: http://proxy\n")
+		editFile(t, home+"/config", "secretVolumeMounts:\n",
+			"secretVolumeMounts:\n        - {secretName: agents-ca, mountPath: /etc/agents-ca}\n")
+		out := run(t, detect.Options{BasePath: home, UseExistingKey: true})
+		out.expectNoReview()
+		expectContains(t, fmt.Sprint(out.Steps), "label pods --overwrite -l cluster=spin-clouddriver")
+		hal := out.copyToHalyard()
+		for _, service := range spinnaker.AllClouddriverServices() {
+			expectContains(t, toYAML(t, spinnaker.HalyardBridge(hal.DeploymentEnvironment(), service)), "http://proxy",
+				"/etc/agents-ca", "bridges.example.com:9091", "clouddriver-plugin")
+			settings := yamledit.Flatten(yamledit.Get(yamledit.Root(hal.ServiceSettings[service]), "kubernetes"))
+			expectEqual(t, "user", settings["securityContext.runAsUser"], "")
+			expectEqual(t, "volume", settings["volumes[0].id"], spinnaker.PluginContainerName)
+			expectEqual(t, service+" accepts agents", settings["podLabels."+spinnaker.AgentsLabel] == "true",
+				service == "clouddriver" || service == "clouddriver-rw")
+		}
+	}
+}
+
+func TestRemoveFromHalyard_RestoresTheOriginalFiles(t *testing.T) {
+	for _, version := range []string{"original", "0.4.0"} {
+		for _, methods := range [][]spinnaker.Method{{}, {"", ""}, {spinnaker.Standalone, ""}} {
+			home := halyardFixture(t, version)
+			for _, method := range methods {
+				run(t, detect.Options{BasePath: home, Method: method, UseExistingKey: true,
+					ImagePullSecret: "pull"}).copyToHalyard()
+			}
+			_, _, err := RemoveFromHalyard(home)
+			must.NoError(t, err)
+			expectEqual(t, fmt.Sprint(version, methods), readTree(t, home), readTree(t, "testdata/halyard-original"))
+		}
+	}
+}
+
+func TestRemoveFromHalyard_KeepsTheUsersSettings(t *testing.T) {
+	const profile, settings = "/default/profiles/spinnaker-local.yml", "/default/service-settings/clouddriver.yml"
+	const own = "kubernetes:\n  securityContext: {runAsUser: 10111}\n  imagePullSecrets: [pull]\n"
+	home := writeTree(t, halyardFixture(t, "original"), map[string]string{settings: own,
+		profile: "# Many accounts.\nserver.max-http-header-size: 64KB\n"})
+	for range 2 {
+		run(t, detect.Options{BasePath: home, UseExistingKey: true, ImagePullSecret: "pull"}).copyToHalyard()
+	}
+	editFile(t, home+profile, "request-header-size: 256KB", "request-header-size: 1MB")
+	installed := readTree(t, home)
+	_, backup, err := RemoveFromHalyard(home)
+	must.NoError(t, err)
+	expectEqual(t, "backup", readTree(t, backup), installed)
+	expectContains(t, readTree(t, home), own, "# Many accounts.\nserver.max-http-header-size: 64KB", "size: 1MB")
+}
+
+// fakeCommands replaces PATH with a directory of shell scripts.
+func fakeCommands(t *testing.T, scripts map[string]string) {
+	directory := t.TempDir()
+	for name, script := range scripts {
+		must.NoError(t, os.WriteFile(filepath.Join(directory, name), []byte("#!/bin/sh\n"+script), 0o700))
+	}
+	t.Setenv("PATH", directory)
+}
+
+func TestApply_ChangesHalyardOnlyAfterKubectlSucceeds(t *testing.T) {
+	home := halyardFixture(t, "original")
+	out, original := run(t, detect.Options{BasePath: home}), readTree(t, home)
+	apply := func(scripts map[string]string) string {
+		fakeCommands(t, scripts)
+		return fmt.Sprint(out.Apply(t.Context(), "", io.Discard))
+	}
+	expectContains(t, apply(map[string]string{"kubectl": ""}), "nothing was applied", `"hal"`)
+	expectContains(t, apply(map[string]string{"hal": "", "kubectl": `echo 'patch {"key":"a"} denied' >&2; exit 1`}),
+		"patch (omitted) denied")
+	expectEqual(t, "Halyard's files", readTree(t, home), original)
+	expectContains(t, apply(map[string]string{"hal": "", "kubectl": ""}), "hal did not add the plugin")
+	image := "echo " + regexp.MustCompile(`\S+/clouddriver-plugin:\S+`).FindString(out.read("halyard/config"))
+	expectEqual(t, "error", apply(map[string]string{"hal": "", "kubectl": image}), "<nil>")
+	expectEqual(t, "Halyard's files", readTree(t, home), readTree(t, out.dir+"/halyard"))
+	expectEqual(t, "remaining steps", len(out.Steps), 2)
+}

@@ -1,0 +1,5 @@
+kubernetes:
+  volumes:
+    - id: fairlead-deck-plugin
+      type: configMap
+      mountPath: /opt/fairlead/deck
