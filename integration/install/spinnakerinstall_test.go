@@ -251,3 +251,38 @@ func TestInstall_KubectlNeverReplacesOrPrunesTheKey(t *testing.T) {
 	kubectl(append(prune, install())...)
 	expectKey("a rotation and an upgrade with --prune")
 }
+
+// The defaults that an API server adds must not count as edits, which would stop --apply.
+func TestInstall_AppliesAgainAndKeepsEdits(t *testing.T) {
+	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, Cluster: testenv.FullCluster,
+		WithoutFairlead: true})
+	kubeconfig := env.Clusters[0].Kubeconfig
+	tools := t.TempDir()
+	must.NoError(t, os.Symlink(env.Kubectl, filepath.Join(tools, "kubectl")))
+	t.Setenv("PATH", tools+string(os.PathListSeparator)+os.Getenv("PATH"))
+	kubectl := func(arguments ...string) string {
+		t.Helper()
+		out, err := exec.CommandContext(t.Context(), env.Kubectl,
+			append([]string{"--kubeconfig", kubeconfig, "-n", "spinnaker"}, arguments...)...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("kubectl %v: %v\n%s", arguments, err, out)
+		}
+		return string(out)
+	}
+	install := func(flags ...string) string {
+		return sourceInstaller.runInstall(t, append(flags, "--kubeconfig", kubeconfig, "--base", kustomizeBase)...)
+	}
+	kubectl("create", "namespace", "spinnaker")
+	kubectl("apply", "-k", kustomizeBase)
+	install("--apply")
+	kubectl("set", "env", "deployment/clouddriver", "-c", "fairlead-bridge", "HTTPS_PROXY=http://proxy")
+	install("--apply")
+	// No bridge runs here that could issue the certificate.
+	kubectl("create", "secret", "generic", "fairlead-plugin-certificate")
+	kubectl("apply", "-k", install("--method", "standalone"))
+	install("--apply")
+	if variables := kubectl("set", "env", "deployment/fairlead-bridge", "--list"); !strings.Contains(variables,
+		"HTTPS_PROXY=http://proxy") {
+		t.Errorf("the bridges lost the user's variable:\n%s", variables)
+	}
+}

@@ -46,7 +46,8 @@ func runError(t *testing.T, options detect.Options) string {
 	return fmt.Sprint(err)
 }
 
-// forEachMethod runs a test for each tool with a sidecar, with standalone bridges, and alongside Armory.
+// forEachMethod runs a test for each tool with a sidecar, with standalone bridges, and alongside Armory. The
+// operator's component is slow to build and shares the code for those layouts, so it has only a sidecar.
 func forEachMethod(t *testing.T, test func(*testing.T, detect.Options)) {
 	for tool, base := range map[string]func(*testing.T) string{
 		"kustomize": func(t *testing.T) string {
@@ -57,6 +58,9 @@ func forEachMethod(t *testing.T, test func(*testing.T, detect.Options)) {
 	} {
 		for layout, options := range map[string]detect.Options{"sidecar": {},
 			"standalone": {Method: spinnaker.Standalone}, "armory": {CoexistWithArmory: new(true)}} {
+			if tool == "operator" && layout != "sidecar" {
+				continue
+			}
 			t.Run(tool+"/"+layout, func(t *testing.T) {
 				options.BasePath = base(t)
 				test(t, options)
@@ -200,6 +204,15 @@ func TestUpgrade_NamesRevertedEdits(t *testing.T) {
 	expectContains(t, fmt.Sprint(upgrade.Warnings), "containers[proxy]", "server.max-http-request-header-size",
 		": containers[fairlead-bridge].livenessProbe, nodeSelector, replicas, the volume at /etc/fairlead.")
 	expectContains(t, fmt.Sprint(upgrade.Apply(t.Context(), "", io.Discard)), "reverts an edit")
+}
+
+func TestUpgrade_KeepsOrNamesEditsOfTheOperatorsPatch(t *testing.T) {
+	first := run(t, detect.Options{BasePath: spinnakerServiceFile(t)})
+	editFile(t, first.dir+"/fairlead/bridge.yml", "640Mi", "2Gi")
+	editFile(t, first.dir+"/fairlead/bridge.yml", " containers:\n", " containers:\n        - {name: proxy, image: a}\n")
+	upgrade := run(t, first.upgradeOptions())
+	expectContains(t, upgrade.read("fairlead/bridge.yml"), "memory: 2Gi")
+	expectContains(t, fmt.Sprint(upgrade.Warnings), "omits: containers[proxy].")
 }
 
 func TestUpgrade_FollowsCredentialsThatAreNotDeployedYet(t *testing.T) {

@@ -221,5 +221,5 @@ func (r *renderer) checkOutput(files FileSet) error {
 	}
 	r.warnAboutUnmountedFiles(spinnaker.FindContainer(generated, spinnaker.BridgeContainerName))
 	r.warnAboutRevertedSettings(files)
-	return cmp.Or(r.warnAboutRevertedEdits(generated), r.warnAboutRemovedPodFields(files))
+	return cmp.Or(r.warnAboutRevertedEdits(generated), r.warnAboutRemovedPodFields())
 }

@@ -196,15 +196,13 @@ var podEntryPattern = regexp.MustCompile(`^((containers|initContainers)\[[^]]*\]
 	`(\.(env|volumeMounts)\[[^]]*\]|\.resources|\.envFrom)?|nodeSelector|tolerations|affinity|hostAliases|` +
 	`serviceAccountName|priorityClassName)`)
 
-// warnAboutRemovedPodFields names what was added to Clouddriver's pod in an earlier output for kustomize. With other
-// methods, the base does not show what Halyard will generate.
-func (r *renderer) warnAboutRemovedPodFields(files FileSet) error {
-	if r.Base.Spinnaker == nil || r.PreviousBridge == nil {
+// warnAboutRemovedPodFields names what was added to Clouddriver's pod in the patches of an earlier output.
+func (r *renderer) warnAboutRemovedPodFields() error {
+	if r.Base.Path == "" || r.InstallMethod == spinnaker.Halyard || r.PreviousBridge == nil {
 		return nil
 	}
 	for _, d := range r.DeployedClouddrivers {
-		patch := files[componentDir+"/"+spinnaker.ServiceName(d)+".yml"]
-		if patch == nil {
+		if !slices.Contains(r.Clouddriver.Services, spinnaker.ServiceName(d)) {
 			continue
 		}
 		deployed, deployedErr := yamledit.FromObject(d.Spec.Template.Spec)
@@ -214,14 +212,13 @@ func (r *renderer) warnAboutRemovedPodFields(files FileSet) error {
 		}
 		removed := map[string]bool{}
 		for field := range yamledit.Flatten(deployed) {
-			if entry := podEntryPattern.FindString(field); entry != "" && !strings.Contains(entry, "[fairlead") {
+			if entry := podEntryPattern.FindString(field); entry != "" && !strings.Contains(entry, "[fairlead") &&
+				!r.mayComeFromOperator(entry) {
 				removed[entry] = true
 			}
 		}
-		for _, kept := range []*yaml.Node{declared, podSpec(patch.root())} {
-			for field := range yamledit.Flatten(kept) {
-				delete(removed, podEntryPattern.FindString(field))
-			}
+		for field := range yamledit.Flatten(declared) {
+			delete(removed, podEntryPattern.FindString(field))
 		}
 		if len(removed) > 0 {
 			r.RequireReview("Deployment %s has fields that the output omits: %s. To keep them, add them to --base.", d.Name,
@@ -229,4 +226,12 @@ func (r *renderer) warnAboutRemovedPodFields(files FileSet) error {
 		}
 	}
 	return nil
+}
+
+// mayComeFromOperator reports whether an operator may generate an entry of Clouddriver's pod from the base. Only
+// Halyard knows the content of the containers.
+func (r *renderer) mayComeFromOperator(entry string) bool {
+	name := strings.TrimSuffix(entry[strings.Index(entry, "[")+1:], "]")
+	return r.InstallMethod == spinnaker.Operator &&
+		(strings.Contains(entry, "].") || name == "monitoring-daemon" || r.Base.Halyard.Mentions(name))
 }

@@ -26,6 +26,8 @@ type HalyardConfig struct {
 	Gate            GateConfig
 	// Files holds those of EditedHalyardFiles and HalyardRecordFile that Halyard's directory has.
 	Files map[string][]byte
+	// spec is that of a SpinnakerService.
+	spec *yaml.Node
 	// patches is spec.kustomize of a SpinnakerService.
 	patches *yaml.Node
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -17,7 +18,8 @@ import (
 func readSpinnakerService(file string, service *yaml.Node) (*HalyardConfig, error) {
 	config := yamledit.Get(service, "spec", "spinnakerConfig")
 	h := &HalyardConfig{deployment: yamledit.Get(config, "config"), Profiles: map[string]ProfileFile{},
-		ServiceSettings: map[string]*yaml.Node{}, patches: yamledit.Get(service, "spec", "kustomize")}
+		ServiceSettings: map[string]*yaml.Node{}, patches: yamledit.Get(service, "spec", "kustomize"),
+		spec: yamledit.Get(service, "spec")}
 	profiles, err := profile.ServiceProfiles(file, service)
 	if err != nil {
 		return nil, err
@@ -60,6 +62,14 @@ func (h *HalyardConfig) PodAnnotation(service, key string) string {
 		}
 	}
 	return value
+}
+
+// Mentions reports whether a key or a value of the SpinnakerService, such as a patch, contains text.
+func (h *HalyardConfig) Mentions(text string) (found bool) {
+	if h.spec != nil {
+		yamledit.Walk(h.spec, func(n *yaml.Node) { found = found || strings.Contains(n.Value, text) })
+	}
+	return found
 }
 
 // textProfile is a profile that a SpinnakerService has as a string at spec.spinnakerConfig.SECTION.KEY.
