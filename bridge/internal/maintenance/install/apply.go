@@ -15,9 +15,13 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/client-go/tools/clientcmd"
+
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/render"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
+	"github.com/fairlead/fairlead/bridge/internal/profile"
 	"github.com/fairlead/fairlead/internal/release"
 )
 
@@ -39,6 +43,13 @@ func (r *Result) Apply(ctx context.Context, cli string, log io.Writer) error {
 	a := applier{r, cli, log}
 	if err := a.checkTools(); err != nil {
 		return err
+	}
+	// Stay with the cluster that was read. Inside a pod, there may be no context to select.
+	if runCommand(ctx, nil, io.Discard, a.kubectl("config", "get-contexts", r.Context)...) == nil {
+		a.plan.Target = a.plan.WithContext(r.Context)
+	}
+	if err := a.checkHalyardCluster(ctx); err != nil {
+		return fmt.Errorf("nothing was applied: %w; select Halyard's cluster with --context, or check it and follow the next steps", err)
 	}
 	for _, step := range []func(context.Context) error{a.applyResources, a.issueCertificate, a.deployWithHalyard,
 		a.waitForClouddriver} {
@@ -63,6 +74,34 @@ func (a applier) checkTools() error {
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was applied: %w; follow the next steps where that command is available", err)
+	}
+	return nil
+}
+
+// checkHalyardCluster verifies that Halyard's account leads to the Clouddriver from which the settings were detected.
+func (a applier) checkHalyardCluster(ctx context.Context) error {
+	if a.plan.InstallMethod != spinnaker.Halyard || len(a.plan.DeployedClouddrivers) == 0 {
+		return nil
+	}
+	d, account := a.plan.DeployedClouddrivers[0], a.plan.Base.Halyard.DeployAccount()
+	if account == nil {
+		return errors.New("deploymentEnvironment.accountName in Halyard's config names no Kubernetes account")
+	}
+	command := []string{"kubectl", "-n", d.Namespace, "get", "deployment", d.Name, "-o", "jsonpath={.metadata.uid}"}
+	if !profile.IsTrue(yamledit.GetString(account, "serviceAccount")) {
+		file := yamledit.GetString(account, "kubeconfigFile")
+		if file != "" && !filepath.IsAbs(file) {
+			file = filepath.Join(a.plan.Base.Path, file)
+		}
+		command = append(command, "--kubeconfig="+cmp.Or(file, clientcmd.RecommendedHomeFile),
+			"--context="+yamledit.GetString(account, "context"))
+	}
+	var uid strings.Builder
+	if err := runCommand(ctx, nil, &uid, command...); err != nil {
+		return fmt.Errorf("cannot check the cluster of Halyard's account %q: %w", yamledit.ItemName(account), err)
+	}
+	if uid.String() != string(d.UID) {
+		return fmt.Errorf("context %q is not the cluster of Halyard's account %q", a.Context, yamledit.ItemName(account))
 	}
 	return nil
 }
@@ -95,16 +134,35 @@ func (a applier) kubectl(args ...string) []string {
 }
 
 func (a applier) applyResources(ctx context.Context) error {
-	if args := render.LabelPodsArgs(*a.plan); args != nil {
-		if err := a.run(ctx, nil, a.kubectl(args...)...); err != nil {
-			return err
-		}
-	}
 	command := a.kubectl()
 	if !a.plan.OmitsNamespace() { // The base can also have resources in other namespaces.
 		command = append([]string{"kubectl"}, a.plan.ClusterArgs("")...)
 	}
-	return a.run(ctx, nil, append(command, "apply", "-k", a.plan.OutputDir)...)
+	command = append(command, "apply", "-k", a.plan.OutputDir)
+	if a.plan.InstallMethod != spinnaker.Operator {
+		return a.run(ctx, nil, command...)
+	}
+	oldSpec, oldHashes, err := a.readSpinnakerService(ctx)
+	if err != nil {
+		return err
+	}
+	if err := a.run(ctx, nil, command...); err != nil {
+		return err
+	}
+	return waitForOperator(ctx, func() (bool, error) {
+		spec, hashes, err := a.readSpinnakerService(ctx)
+		return spec == oldSpec || hashes != oldHashes, err
+	})
+}
+
+// readSpinnakerService returns the configuration and the patches, and the hashes of those that the operator deployed.
+func (a applier) readSpinnakerService(ctx context.Context) (spec, hashes string, err error) {
+	var out strings.Builder
+	err = runCommand(ctx, nil, &out, a.kubectl("get", "spinnakerservices", "-o",
+		"jsonpath={.items[*].status.lastDeployed.config.hash}{.items[*].status.lastDeployed.kustomize.hash}|"+
+			"{.items[*].spec.spinnakerConfig}{.items[*].spec.kustomize}")...)
+	hashes, spec, _ = strings.Cut(out.String(), "|")
+	return spec, hashes, err
 }
 
 // issueCertificate waits for standalone bridges, and issues the plugin's certificate unless its Secret exists.
@@ -169,18 +227,25 @@ func (a applier) waitForClouddriver(ctx context.Context) error {
 // waitForPlugin waits until Halyard or the operator has added this version of the plugin to a Deployment.
 func (a applier) waitForPlugin(ctx context.Context, deployment string) error {
 	image := "/clouddriver-plugin:" + release.Current().Tag()
-	for deadline := time.Now().Add(reconcileTimeout); ; {
+	return waitForOperator(ctx, func() (bool, error) {
 		var images strings.Builder
 		err := runCommand(ctx, nil, &images, a.kubectl("get", deployment, "--ignore-not-found", "-o",
 			"jsonpath={.spec.template.spec.initContainers[*].image}")...)
-		switch {
-		case err != nil || strings.Contains(images.String(), image):
+		found := strings.Contains(images.String(), image)
+		if err == nil && !found && a.plan.InstallMethod == spinnaker.Halyard {
+			err = fmt.Errorf("hal did not add the plugin to %s (check that it reads %s)", deployment, a.plan.BasePath)
+		}
+		return found, err
+	})
+}
+
+func waitForOperator(ctx context.Context, isDone func() (bool, error)) error {
+	for deadline := time.Now().Add(reconcileTimeout); ; {
+		if done, err := isDone(); done || err != nil {
 			return err
-		case a.plan.InstallMethod == spinnaker.Halyard:
-			return fmt.Errorf("hal did not add the plugin to %s (check that it reads %s and deploys to context %q)",
-				deployment, a.plan.BasePath, a.Context)
-		case time.Now().After(deadline):
-			return fmt.Errorf("the operator did not add the plugin to %s within %s (check its log)", deployment, reconcileTimeout)
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("the operator did not deploy the changes within %s (check its log)", reconcileTimeout)
 		}
 		select {
 		case <-ctx.Done():

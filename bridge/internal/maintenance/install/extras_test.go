@@ -152,6 +152,7 @@ func TestExtras_SurviveUntilAFileOmitsThem(t *testing.T) {
 func TestExtras_RejectsInvalidFiles(t *testing.T) {
 	const mount = "volumeMounts: [{name: a, mountPath: /a}]\n"
 	for content, want := range map[string]string{
+		"resources: {limits: {cpu: }}":                                "resources.limits.cpu: invalid quantity",
 		"volumemounts: []":                                            `unknown field "volumemounts"`,
 		"env: {A: password-from-extras}":                              "as in a Kubernetes pod",
 		"env: [{name: A}, {name: A}]":                                 "A is listed twice",
@@ -231,6 +232,8 @@ func TestUpgrade_FollowsCredentialsThatAreNotDeployedYet(t *testing.T) {
 			objects, d, bridge := upgrade.deploy()
 			password := mountedFile(t, objects, d, bridge, detect.PasswordFileEnvVar)
 			expectEqual(t, "password", password, "password-from-rotation")
+			running := upgrade.read("fairlead/secrets/fairlead-database/password")
+			expectEqual(t, "running bridges keep their password", running == "password-from-profile", user == "cd_next")
 			expectEqual(t, "user", detect.DSNUser(spinnaker.LiteralEnvValue(bridge, detect.DSNEnvVar)), user)
 		}
 	})

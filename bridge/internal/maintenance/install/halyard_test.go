@@ -27,6 +27,7 @@ deploymentConfigurations:
   deploymentEnvironment: &shared
     sidecars: {}
 - name: prod
+  version: 2026.2.3
   providers: {dockerRegistry: {accounts: [{name: hub, password: password-from-config}]}}
   deploymentEnvironment:
     <<: *shared

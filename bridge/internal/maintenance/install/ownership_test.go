@@ -70,8 +70,12 @@ func TestHalyard_UpgradesAnEditedInstallForEveryLayout(t *testing.T) {
 			"secretVolumeMounts:\n        - {secretName: agents-ca, mountPath: /etc/agents-ca}\n")
 		out := run(t, detect.Options{BasePath: home, UseExistingKey: true})
 		out.expectNoReview()
-		expectContains(t, fmt.Sprint(out.Steps), "label pods --overwrite -l cluster=spin-clouddriver")
+		const service = "fairlead/service.yml"
+		expectEqual(t, "selects the new label", strings.Contains(out.read(service), spinnaker.AgentsLabel),
+			split == "yes")
 		hal := out.copyToHalyard()
+		again := run(t, detect.Options{BasePath: home, UseExistingKey: true})
+		expectContains(t, again.read(service), spinnaker.AgentsLabel)
 		for _, service := range spinnaker.AllClouddriverServices() {
 			expectContains(t, toYAML(t, spinnaker.HalyardBridge(hal.DeploymentEnvironment(), service)), "http://proxy",
 				"/etc/agents-ca", "bridges.example.com:9091", "clouddriver-plugin")
@@ -103,7 +107,8 @@ func TestRemoveFromHalyard_KeepsTheUsersSettings(t *testing.T) {
 	const profile, settings = "/default/profiles/spinnaker-local.yml", "/default/service-settings/clouddriver.yml"
 	const own = "kubernetes:\n  securityContext: {runAsUser: 10111}\n  imagePullSecrets: [pull]\n"
 	home := writeTree(t, halyardFixture(t, "original"), map[string]string{settings: own,
-		profile: "# Many accounts.\nserver.max-http-header-size: 64KB\n"})
+		"default/profiles/gate-local.yml": "# disabled: true\n",
+		profile:                           "# Many accounts.\nserver.max-http-header-size: 64KB\n"})
 	for range 2 {
 		run(t, detect.Options{BasePath: home, UseExistingKey: true, ImagePullSecret: "pull"}).copyToHalyard()
 	}
@@ -112,7 +117,8 @@ func TestRemoveFromHalyard_KeepsTheUsersSettings(t *testing.T) {
 	_, backup, err := RemoveFromHalyard(home)
 	must.NoError(t, err)
 	expectEqual(t, "backup", readTree(t, backup), installed)
-	expectContains(t, readTree(t, home), own, "# Many accounts.\nserver.max-http-header-size: 64KB", "size: 1MB")
+	expectContains(t, readTree(t, home), own, "# Many accounts.\nserver.max-http-header-size: 64KB", "size: 1MB",
+		"gate-local.yml\n# disabled: true\n/")
 }
 
 // fakeCommands replaces PATH with a directory of shell scripts.
@@ -140,4 +146,14 @@ func TestApply_ChangesHalyardOnlyAfterKubectlSucceeds(t *testing.T) {
 	expectEqual(t, "error", apply(map[string]string{"hal": "", "kubectl": image}), "<nil>")
 	expectEqual(t, "Halyard's files", readTree(t, home), readTree(t, out.dir+"/halyard"))
 	expectEqual(t, "remaining steps", len(out.Steps), 2)
+}
+
+func TestApply_RejectsAnotherClusterThanHalyards(t *testing.T) {
+	home := halyardFixture(t, "original")
+	editFile(t, home+"/config", "  deploymentEnvironment:\n",
+		"      accounts: [{name: prod}]\n  deploymentEnvironment:\n    accountName: prod\n")
+	staging := fakeCluster{objects: halyardService(t, "spinnaker", "clouddriver", sqlProfile)}
+	out := run(t, detect.Options{BasePath: home, Cluster: staging.start(t)})
+	fakeCommands(t, map[string]string{"hal": "", "kubectl": "printf another-uid"})
+	expectContains(t, fmt.Sprint(out.Apply(t.Context(), "", io.Discard)), `not the cluster of Halyard's account "prod"`)
 }

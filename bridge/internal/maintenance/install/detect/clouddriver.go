@@ -80,7 +80,7 @@ func (c *ClouddriverSettings) findSettingsOutsideBase(s *sources) error {
 	if s.deployedConfig == nil {
 		return nil
 	}
-	files, err := spinnaker.MountedProfiles(s.deployedSpinnaker.PrimaryClouddriver(), s.readSecretOrConfigMap)
+	files, err := spinnaker.MountedProfiles(s.deployedSpinnaker.PrimaryClouddriver(), s.readDeployed)
 	if err != nil {
 		return err
 	}

@@ -47,12 +47,14 @@ type databaseResolver struct {
 	cache     CacheSettings
 	keyExists bool
 	database  *DatabaseSettings
+	// installedPassword is set if the running bridges use a copied password of another user.
+	installedPassword []byte
 }
 
 func (d *DatabaseSettings) resolve(s *sources, cache CacheSettings, keyExists bool) error {
 	r := &databaseResolver{sources: s, cache: cache, keyExists: keyExists, database: d}
 	d.GeneratedSecretData = map[string][]byte{}
-	for _, step := range []func() error{r.resolveDSN, r.resolvePassword, r.resolveCA} {
+	for _, step := range []func() error{r.resolveDSN, r.keepInstalledPassword, r.resolvePassword, r.resolveCA} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -78,7 +80,7 @@ func (r *databaseResolver) resolvePassword() (err error) {
 	switch {
 	case r.DatabasePasswordFile != "":
 		password, err := readPasswordFile(r.DatabasePasswordFile)
-		d.PasswordRef = d.addToGeneratedSecret(passwordSecretKey, password)
+		d.PasswordRef = r.copyPassword(password)
 		r.RecordSetting(setting, "copied to Secret "+DatabaseSecretName, "--database-password-file")
 		return err
 	case r.DatabasePasswordSecret != "":
@@ -103,6 +105,35 @@ func (r *databaseResolver) resolvePassword() (err error) {
 		r.AddPrerequisite("Store the database password, unless the Secret exists",
 			fmt.Sprintf("%s create secret generic %s --from-file=%s=PASSWORD_FILE", r.KubectlCommand(true),
 				DatabaseSecretName, passwordSecretKey))
+	}
+	return err
+}
+
+// copyPassword adds a password to the generated Secret. Running bridges reread their password but keep their user, so
+// another user's password gets another key, and the installed key stays until the next run.
+func (r *databaseResolver) copyPassword(password []byte) *spinnaker.SecretKeyRef {
+	installed := r.PreviousBridge.secretKeyForFileVariable(PasswordFileEnvVar)
+	if installed == nil || installed.Secret != DatabaseSecretName {
+		return r.database.addToGeneratedSecret(passwordSecretKey, password)
+	}
+	key := installed.Key
+	if r.installedPassword != nil {
+		if key = passwordSecretKey; key == installed.Key {
+			key += "-2"
+		}
+	}
+	return r.database.addToGeneratedSecret(key, password)
+}
+
+// keepInstalledPassword keeps the running bridges' password in the generated Secret if their user changes.
+func (r *databaseResolver) keepInstalledPassword() error {
+	ref := r.PreviousBridge.secretKeyForFileVariable(PasswordFileEnvVar)
+	if ref == nil || ref.Secret != DatabaseSecretName || DSNUser(r.installedDSN()) == DSNUser(r.database.DSN) {
+		return nil
+	}
+	data, err := r.readDeployed(spinnaker.ObjectRef{Kind: spinnaker.SecretKind, Name: ref.Secret})
+	if r.installedPassword = data[ref.Key]; r.installedPassword != nil {
+		r.database.addToGeneratedSecret(ref.Key, r.installedPassword)
 	}
 	return err
 }
@@ -205,7 +236,7 @@ func (r *databaseResolver) setDatabasePassword(setting string, password spinnake
 		r.RecordSetting(setting, "none", "Clouddriver's configuration")
 		r.Warn("Clouddriver's configuration has no database password. If the database requires one, %s.", PasswordFlagsHint)
 	default:
-		r.database.PasswordRef = r.database.addToGeneratedSecret(passwordSecretKey, []byte(password.Text))
+		r.database.PasswordRef = r.copyPassword([]byte(password.Text))
 		r.RecordSetting(setting, "copied to Secret "+DatabaseSecretName, password.Origin)
 	}
 	return err

@@ -59,7 +59,7 @@ func (k *EncryptionKey) resolve(ctx context.Context, s *sources) error {
 			return report.Errorf(report.NotFound, "a bridge is installed in namespace %q, but Secret %s does not exist; restore it from "+
 				"your backup, because a new key could not decrypt the stored secrets", s.Namespace, KeySecretName)
 		case !found && s.UseExistingKey:
-			s.Warn("Secret %s does not exist yet. Bridges cannot start until you create it.", KeySecretName)
+			s.RequireReview("Secret %s does not exist yet. Bridges cannot start until you create it.", KeySecretName)
 		}
 	}
 	switch {

@@ -136,6 +136,12 @@ func (t Target) ClusterArgs(prefix string) (args []string) {
 	return args
 }
 
+// WithContext returns a copy that selects a context, even if the kubeconfig's current context changes.
+func (t Target) WithContext(name string) Target {
+	t.selection.Context = name
+	return t
+}
+
 // clusterFlags returns ClusterArgs for a shell, each with a leading space.
 func (t Target) clusterFlags(prefix string) (flags string) {
 	for _, arg := range t.ClusterArgs(prefix) {

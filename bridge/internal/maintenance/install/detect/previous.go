@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
 )
 
 const PreviousBridgeSource = "the installed bridge"
@@ -83,13 +84,16 @@ func (b *PreviousBridge) HasGeneratedSpread() bool {
 			})
 }
 
-// UnlabeledDeployment returns the name of a sidecar's Deployment unless its pods are known to have
-// spinnaker.AgentsLabel. Otherwise, it returns "".
-func (b *PreviousBridge) UnlabeledDeployment() string {
-	if b == nil || b.IsStandalone() || b.deployment.Spec.Template.Labels[spinnaker.AgentsLabel] != "" {
-		return ""
+// HasUnlabeledPods reports whether a Halyard service has a bridge from a release without spinnaker.AgentsLabel.
+func (t Target) HasUnlabeledPods(service string) bool {
+	switch b := t.PreviousBridge; {
+	case b == nil || spinnaker.ServiceName(b.deployment) != service:
+		return false
+	case b.isDeployed:
+		return b.deployment.Spec.Template.Labels[spinnaker.AgentsLabel] == ""
 	}
-	return b.deployment.Name
+	settings := yamledit.Root(t.Base.Halyard.ServiceSettings[service])
+	return yamledit.Get(settings, "kubernetes", "podLabels", spinnaker.AgentsLabel) == nil
 }
 
 func (b *PreviousBridge) IsStandalone() bool {

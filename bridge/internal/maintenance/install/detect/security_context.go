@@ -86,9 +86,11 @@ func (c *SecurityContext) resolveFSGroup(s *sources, service string) {
 	if deployed != nil && deployed.FSGroup != nil && !isInBase && s.Base.InstallMethod != spinnaker.Halyard {
 		c.NeedsFSGroup, c.FSGroup, source = true, deployed.FSGroup, PreviousBridgeSource
 	} else {
-		c.NeedsFSGroup = !s.Standalone && c.RunAsUser == nil && !s.hasOfficialImage(service)
+		// A Halyard sidecar gets its user only from the settings of each service.
+		c.NeedsFSGroup = !s.Standalone && (c.RunAsUser == nil || s.HasHalyardSidecar()) &&
+			!s.hasOfficialImage(service)
 	}
-	if c.NeedsFSGroup && !isInBase {
+	if c.NeedsFSGroup && !isInBase && (c.RunAsUser == nil || !s.HasHalyardSidecar()) {
 		group := cmp.Or(c.FSGroup, new(int64(DefaultClouddriverUID)))
 		s.RecordSetting("Pod fsGroup", strconv.FormatInt(*group, 10), source)
 	}

@@ -23,6 +23,8 @@ type sources struct {
 	cluster               *clusterReader
 	deployedSpinnaker     *spinnaker.Installation
 	readSecretOrConfigMap spinnaker.SecretOrConfigMapReader
+	// readDeployed ignores the base.
+	readDeployed spinnaker.SecretOrConfigMapReader
 	// clouddriverConfig is nil if --base is not set and the command runs offline.
 	clouddriverConfig *spinnaker.SpringConfig
 	configSource      string
@@ -132,7 +134,7 @@ func (s *sources) resolveMethod() error {
 		s.RecordSetting("Bridges", "standalone Deployment", PreviousBridgeSource)
 	}
 	if s.PreviousBridge != nil && s.PreviousBridge.IsStandalone() != s.Standalone {
-		s.Warn("The new bridges have a different Service from the installed ones. Point agents at the new Service, " +
+		s.RequireReview("The new bridges have a different Service from the installed ones. Point agents at the new Service, " +
 			"and delete the resources of the installed bridges afterward.")
 	}
 	return nil
@@ -143,10 +145,13 @@ func (s *sources) resolveMethod() error {
 func (s *sources) readConfig(ctx context.Context) (err error) {
 	cache := map[spinnaker.ObjectRef]map[string][]byte{}
 	s.readSecretOrConfigMap = func(ref spinnaker.ObjectRef) (data map[string][]byte, err error) {
-		if data, ok := s.Base.SecretsAndConfigMaps[ref]; ok || s.cluster == nil {
+		if data, ok := s.Base.SecretsAndConfigMaps[ref]; ok {
 			return data, nil
 		}
-		if cache[ref] == nil {
+		return s.readDeployed(ref)
+	}
+	s.readDeployed = func(ref spinnaker.ObjectRef) (_ map[string][]byte, err error) {
+		if s.cluster != nil && cache[ref] == nil {
 			cache[ref], err = s.cluster.getData(ctx, s.Namespace, ref)
 		}
 		return cache[ref], err
@@ -157,7 +162,7 @@ func (s *sources) readConfig(ctx context.Context) (err error) {
 	}
 	if s.deployedSpinnaker != nil && s.PreviousBridge != nil {
 		s.deployedConfig, err = spinnaker.ReadDeploymentConfig(s.deployedSpinnaker.PrimaryClouddriver(),
-			s.readSecretOrConfigMap)
+			s.readDeployed)
 		// Other errors mean that the deployed configuration is invalid, which the base may fix.
 		if report.HasReason(err, report.Unreachable) {
 			return err

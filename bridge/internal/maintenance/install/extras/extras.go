@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
 	kubernetesjson "sigs.k8s.io/json"
 	kubernetesyaml "sigs.k8s.io/yaml"
@@ -42,6 +43,14 @@ func Parse(name string, content []byte) (e Extras, err error) {
 		if value := yamledit.Get(variable, "value"); value != nil && value.Kind == yaml.ScalarNode {
 			// Keep the text of an unquoted number or boolean.
 			yamledit.Set(variable, "value", yamledit.Quoted(yamledit.GetString(value)))
+		}
+	}
+	for section, quantities := range yamledit.Entries(yamledit.Get(root, "resources")) {
+		for key, value := range yamledit.Entries(quantities) {
+			if _, err := resource.ParseQuantity(value.Value); err != nil {
+				return e, fmt.Errorf("%s:%d: resources.%s.%s: invalid quantity %q; use a value such as 500m or 2Gi", name,
+					value.Line, section, key, value.Value)
+			}
 		}
 	}
 	if content, err = yamledit.Encode(documents, false); err != nil {

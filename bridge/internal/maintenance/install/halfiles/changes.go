@@ -37,9 +37,12 @@ func Load(hal *spinnaker.HalyardConfig) (r Record, err error) {
 		return inferRecord(hal), nil
 	}
 	documents, err := yamledit.ParseUserFile(spinnaker.HalyardRecordFile, content)
-	if err != nil || len(documents) != 1 || documents[0].Decode(&r) != nil || r.Changes == nil ||
+	if err != nil {
+		return r, err
+	}
+	if len(documents) != 1 || documents[0].Decode(&r) != nil || r.Changes == nil ||
 		slices.ContainsFunc(r.Changes, func(c Change) bool {
-			return c.Setting == "" || !slices.Contains(spinnaker.EditedHalyardFiles(), c.File)
+			return c.Setting == "" || c.Value == "" || !slices.Contains(spinnaker.EditedHalyardFiles(), c.File)
 		}) {
 		return r, report.InvalidOptionf("%s/%s in Halyard's directory is invalid; restore it from a backup, or delete it",
 			hal.DeploymentName, spinnaker.HalyardRecordFile)

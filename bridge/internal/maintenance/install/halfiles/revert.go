@@ -85,6 +85,8 @@ func (r *Record) revertFile(file string, content []byte) (reverted []byte, chang
 	}
 	if len(kept) > 0 {
 		reverted, err = yamledit.Encode(kept, false)
+	} else if changed && documents[0].HeadComment != "" {
+		reverted = []byte(documents[0].HeadComment + "\n")
 	}
 	return reverted, changed, err
 }

@@ -149,7 +149,8 @@ func (c *customizer) removePodWideSettings(pod *yaml.Node, services ...string) {
 	var needsGroup, hasOwnSpread bool
 	for _, service := range services {
 		declared := c.Base.DeclaredPod(service)
-		needsGroup = needsGroup || c.Security.NeedsFSGroup && declared.SecurityContext.FSGroup == nil
+		needsGroup = needsGroup || c.Security.NeedsFSGroup && declared.SecurityContext.FSGroup == nil &&
+			(!c.HasHalyardSidecar() || declared.SecurityContext.RunAsUser == nil)
 		hasOwnSpread = hasOwnSpread || len(declared.TopologySpreadConstraints) > 0
 	}
 	if hasOwnSpread || !c.PreviousBridge.HasGeneratedSpread() {

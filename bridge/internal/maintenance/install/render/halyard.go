@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -123,6 +124,12 @@ func (r halyardRenderer) addHalyardResources(files FileSet, profile *yaml.Node) 
 	r.customizeResources(service)
 	selector := yamledit.Mapping()
 	yamledit.Set(selector, spinnaker.AgentsLabel, yamledit.Quoted("true"))
+	if primary := r.Clouddriver.Services[0]; r.HasUnlabeledPods(primary) {
+		// The Service must keep its endpoints if the deploy fails or is rolled back.
+		selector = yamledit.Mapping("app", "spin", "cluster", "spin-"+primary)
+		r.Warn("The agents' Service still selects only spin-%s. Before you split or merge Clouddriver's services, run "+
+			"this command once more.", primary)
+	}
 	yamledit.Set(yamledit.Get(service.root(), "spec"), "selector", selector)
 	yamledit.PutItem(component.root(), "resources", yamledit.Scalar("service.yml"))
 	return cmp.Or(r.checkHalyardSecrets(), r.checkHalyardVariables())
@@ -345,6 +352,9 @@ func CheckDuplicateKeys(name string, document *yaml.Node) error {
 	return nil
 }
 
+// commentLinePattern finds the comments of a file without settings, which a YAML parser discards.
+var commentLinePattern = regexp.MustCompile(`#[^\r\n]*`)
+
 // recordChanges adds the record from which an uninstall reverts the user's files.
 func (r halyardRenderer) recordChanges(files FileSet) error {
 	hal := r.Base.Halyard
@@ -366,6 +376,10 @@ func (r halyardRenderer) recordChanges(files FileSet) error {
 		original, err := yamledit.ParseUserFile(name, hal.Files[name])
 		if err != nil {
 			return err
+		}
+		if comments := commentLinePattern.FindAllString(string(hal.Files[name]), -1); len(original) == 0 {
+			merged.documents[0].HeadComment = strings.Join(comments, "\n")
+			merged.IsSensitive = merged.IsSensitive || len(comments) > 0
 		}
 		if replaced := record.Update(name, original, merged.documents); len(replaced) > 0 {
 			r.Warn("The output replaces your value of %s in %s.", strings.Join(replaced, ", "), name)

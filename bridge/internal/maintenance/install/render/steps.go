@@ -3,7 +3,6 @@ package render
 import (
 	"fmt"
 	"path/filepath"
-	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
@@ -27,10 +26,6 @@ func (r *renderer) addNextSteps() {
 			r.outputPath(componentDir+"/"+secretsDir+"/"+detect.KeySecretName+"/"+detect.KeySecretDataKey))
 	}
 	firstAutomatic := len(r.Steps)
-	if args := LabelPodsArgs(r.Plan); args != nil {
-		add("Label the running pods, so that the agents' Service keeps selecting them",
-			r.KubectlCommand(true)+" "+strings.Join(args, " "))
-	}
 	switch {
 	case r.InstallMethod == spinnaker.Halyard:
 		add("Create the resources that Halyard does not manage", apply)
@@ -70,14 +65,4 @@ func (r *renderer) addNextSteps() {
 		add("Check the bridges, and add a cluster", fairlead+" status",
 			fairlead+" agent join --account NAME --enroll-within 1h --read ROLE --write ROLE")
 	}
-}
-
-// LabelPodsArgs returns kubectl's arguments to add spinnaker.AgentsLabel to the pods that Halyard deployed for an
-// earlier release. It returns nil if no pods need the label.
-func LabelPodsArgs(p detect.Plan) []string {
-	name := p.PreviousBridge.UnlabeledDeployment()
-	if !p.HasHalyardSidecar() || name == "" {
-		return nil
-	}
-	return []string{"label", "pods", "--overwrite", "-l", "cluster=" + name, spinnaker.AgentsLabel + "=true"}
 }

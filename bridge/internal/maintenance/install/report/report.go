@@ -15,8 +15,8 @@ type Report struct {
 	// Notes explain the consequences of a setting.
 	Notes []string `json:"notes,omitempty"`
 	Steps []Step   `json:"steps"`
-// NeedsReview is true if the output must not be applied automatically.
-NeedsReview bool `json:"needsReview,omitempty"`
+	// NeedsReview is true if the output must not be applied automatically.
+	NeedsReview bool `json:"needsReview,omitempty"`
 }
 
 // Setting is a value that was used to generate the files. Source names the flag or resource that supplied the value.
@@ -32,8 +32,8 @@ type Setting struct {
 type Step struct {
 	Description string   `json:"description"`
 	Commands    []string `json:"commands,omitempty"`
-// IsAutomatic is true if --apply performs the step.
-IsAutomatic bool `json:"-"`
+	// IsAutomatic is true if --apply performs the step.
+	IsAutomatic bool `json:"-"`
 }
 
 // RecordSetting records a setting and where its value came from.
@@ -59,12 +59,12 @@ func (r *Report) Warn(format string, args ...any) {
 
 // RequireReview adds a warning that stops --apply.
 func (r *Report) RequireReview(format string, args ...any) {
-r.Warn(format, args...)
-r.NeedsReview = true
+	r.Warn(format, args...)
+	r.NeedsReview = true
 }
 
 // AddPrerequisite adds a step that must precede applying the output, and that therefore stops --apply.
 func (r *Report) AddPrerequisite(description string, commands ...string) {
-r.AddStep(description, commands...)
-r.NeedsReview = true
+	r.AddStep(description, commands...)
+	r.NeedsReview = true
 }

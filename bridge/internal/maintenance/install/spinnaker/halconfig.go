@@ -40,6 +40,12 @@ func (h *HalyardConfig) isClouddriverSplit() bool {
 	return profile.IsTrue(yamledit.GetString(h.DeploymentEnvironment(), "haServices", "clouddriver", "enabled"))
 }
 
+// DeployAccount returns the Kubernetes account to which Halyard deploys Spinnaker, or nil.
+func (h *HalyardConfig) DeployAccount() *yaml.Node {
+	return yamledit.FindItem(yamledit.Get(h.deployment, "providers", "kubernetes", "accounts"),
+		yamledit.GetString(h.DeploymentEnvironment(), "accountName"))
+}
+
 // EnablesKubernetes reports whether Halyard enables the Kubernetes provider.
 func (h *HalyardConfig) EnablesKubernetes() bool {
 	return profile.IsTrue(yamledit.GetString(h.deployment, "providers", "kubernetes", "enabled"))
