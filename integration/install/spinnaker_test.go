@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -204,8 +205,13 @@ func compareBridges(t *testing.T, paths []installPath) {
 			t.Errorf("%s: the pod's grace period is %v seconds, which is less than plugin.outlive and the bridge's own drain",
 				path.name, grace)
 		}
-		if s := d.Spec.Template.Spec.SecurityContext; s != nil && s.Size() > 0 &&
-			path.name != "spinnaker-kustomize" { // That base has its own.
+		// The checked-in manifests must fit any image, and spinnaker-kustomize has its own security context.
+		var want corev1.PodSecurityContext
+		if strings.HasSuffix(t.Name(), "/checked_in") {
+			want.FSGroup = new(int64(10111))
+		}
+		s := cmp.Or(d.Spec.Template.Spec.SecurityContext, &corev1.PodSecurityContext{})
+		if path.name != "spinnaker-kustomize" && s.String() != want.String() {
 			t.Errorf("%s: the pod has the security context %+v", path.name, s)
 		}
 	}
