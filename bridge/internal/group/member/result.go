@@ -86,6 +86,9 @@ func (a *Result) ErrorMessage(op *linkv1.Operation) string {
 // message, which may quote a Secret.
 func (a *Result) ToProblem(op *linkv1.Operation, secret bool) rollout.Problem {
 	p := rollout.Problem{ReasonCode: a.ReasonCode(), Detail: a.ErrorMessage(op)}
+	if fix := kubectl.RBACFix(a.Outcome); fix != "" {
+		p.Detail += " (" + fix + ")"
+	}
 	p.Reason = truncate.Message(p.Detail, MaxReasonLength)
 	if failures := a.Outcome.GetFailures(); secret && a.Err == nil && len(failures) > 0 {
 		p.Reason = redact.FailureMessage(failures[0])

@@ -7,6 +7,7 @@
 //     nothing that could affect a cluster is guessed or ignored;
 //   - text that Clouddriver matches on is never changed: "(NotFound)", "forbidden", "No resources found", "error: no
 //     objects passed to apply", and the quotes around a deleted resource's name;
+//   - the fix for a change that RBAC denied is a separate line after kubectl's unchanged message;
 //   - Render never returns exit code 0 for a failure.
 //
 // The package is pure: it has no clock, I/O or state.

@@ -41,6 +41,9 @@ func Render(op *linkv1.Operation, outcome *linkv1.Outcome, err error) (stdout, s
 		diagnostics.WriteString(text)
 		exit = 1
 	}
+	if fix := RBACFix(outcome); fix != "" && isMutation(op) {
+		diagnostics.WriteString("Fix: " + fix + "\n")
+	}
 	if exit == 0 && op.GetDelete().GetLabelSelector() != "" && len(outcome.GetEffects()) == 0 {
 		out.WriteString("No resources found\n")
 	}
