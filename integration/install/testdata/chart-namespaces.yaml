@@ -72,7 +72,7 @@ data:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: prod-fairlead-agent
+  name: prod-fairlead-agent.fairlead
   namespace: shop
   labels:
     app.kubernetes.io/name: fairlead-agent
@@ -146,7 +146,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: prod-fairlead-agent
+  name: prod-fairlead-agent.fairlead
   namespace: pay
   labels:
     app.kubernetes.io/name: fairlead-agent
@@ -221,7 +221,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   # roleRef is immutable, so each level has a separate binding.
-  name: prod-fairlead-agent-deploy
+  name: prod-fairlead-agent.fairlead-deploy
   namespace: shop
   labels:
     app.kubernetes.io/name: fairlead-agent
@@ -233,7 +233,7 @@ metadata:
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: prod-fairlead-agent
+  name: prod-fairlead-agent.fairlead
 subjects:
   - kind: ServiceAccount
     name: prod-fairlead-agent
@@ -244,7 +244,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   # roleRef is immutable, so each level has a separate binding.
-  name: prod-fairlead-agent-deploy
+  name: prod-fairlead-agent.fairlead-deploy
   namespace: pay
   labels:
     app.kubernetes.io/name: fairlead-agent
@@ -256,7 +256,7 @@ metadata:
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: prod-fairlead-agent
+  name: prod-fairlead-agent.fairlead
 subjects:
   - kind: ServiceAccount
     name: prod-fairlead-agent

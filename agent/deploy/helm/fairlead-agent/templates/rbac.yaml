@@ -5,6 +5,8 @@
 {{- $admin := eq $level "admin" }}
 {{- if not (or $level .Values.rbac.extraRules) }}
 {{- else if .Values.rbac.namespaces }}
+{{- /* Releases of the same name in two namespaces must not share a Role. */}}
+{{- $name = printf "%s.%s" $name .Release.Namespace }}
 {{- range $namespace := .Values.rbac.namespaces }}
 {{- if not $admin }}
 ---
