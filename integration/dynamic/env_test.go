@@ -10,13 +10,13 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -38,14 +38,7 @@ func setZone(config map[string]any) {
 // reenroll restarts an agent with a new token for the given account patterns.
 func (s *fixture) reenroll(ctx context.Context, agent int, patterns ...string) {
 	s.t.Helper()
-	client, err := s.Bridges[0].AdminClient()
-	must.NoError(s.t, err)
-	token, err := client.CreateToken(ctx, connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: patterns}))
-	must.NoError(s.t, err)
-	must.NoError(s.t, os.WriteFile(filepath.Join(filepath.Dir(s.Agents[agent].Config), "token"),
-		[]byte(token.Msg.GetToken()),
-		0o600))
-	must.NoError(s.t, s.Restart(ctx, "agent", agent, false))
+	must.NoError(s.t, scenario.Reenroll(ctx, s.Env, agent, patterns...))
 }
 
 // awaitAgentListed waits until every bridge can find an agent that was enrolled for a pattern. An agent is ready before

@@ -12,18 +12,15 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"connectrpc.com/connect"
 	_ "github.com/go-sql-driver/mysql" // the driver
 
 	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
-	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -55,14 +52,7 @@ func newFixture(t *testing.T, options testenv.Options) *fixture {
 // reenroll restarts the agent with a token for all accounts.
 func (s *fixture) reenroll(ctx context.Context) {
 	s.t.Helper()
-	client, err := s.Bridges[0].AdminClient()
-	must.NoError(s.t, err)
-	token, err := client.CreateToken(ctx, connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{"*"}}))
-	must.NoError(s.t, err)
-	must.NoError(s.t, os.WriteFile(filepath.Join(filepath.Dir(s.Agents[0].Config), "token"),
-		[]byte(token.Msg.GetToken()),
-		0o600))
-	must.NoError(s.t, s.Restart(ctx, "agent", 0, false))
+	must.NoError(s.t, scenario.Reenroll(ctx, s.Env, 0, "*"))
 }
 
 // seedArmoryAccounts creates the Armory Scale Agent's tables and adds accounts to them.

@@ -76,9 +76,11 @@ func (m *converter) convertIdentity() {
 			"TODO: either set secretName to a kubernetes.io/tls Secret with the existing client certificate,",
 			"or use the token below. Do not set both.")
 	}
-	m.writeSection("token", map[string]any{"secretName": "fairlead-agent-token"},
+	m.writeSection("token",
+		map[string]any{"secretName": "fairlead-agent-token", "certificateSecret": "fairlead-agent-token"},
 		"TODO: create this Secret with an enrollment token. The token must cover the accounts in this file and any",
-		"dynamic accounts that the agent should serve: `fairlead token create --accounts NAME,PATTERN`.")
+		"dynamic accounts that the agent should serve: `fairlead token create --accounts NAME,PATTERN --uses 1 --ttl 1h`.",
+		"The agent stores its key in certificateSecret. If a controller overwrites that Secret, choose another name.")
 }
 
 // writeZoneComment writes a TODO comment if zoneId is not set. The default zone cannot be converted, because the Armory
