@@ -170,6 +170,11 @@ func (x *fixture) testAgentJoin(t *testing.T) {
 		t.Run(tool, func(t *testing.T) { x.joinWithScript(t, tool) })
 	}
 	t.Run("export", x.joinWithExport)
+	t.Run("values match Helm", x.joinMatchesHelm)
+	t.Run("quota", x.joinWithQuota)
+	t.Run("forbidden deploy", x.joinAfterDenial)
+	t.Run("removal", x.joinAndRemove)
+	t.Run("guide tokens", x.testGuideTokens)
 	t.Run("arbitrary user", x.joinAsArbitraryUser)
 }
 

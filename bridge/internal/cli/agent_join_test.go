@@ -2,6 +2,8 @@ package cli
 
 import (
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -134,14 +136,20 @@ func TestAgentJoin_FlagsOverrideBridgeRegistry(t *testing.T) {
 }
 
 func TestAgentJoin_RejectsInvalidFlagsWithoutCreatingToken(t *testing.T) {
+	values := filepath.Join(t.TempDir(), "values.yaml")
+	must.NoError(t, os.WriteFile(values, []byte("rbac: {level: view}"), 0o600))
 	useBridge(t, "test")
 	for flags, want := range map[string]string{
-		"--export -o json":               "--export cannot be combined with --output json",
-		"--write=":                       "--write: the value is empty",
-		"--read dev,,ops":                "--read: a role name is empty",
-		"--label prod":                   `--labels: invalid label "prod"`,
-		"--labels b=1,a=1 --label a=2":   `--labels: label "a" is set twice`,
-		"--registry https://example.com": "--registry: invalid registry",
+		"--export -o json":                 "--export cannot be combined with --output json",
+		"--values=":                        "specify a file",
+		"--values a --values b":            "merge them into one",
+		"--values missing.yaml":            "--values: open missing.yaml",
+		"--rbac deploy --values " + values: `"deploy" conflicts with rbac.level "view"`,
+		"--write=":                         "--write: the value is empty",
+		"--read dev,,ops":                  "--read: a role name is empty",
+		"--label prod":                     `--labels: invalid label "prod"`,
+		"--labels b=1,a=1 --label a=2":     `--labels: label "a" is set twice`,
+		"--registry https://example.com":   "--registry: invalid registry",
 	} {
 		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 "+flags, cmdutil.ExitUsage, want)
 	}

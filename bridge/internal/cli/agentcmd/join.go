@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,6 +29,8 @@ type joinFlags struct {
 	// labelList holds --labels, and labels holds the released flag --label, which does not split at commas.
 	labelList, labels []string
 	manifestOnly      bool
+	createsNamespace  bool
+	valuesFiles       []string
 }
 
 func joinCommand(o *cmdutil.Options) *cobra.Command {
@@ -47,12 +50,21 @@ With --enroll-within, the token is bound to the first agent that enrolls in that
 copy of the output is useless. The agent stores its key in a Secret, and keeps its access until you
 revoke the token. Without the flag, anyone who has the token can reuse it.
 
+--values takes a file with these values of the Helm chart, and applies them to every install method:
+resources, nodeSelector, tolerations, affinity, priorityClassName, podLabels, podAnnotations,
+rbac.level, rbac.namespaces and rbac.extraRules. The default RBAC level cannot deploy Namespaces,
+roles, CRDs or custom resources.
+
 Without --read and --write, every Spinnaker user can deploy to the account.
 
 The output contains the token. Do not paste it into a chat or a ticket.`,
 		Example: `  # Install an agent with kubectl
   fairlead agent join --account prod-eu --enroll-within 1h --read dev,ops --write ops --export |
     kubectl apply -f -
+
+  # Set resources, tolerations or RBAC rules, and save a manifest for an existing namespace
+  fairlead agent join --account prod-eu --enroll-within 1h --values values.yaml \
+    --create-namespace=false --export >agent.yaml
 
   # Print scripts for Helm, kustomize and kubectl
   fairlead agent join --account prod-eu --enroll-within 1h --labels env=prod --rbac view
@@ -79,6 +91,9 @@ The output contains the token. Do not paste it into a chat or a ticket.`,
 	flags.StringVar(&a.ImagePullSecret, "image-pull-secret", "",
 		"image pull Secret in the agent's namespace (default: the bridge's agents.imagePullSecret setting)")
 	flags.StringVar(&a.Namespace, "namespace", join.DefaultNamespace, "namespace to install the agent in")
+	flags.BoolVar(&f.createsNamespace, "create-namespace", true,
+		`create the namespace; if false, "kubectl delete -f" on the manifest deletes only this agent`)
+	flags.StringArrayVar(&f.valuesFiles, "values", nil, "`file` with Helm values, such as resources and tolerations")
 	flags.BoolVar(&a.OpenShift, "openshift", false, "omit the fixed user and group IDs, which OpenShift assigns")
 	flags.StringVar(&a.RBACLevel, "rbac", join.DefaultRBAC, `permission level for the agent: "view" (read-only), `+
 		`"deploy" (write access to workloads and related resources), or "admin" (full access)`)
@@ -112,6 +127,13 @@ func (f *joinFlags) completeAndValidate(c *cobra.Command, o *cmdutil.Options) (e
 	if c.Flags().Changed("enroll-within") && f.agent.EnrollWithin == 0 {
 		return cmdutil.UsageErrorf("--enroll-within: must be at least 1s, got 0s; use a duration such as 1h")
 	}
+	f.agent.OmitsNamespace = !f.createsNamespace
+	if f.agent.Values, err = readValues(f.valuesFiles); err != nil {
+		return err
+	}
+	if !c.Flags().Changed("rbac") && !c.Flags().Changed("rights") {
+		f.agent.RBACLevel = f.agent.Values.RBAC.Level
+	}
 	f.agent.RBACLevel = cmp.Or(f.agent.RBACLevel, join.DefaultRBAC)
 	if f.agent.Labels, err = join.ParseLabels(append(f.labelList, f.labels...)); err != nil {
 		return err
@@ -122,6 +144,32 @@ func (f *joinFlags) completeAndValidate(c *cobra.Command, o *cmdutil.Options) (e
 		}
 	}
 	return f.agent.Validate()
+}
+
+// readValues reads the file of --values. Helm merges several files, so a second file must not replace the first.
+func readValues(files []string) (join.Values, error) {
+	switch {
+	case len(files) == 0:
+		return join.Values{}, nil
+	case len(files) > 1:
+		return join.Values{}, cmdutil.UsageErrorf("--values: got %d files; merge them into one", len(files))
+	case files[0] == "" || files[0] == "-":
+		return join.Values{}, cmdutil.UsageErrorf("--values: got %q; specify a file, such as values.yaml", files[0])
+	}
+	content, err := os.ReadFile(files[0])
+	if err != nil {
+		return join.Values{}, cmdutil.UsageErrorf("--values: %v", err)
+	}
+	return join.ParseValues(files[0], content)
+}
+
+func isRegularFile(w io.Writer) bool {
+	file, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := file.Stat()
+	return err == nil && info.Mode().IsRegular()
 }
 
 func (f *joinFlags) run(c *cobra.Command, o *cmdutil.Options) error {
@@ -150,6 +198,9 @@ func (f *joinFlags) run(c *cobra.Command, o *cmdutil.Options) error {
 	warnAboutUnusedTokens(c, client, installation)
 	switch {
 	case f.manifestOnly:
+		for _, warning := range installation.ManifestWarnings(isRegularFile(c.OutOrStdout())) {
+			cmdutil.Warnf(c, "%s", warning)
+		}
 		fmt.Fprintln(c.ErrOrStderr(), describeToken(installation))
 		_, err := io.WriteString(c.OutOrStdout(), installation.Manifest)
 		return err

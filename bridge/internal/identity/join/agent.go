@@ -5,8 +5,10 @@
 //   - The token is created after all validation, so invalid input leaves nothing behind.
 //   - The token appears only in a Secret or a file, never in a command argument.
 //   - Labels and roles are free text. They appear only as quoted, single-line YAML strings. The account name
-//     is quoted wherever it appears. Every other value is validated to have no meaning in a shell.
-//   - Installing an agent never replaces the agent of another account.
+//     is quoted wherever it appears. Chart values appear only as indented YAML. Every other value is validated to have
+//     no meaning in a shell.
+//   - Installing an agent never replaces the agent of another account. Agents share no resource but the Namespace.
+//   - A chart value has the same effect as in Helm, or is rejected.
 package join
 
 import (
@@ -63,6 +65,10 @@ type Agent struct {
 	Registry, ImagePullSecret string
 	// OpenShift omits the fixed user and group IDs, which OpenShift assigns.
 	OpenShift bool
+	// OmitsNamespace is set if the output must not create the namespace.
+	OmitsNamespace bool
+	// Values is the zero value or the result of ParseValues.
+	Values Values
 	// TokenTTL is the lifetime of the token. Zero means that the token never expires.
 	TokenTTL time.Duration
 	// EnrollWithin is the enrollment window. If it is set, the token is bound to the first agent that enrolls in that
@@ -95,6 +101,9 @@ func (a *Agent) Validate() error {
 			"and start and end with a letter or digit", a.Namespace)
 	case !slices.Contains(RBACLevels, a.RBACLevel):
 		return newFieldError("rbac", "invalid RBAC level %q: must be one of %s", a.RBACLevel, strings.Join(RBACLevels, ", "))
+	case a.Values.RBAC.Level != "" && a.Values.RBAC.Level != a.RBACLevel:
+		return newFieldError("rbac", "%q conflicts with rbac.level %q in --values; set only one of them", a.RBACLevel,
+			a.Values.RBAC.Level)
 	case a.BridgeAddress != "" && !isAddress(a.BridgeAddress):
 		return newFieldError("address", "invalid address %q: expected HOST:PORT", a.BridgeAddress)
 	case a.ImagePullSecret != "" && len(validation.IsDNS1123Subdomain(a.ImagePullSecret)) > 0:

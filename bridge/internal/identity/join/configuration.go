@@ -37,9 +37,12 @@ kubernetes:
 `, p.BridgeAddress, p.CAPin, proxied, keySecret, cacheFields, p.Account, p.renderAccountSettings("      "))
 }
 
-// renderAccountSettings returns the account's labels and permissions as indented lines of YAML.
+// renderAccountSettings returns the account's namespaces, labels and permissions as indented lines of YAML.
 func (p *Plan) renderAccountSettings(indent string) string {
 	var text strings.Builder
+	if namespaces := p.Values.RBAC.Namespaces; len(namespaces) > 0 {
+		fmt.Fprintf(&text, "%snamespaces: %s\n%[1]sonlyNamespacedResources: true\n", indent, formatList(namespaces))
+	}
 	if len(p.Labels) > 0 {
 		text.WriteString(indent + "labels:\n")
 		for _, key := range slices.Sorted(maps.Keys(p.Labels)) {
@@ -50,18 +53,18 @@ func (p *Plan) renderAccountSettings(indent string) string {
 		text.WriteString(indent + "permissions:\n")
 	}
 	if len(p.ReadRoles) > 0 {
-		fmt.Fprintf(&text, "%s  READ: %s\n", indent, formatRoleList(p.ReadRoles))
+		fmt.Fprintf(&text, "%s  READ: %s\n", indent, formatList(p.ReadRoles))
 	}
 	if len(p.WriteRoles) > 0 {
-		fmt.Fprintf(&text, "%s  WRITE: %s\n", indent, formatRoleList(p.WriteRoles))
+		fmt.Fprintf(&text, "%s  WRITE: %s\n", indent, formatList(p.WriteRoles))
 	}
 	return text.String()
 }
 
-func formatRoleList(roles []string) string {
-	quoted := make([]string, len(roles))
-	for i, role := range roles {
-		quoted[i] = strconv.Quote(strings.TrimSpace(role))
+func formatList(names []string) string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = strconv.Quote(strings.TrimSpace(name))
 	}
 	return "[" + strings.Join(quoted, ", ") + "]"
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+	"k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/fairlead/fairlead/agent/deploy"
 )
@@ -88,15 +89,27 @@ func keyIndex(mapping *yaml.Node, key string) int {
 	return -1
 }
 
+func (d *yamlDocument) newNode(value any) *yaml.Node {
+	node := &yaml.Node{}
+	d.err = errors.Join(d.err, node.Encode(value))
+	return node
+}
+
+// toFields returns the JSON fields of a value, because Kubernetes types have no YAML tags.
+func (d *yamlDocument) toFields(value any) (fields map[string]any) {
+	text, err := json.Marshal(value)
+	d.err = errors.Join(d.err, err, json.Unmarshal(text, &fields))
+	return fields
+}
+
 // set adds or replaces a key in the mapping at a path.
 func (d *yamlDocument) set(path, key string, value any) {
-	mapping, node := d.find(path), &yaml.Node{}
-	d.err = errors.Join(d.err, node.Encode(value))
+	mapping, node := d.find(path), d.newNode(value)
 	if i := keyIndex(mapping, key); i >= 0 {
 		mapping.Content[i+1] = node
 		return
 	}
-	mapping.Content = append(mapping.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, node)
+	mapping.Content = append(mapping.Content, d.newNode(key), node)
 }
 
 // remove deletes keys from the mapping at a path.

@@ -12,11 +12,17 @@ import (
 // agent does not reload the bridge's address.
 const tokenIDAnnotation = "fairlead.io/token-id"
 
-// manifestHeaderFormat is the comment at the top of a manifest. Its arguments are the namespace and the agent's label
-// selector.
+// The paths of the pod and its container in the Deployment.
+const (
+	podPath       = "spec/template/spec"
+	containerPath = podPath + "/containers/agent"
+)
+
+// manifestHeaderFormat is the comment at the top of a manifest that has the Namespace. Its argument is the agent's
+// label selector.
 const manifestHeaderFormat = `# Do not run "kubectl delete -f" on this file. That deletes the whole namespace,
-# including other agents. To delete only this agent, run:
-#   kubectl -n %s delete deployment,configmap,secret,serviceaccount,role,rolebinding,clusterrole,clusterrolebinding \
+# including other agents; --create-namespace=false omits it. To delete only this agent, run:
+#   kubectl delete deployment,configmap,secret,serviceaccount,role,rolebinding,clusterrole,clusterrolebinding -A \
 #     -l %s
 `
 
@@ -24,11 +30,11 @@ const manifestHeaderFormat = `# Do not run "kubectl delete -f" on this file. Tha
 func (in *Installation) renderAccountManifest() (string, error) {
 	n := in.accountResourceNames()
 	manifest, err := in.renderManifest(n)
-	if err != nil {
-		return "", err
+	if err != nil || in.OmitsNamespace {
+		return manifest, err
 	}
 	selector := nameLabel + "=" + n.agentName + "," + namespaceLabel + "=" + in.Namespace
-	return fmt.Sprintf(manifestHeaderFormat, in.Namespace, selector) + manifest, nil
+	return fmt.Sprintf(manifestHeaderFormat+namespaceFormat, selector, in.Namespace) + manifest, nil
 }
 
 // addLabels adds the agent's labels to a resource.
@@ -50,7 +56,7 @@ func (n resourceNames) renderMetadata(name, namespace string) string {
 		nameLabel, n.labels[nameLabel], namespaceLabel, n.labels[namespaceLabel])
 }
 
-// renderManifest returns all resources of the agent, in the order in which they must be created.
+// renderManifest returns the resources that belong only to the agent, in the order in which they must be created.
 func (in *Installation) renderManifest(n resourceNames) (string, error) {
 	rbac, err := in.renderRBAC(n)
 	if err != nil {
@@ -60,9 +66,7 @@ func (in *Installation) renderManifest(n resourceNames) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// The Namespace has no labels, because it may already exist and contain other workloads.
-	namespace := fmt.Sprintf("apiVersion: v1\nkind: Namespace\nmetadata: {name: %q}\n", in.Namespace)
-	return strings.Join([]string{namespace, rbac + in.renderKeyStorage(n), in.renderSecret(n),
+	return strings.Join([]string{rbac + in.renderKeyStorage(n), in.renderSecret(n),
 		in.renderConfigMap(n), deployment}, "---\n"), nil
 }
 
@@ -81,58 +85,11 @@ func (p *Plan) renderConfigMap(n resourceNames) string {
 	return text.String()
 }
 
-// adminClusterRoleYAML is a ClusterRole with the same rules as cluster-admin.
-const adminClusterRoleYAML = `apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: fairlead-agent
-rules:
-  - {apiGroups: ["*"], resources: ["*"], verbs: ["*"]}
-  - {nonResourceURLs: ["*"], verbs: ["*"]}
-`
-
-// renderRBAC returns the ServiceAccount, the ClusterRole and the ClusterRoleBinding.
-func (p *Plan) renderRBAC(n resourceNames) (string, error) {
-	resources, err := loadEmbeddedResources("base/serviceaccount.yaml", "components/rbac-"+p.RBACLevel+"/rbac.yaml")
-	if err != nil {
-		return "", err
-	}
-	account, role, binding := resources["ServiceAccount"], resources["ClusterRole"], resources["ClusterRoleBinding"]
-	if p.RBACLevel == rbacAdmin && n.agentName != defaultAgentName {
-		// Bind to a copy of cluster-admin that has the agent's own role name. A binding's roleRef is immutable, and
-		// this binding has the same name at every RBAC level. If it referred to cluster-admin directly, the level could
-		// not be changed later.
-		parsed, err := parseDocuments([]byte(adminClusterRoleYAML))
-		if err != nil {
-			return "", err
-		}
-		role = parsed[0]
-	}
-	account.set("metadata", "name", n.agentName)
-	account.set("metadata", "namespace", p.Namespace)
-	account.set("metadata", "labels", map[string]string{"app.kubernetes.io/part-of": "fairlead"})
-	binding.set("metadata", "name", n.roleName)
-	binding.set("subjects/"+defaultAgentName, "namespace", p.Namespace)
-	binding.set("subjects/"+defaultAgentName, "name", n.agentName)
-	if role != nil {
-		role.set("metadata", "name", n.roleName)
-		binding.set("roleRef", "name", n.roleName)
-	}
-	documents := slices.DeleteFunc([]*yamlDocument{account, role, binding}, func(d *yamlDocument) bool {
-		return d == nil
-	})
-	for _, d := range documents {
-		n.addLabels(d)
-	}
-	return encodeDocuments(documents...)
-}
-
 func (in *Installation) renderDeployment(n resourceNames) (string, error) {
 	resources, err := loadEmbeddedResources("base/deployment.yaml")
 	if err != nil {
 		return "", err
 	}
-	const pod = "spec/template/spec"
 	d := resources["Deployment"]
 	d.set("metadata", "name", n.agentName)
 	d.set("metadata", "namespace", in.Namespace)
@@ -146,15 +103,18 @@ func (in *Installation) renderDeployment(n resourceNames) (string, error) {
 		}
 	}
 	d.set("spec/template/metadata", "annotations", map[string]string{tokenIDAnnotation: in.TokenID})
-	d.set(pod, "serviceAccountName", n.agentName)
-	d.set(pod+"/containers/agent", "image", in.Image())
-	d.set(pod+"/volumes/config/configMap", "name", n.agentName)
-	d.set(pod+"/volumes/token/secret", "secretName", n.secretName())
+	d.set(podPath, "serviceAccountName", n.agentName)
+	d.set(containerPath, "image", in.Image())
+	d.set(podPath+"/volumes/config/configMap", "name", n.agentName)
+	d.set(podPath+"/volumes/token/secret", "secretName", n.secretName())
 	if in.ImagePullSecret != "" {
-		d.set(pod, "imagePullSecrets", []map[string]string{{"name": in.ImagePullSecret}})
+		d.set(podPath, "imagePullSecrets", []map[string]string{{"name": in.ImagePullSecret}})
 	}
 	if in.OpenShift {
-		d.remove(pod+"/securityContext", "runAsUser", "runAsGroup", "fsGroup")
+		d.remove(podPath+"/securityContext", "runAsUser", "runAsGroup", "fsGroup")
+	}
+	if err := in.Values.applyToDeployment(d); err != nil {
+		return "", err
 	}
 	return encodeDocuments(d)
 }

@@ -86,7 +86,7 @@ func TestManifest_AccountsShareOnlyTheNamespace(t *testing.T) {
 // deleteCommand returns the kinds and the label selector of the first "kubectl delete -l" command in a text.
 func deleteCommand(t *testing.T, text string) (kinds []string, selector labels.Selector) {
 	t.Helper()
-	match := regexp.MustCompile(`kubectl -n \S+ delete (\S+) \\\n#? +-l (\S+)`).FindStringSubmatch(text)
+	match := regexp.MustCompile(`kubectl delete (\S+) -A \\\n#? +-l (\S+)`).FindStringSubmatch(text)
 	if match == nil {
 		t.Fatalf("no delete command in:\n%s", text)
 	}

@@ -33,6 +33,9 @@ type resourceNames struct {
 	agentName string
 	// roleName is the name of the ClusterRole and the ClusterRoleBinding.
 	roleName string
+	// namespacedRoleName is the name of the Role and the RoleBinding in each of rbac.namespaces. It includes the
+	// agent's namespace, because agents of the same name can deploy to one namespace.
+	namespacedRoleName string
 	// labels select the agent's resources. They are empty for the default names.
 	labels map[string]string
 }
@@ -44,7 +47,8 @@ func (n resourceNames) keySecretName() string { return n.agentName + "-identity"
 // defaultResourceNames returns the names in the checked-in manifests, which allow one agent in each namespace. The
 // scripts must keep these names to upgrade existing agents in place.
 func (p *Plan) defaultResourceNames() resourceNames {
-	return resourceNames{agentName: defaultAgentName, roleName: p.defaultRoleName(p.RBACLevel)}
+	return resourceNames{agentName: defaultAgentName, roleName: p.defaultRoleName(p.RBACLevel),
+		namespacedRoleName: defaultAgentName + ":" + p.Namespace}
 }
 
 func (p *Plan) defaultRoleName(level string) string {
@@ -62,7 +66,7 @@ func (p *Plan) accountResourceNames() resourceNames {
 		suffix = nonLabelCharacterPattern.ReplaceAllString(strings.ToLower(suffix), "-")
 		suffix = fmt.Sprintf("%.*s-%x", maxSuffixLength-9, suffix, hash[:4])
 	}
-	agent := defaultAgentName + "-" + suffix
-	return resourceNames{agentName: agent, roleName: defaultAgentName + ":" + p.Namespace + ":" + suffix,
+	agent, role := defaultAgentName+"-"+suffix, defaultAgentName+":"+p.Namespace+":"+suffix
+	return resourceNames{agentName: agent, roleName: role, namespacedRoleName: role,
 		labels: map[string]string{nameLabel: agent, namespaceLabel: p.Namespace}}
 }

@@ -118,7 +118,7 @@ func findConflict(ctx context.Context, client adminv1connect.AdminServiceClient,
 		if accountname.Conflict(account.GetName(), name) {
 			return fmt.Sprintf("account %q already exists. For another cluster, choose another name. "+
 				"In the same cluster, this replaces the account's labels and permissions; use the same install "+
-				"method and namespace as before, and then revoke the previous token", account.GetName()), nil
+				"method, namespace and values as before, and then revoke the previous token", account.GetName()), nil
 		}
 	}
 	groups, err := client.ListGroups(ctx, connect.NewRequest(&adminv1.ListGroupsRequest{}))

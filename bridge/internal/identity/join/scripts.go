@@ -25,11 +25,16 @@ func (in *Installation) renderScripts() ([]Script, error) {
 	if err != nil {
 		return nil, err
 	}
+	values, err := in.Values.renderForHelm()
+	if err != nil {
+		return nil, err
+	}
 	return []Script{
-		{Name: "Helm", Text: in.withOverwriteGuard(in.helmScript(n))},
+		{Name: "Helm", Text: in.withOverwriteGuard(in.helmScript(n, values))},
 		{Name: "kustomize", Note: "creates the directory fairlead-agent and applies it",
 			Text: in.withOverwriteGuard(kustomize + in.deleteOtherBindingsCommand())},
-		{Name: "kubectl", Text: in.withOverwriteGuard(withStdin("kubectl apply -f -", manifest) + in.deleteOtherBindingsCommand())},
+		{Name: "kubectl", Text: in.withOverwriteGuard(in.createNamespaceCommand() +
+			withStdin("kubectl apply -f -", manifest) + in.deleteOtherBindingsCommand())},
 	}, nil
 }
 
@@ -63,23 +68,19 @@ esac
 // visible to other users of the machine.
 func withStdin(command, text string) string { return command + " <<'EOF'\n" + text + "EOF\n" }
 
-func (p *Plan) createNamespaceCommand() string {
-	return "kubectl create namespace " + p.Namespace + " --dry-run=client -o yaml | kubectl apply -f -\n"
-}
-
-// deleteOtherBindingsCommand returns a command that deletes the ClusterRoleBindings of the other RBAC levels, which an
+// deleteOtherBindingsCommand returns commands that delete the bindings for other RBAC levels and namespaces, which an
 // earlier installation may have created. Helm deletes them automatically.
 func (p *Plan) deleteOtherBindingsCommand() string {
 	command := "kubectl delete clusterrolebinding --ignore-not-found"
 	for _, level := range RBACLevels {
-		if level != p.RBACLevel {
+		if level != p.RBACLevel || len(p.Values.RBAC.Namespaces) > 0 {
 			command += " " + p.defaultRoleName(level)
 		}
 	}
-	return command + "\n"
+	return command + "\n" + p.deleteOtherRolesCommand(p.defaultResourceNames()) + " >/dev/null\n"
 }
 
-func (in *Installation) helmScript(n resourceNames) string {
+func (in *Installation) helmScript(n resourceNames, values string) string {
 	install := fmt.Sprintf("helm upgrade --install %s %s --version %s -n %s",
 		n.agentName, release.ChartReference(in.Registry), in.Release, in.Namespace)
 	if IsLoopbackRegistry(in.Registry) {
@@ -113,7 +114,10 @@ func (in *Installation) helmScript(n resourceNames) string {
 		"--set-string "+shell.Quote("accounts[0].name="+strings.ReplaceAll(in.Account, "{", `\{`))+" --set 'accounts[0].serviceAccount=true'")
 	command := strings.Join(lines, " \\\n  ")
 	if settings := in.renderAccountSettings("    "); settings != "" {
-		command = withStdin(command+" -f -", "accounts:\n  - "+strings.TrimLeft(settings, " "))
+		values += "accounts:\n  - " + strings.TrimLeft(settings, " ")
+	}
+	if values != "" {
+		command = withStdin(command+" -f -", values)
 	} else {
 		command += "\n"
 	}
@@ -137,12 +141,13 @@ func (in *Installation) kustomizeScript(n resourceNames) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	// A namespace for the whole kustomization would also move the Roles of rbac.namespaces.
 	kustomization := fmt.Sprintf(`apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-namespace: %q
 resources: [rbac.yaml, deployment.yaml]
-configMapGenerator: [{name: %s, files: [fairlead-agent.yml], options: {disableNameSuffixHash: true}}]
-secretGenerator: [{name: %s, files: [token]}]
+configMapGenerator:
+  - {name: %[2]s, namespace: %[1]q, files: [fairlead-agent.yml], options: {disableNameSuffixHash: true}}
+secretGenerator: [{name: %[3]s, namespace: %[1]q, files: [token]}]
 `, in.Namespace, n.agentName, n.secretName())
 	return in.createNamespaceCommand() + "mkdir -p fairlead-agent\ncd fairlead-agent\n" +
 		withStdin("cat >fairlead-agent.yml", in.renderAgentConfig(n)) +

@@ -72,3 +72,21 @@ func coversHost(names []string, host string) bool {
 	}
 	return c.VerifyHostname(host) == nil
 }
+
+// ManifestWarnings returns what the user must do because a manifest, unlike a script, cannot inspect or delete
+// resources. isSaved is true if the manifest is written to a file.
+func (p *Plan) ManifestWarnings(isSaved bool) (warnings []string) {
+	switch {
+	case p.OmitsNamespace && p.Conflict != "":
+		warnings = append(warnings, fmt.Sprintf("if this replaces a manifest that has the Namespace %q, move that "+
+			"Namespace to its own file first; otherwise, a prune can delete it with every agent in it", p.Namespace))
+	case !p.OmitsNamespace && p.Conflict == "" && isSaved:
+		warnings = append(warnings, fmt.Sprintf(`"kubectl delete -f" on this file would delete namespace %q with `+
+			"every agent in it; for a manifest that you keep, add --create-namespace=false", p.Namespace))
+	}
+	if p.Conflict != "" && len(p.Values.RBAC.Namespaces) > 0 {
+		warnings = append(warnings, "if you removed a namespace from rbac.namespaces, revoke the agent's access "+
+			"to it: "+p.deleteOtherRolesCommand(p.accountResourceNames()))
+	}
+	return warnings
+}
