@@ -8,8 +8,10 @@ bridge:
     caPin: ""
 
 # TODO: create this Secret with an enrollment token. The token must cover the accounts in this file and any
-# dynamic accounts that the agent should serve: `fairlead token create --accounts NAME,PATTERN`.
+# dynamic accounts that the agent should serve: `fairlead token create --accounts NAME,PATTERN --uses 1 --ttl 1h`.
+# The agent stores its key in certificateSecret. If a controller overwrites that Secret, choose another name.
 token:
+    certificateSecret: fairlead-agent-token
     secretName: fairlead-agent-token
 
 accounts:
