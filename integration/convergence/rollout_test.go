@@ -19,11 +19,11 @@ func updateStep(s *sequence) {
 	}
 }
 
-// chooseUpdate returns a patch, scale or restart. It avoids a known limit: the desired state cannot follow a JSON patch
-// of a field that the manifest lacks.
+// chooseUpdate returns a patch, scale or restart. It avoids a known limit: the desired state cannot follow a patch that
+// adds a field to a manifest that was deployed with server-side apply.
 func chooseUpdate(s *sequence, k kind) change {
 	c, source := s.random.update(k), s.history.desired(k).source
-	if c.patchType == "json" && c.stated[k][replicasPath] != "" &&
+	if s.random.serverSide && c.patchType == "json" && c.stated[k][replicasPath] != "" &&
 		source != nil && source.stated[k][replicasPath] == "" {
 		return s.random.scale()
 	}

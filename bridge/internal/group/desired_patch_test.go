@@ -89,6 +89,20 @@ func TestDesiredState_FollowsPatch(t *testing.T) {
 		w.expectSync(t, "- - - ok,ok")
 		expectText(t, w.clusters["shop-03"].writes[0], "create configmap/n/a")
 	})
+	run("of a field that the manifest lacks", func(t *testing.T, w *fixture) {
+		w.kubectl("*", inNamespace(`patch deployment web --patch {"spec":{"strategy":{"a/b":"1","other":"1"}}}`))
+		w.mustRollOut(t, newStage("Patch", inNamespace(`patch deployment web --type json --patch `+
+			`[{"op":"replace","path":"/spec/strategy/a~1b","value":"2"}]`)))
+		w.addMember()
+		w.expectSync(t, "- - - ok")
+		w.expect(t, webKey, "2 2 2 2", func(o plan.Object) any { return o.NestedObject("spec", "strategy")["a/b"] })
+	})
+	run("not if the manifest lacks a list", func(t *testing.T, w *fixture) {
+		w.kubectl("*", inNamespace(`patch deployment web --patch {"spec":{"hosts":["a"]}}`))
+		w.mustRollOut(t, newStage("Patch", inNamespace(`patch deployment web --type json --patch `+
+			`[{"op":"add","path":"/spec/hosts/-","value":"b"}]`)))
+		w.expectIdleSync(t, webKey)
+	})
 	run("not if an index selects another item", func(t *testing.T, w *fixture) {
 		const env = `{"name":"A","value":"1"},{"name":"B","value":"1"}]`
 		w.mustRollOut(t, patchTemplate(`{"spec":{"containers":[{"name":"app","env":[`+env+`}]}}`))

@@ -96,10 +96,13 @@ func (c commit) findSteps(tx transaction, key string) (variants [][]plan.Step, i
 	return variants, isCommon
 }
 
-// applyPatches returns nil if a step is no patch, or needs a field that only the live object has.
+// applyPatches returns nil if a step is no patch, or reads or removes a field that only the live object has.
 func applyPatches(manifest plan.Object, steps []plan.Step) plan.Object {
 	for _, step := range steps {
-		manifest = diff.Predict(manifest, step.Op)
+		before := manifest
+		if manifest = diff.Predict(before, step.Op); manifest == nil {
+			manifest = diff.Predict(diff.WithPatchTargets(before, step.Op.GetPatch()), step.Op)
+		}
 	}
 	return manifest
 }

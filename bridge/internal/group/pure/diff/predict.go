@@ -1,8 +1,13 @@
 package diff
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
 
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
@@ -67,6 +72,41 @@ func Predict(live plan.Object, op *linkv1.Operation) plan.Object {
 	}
 	patched, _ := plan.Decode(content) // The result is nil if the patch does not leave an object.
 	return withEncodedStringData(patched)
+}
+
+// WithPatchTargets returns a manifest with an empty field for each missing field that a JSON patch sets. Such a patch
+// is written for the live object, which also has default values.
+func WithPatchTargets(manifest plan.Object, patch *linkv1.Patch) plan.Object {
+	var operations []struct{ Op, Path string }
+	body, _ := yaml.ToJSON(patch.GetPatch())
+	if manifest == nil || patch.GetType() != "json" || json.Unmarshal(body, &operations) != nil {
+		return manifest
+	}
+	for _, o := range operations {
+		if o.Op == "add" || o.Op == "replace" {
+			manifest, _ = withField(map[string]any(manifest), strings.Split(o.Path, "/")[1:]).(map[string]any)
+		}
+	}
+	return manifest
+}
+
+// withField returns a copy of value that has the field of a JSON pointer. It creates no lists or list items.
+func withField(value any, pointer []string) any {
+	if len(pointer) == 0 {
+		return cmp.Or(value, any(""))
+	}
+	i, err := strconv.Atoi(pointer[0])
+	if list, isList := value.([]any); isList && err == nil && i >= 0 && i < len(list) {
+		return slices.Replace(slices.Clone(list), i, i+1, withField(list[i], pointer[1:]))
+	}
+	fields, isMap := value.(map[string]any)
+	if !isMap && (value != nil || err == nil || pointer[0] == "-") {
+		return value
+	}
+	name, result := strings.NewReplacer("~1", "/", "~0", "~").Replace(pointer[0]), map[string]any{}
+	maps.Copy(result, fields)
+	result[name] = withField(fields[name], pointer[1:])
+	return result
 }
 
 func applyPatch(live plan.Object, patch *linkv1.Patch) ([]byte, error) {
