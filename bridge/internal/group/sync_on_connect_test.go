@@ -177,7 +177,7 @@ func TestSyncOnConnect_StartsNoVersionNextToAnEarlierOne(t *testing.T) {
 		w.expectAuditCount(t, 1)
 		w.sync(t)
 		w.expect(t, "replicaset/n/web-v001", "v001 - v001 v001", imageField)
-		w.expectBehind(t, "- VersionConflict - -", "run the pipeline again")
+		w.expectBehind(t, "- VersionConflict - -", "deploy the version that you want")
 		w.specs[0].Except = []string{"shop-03"}
 		w.mustRollOut(t, deployStage(version("v002")))
 		w.mustRollOut(t, disable())

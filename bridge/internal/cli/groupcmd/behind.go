@@ -3,6 +3,7 @@ package groupcmd
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,21 +14,30 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// warnBehind prints the members of a group that are behind. The exit code describes only the rollout.
-func warnBehind(o *cmdutil.Options, c *cobra.Command, group string) {
+// listBehind returns the members of a group that are behind. A failure is only a warning, because the exit code
+// describes the command's own result.
+func listBehind(o *cmdutil.Options, c *cobra.Command, group string) []*adminv1.BehindMembers {
 	response, err := cmdutil.Call(o, c, cmdutil.AdminClient.ListGroups, &adminv1.ListGroupsRequest{})
 	if err != nil {
 		fmt.Fprintln(c.ErrOrStderr(), "Warning: cannot check which clusters are behind: "+output.OneLine(err.Error()))
 	}
 	for _, g := range response.GetGroups() {
-		if g.GetName() != group {
-			continue
-		}
-		for _, b := range g.GetBehind() {
-			fmt.Fprintf(o.StatusWriter(c), "\nWarning: %s\nNext step: %s\n",
-				output.OneLine(rolloutview.DescribeBehind(b)), output.OneLine(b.GetFix()))
+		if g.GetName() == group {
+			return g.GetBehind()
 		}
 	}
+	return nil
+}
+
+func printBehind(w io.Writer, behind []*adminv1.BehindMembers) {
+	for _, b := range behind {
+		fmt.Fprintf(w, "\nWarning: %s\nNext step: %s\n", output.OneLine(rolloutview.DescribeBehind(b)),
+			output.OneLine(b.GetFix()))
+	}
+}
+
+func warnBehind(o *cmdutil.Options, c *cobra.Command, group string) {
+	printBehind(o.StatusWriter(c), listBehind(o, c, group))
 }
 
 // describeProblems returns the PROBLEM column of a group.

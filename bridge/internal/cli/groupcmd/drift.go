@@ -3,12 +3,14 @@ package groupcmd
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/diffcmd"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -34,21 +36,17 @@ occurred, or if any cluster or resource could not be checked.`,
 			request.Group = args[0]
 			o.ProgressMessage = "checking group " + args[0] + " for drift"
 			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.GetGroupDrift, request)
+			var behind []*adminv1.BehindMembers
+			if response.GetDiff().GetHasChanges() {
+				behind = listBehind(o, c, request.GetGroup())
+			}
 			if err == nil {
 				err = o.Print(c.OutOrStdout(), response, func(w io.Writer) {
 					diffcmd.Print(w, response.GetDiff(), "drift", o.IsWide())
-					switch {
-					case !response.GetDiff().GetHasChanges():
-					case hasAddedFields(response.GetDiff()):
-						fmt.Fprintln(w, "No sync copies the added fields. To keep them, deploy them through the group.")
-					default:
-						printDriftAdvice(w, request)
-					}
+					printDriftAdvice(w, request, response.GetDiff(), behind)
 				})
 			}
-			if err == nil && response.GetDiff().GetHasChanges() {
-				warnBehind(o, c, request.GetGroup()) // Some members need another step than a sync.
-			}
+			printBehind(o.StatusWriter(c), behind)
 			return diffcmd.ExitError(o, response.GetDiff(), err)
 		},
 	}
@@ -69,8 +67,21 @@ func hasAddedFields(d *adminv1.Diff) bool {
 	return false
 }
 
-// printDriftAdvice prints the commands that sync the accounts that were checked.
-func printDriftAdvice(w io.Writer, request *adminv1.GetGroupDriftRequest) {
+// printDriftAdvice prints the commands that sync the accounts that were checked, unless a member that is behind needs
+// another step. --overwrite would skip the check that protects that member.
+func printDriftAdvice(w io.Writer, request *adminv1.GetGroupDriftRequest, d *adminv1.Diff,
+	behind []*adminv1.BehindMembers) {
+	switch {
+	case !d.GetHasChanges():
+		return
+	case hasAddedFields(d):
+		fmt.Fprintln(w, "No sync copies the added fields. To keep them, deploy them through the group.")
+		return
+	case slices.ContainsFunc(behind, func(b *adminv1.BehindMembers) bool {
+		return b.GetReasonCode() != string(reasoncode.Behind)
+	}):
+		return
+	}
 	command := "fairlead group sync " + shell.Quote(request.GetGroup())
 	for _, account := range request.GetAccounts() {
 		command += " --account " + shell.Quote(account)

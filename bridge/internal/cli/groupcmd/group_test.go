@@ -69,3 +69,16 @@ func TestRunningOrLatestRollouts_IncludesDeployBehindAbortedScale(t *testing.T) 
 		}
 	}
 }
+
+func TestPrintDriftAdvice_OmitsOverwriteIfAMemberNeedsAnotherStep(t *testing.T) {
+	for code, want := range map[reasoncode.Code]bool{
+		reasoncode.Behind: true, reasoncode.VersionConflict: false, reasoncode.Unknown: false,
+	} {
+		var out strings.Builder
+		printDriftAdvice(&out, &adminv1.GetGroupDriftRequest{Group: "eu"}, &adminv1.Diff{HasChanges: true},
+			[]*adminv1.BehindMembers{{ReasonCode: string(code)}})
+		if strings.Contains(out.String(), "sync eu --overwrite") != want {
+			t.Errorf("%s: got %q, want the advice: %t", code, &out, want)
+		}
+	}
+}

@@ -130,7 +130,7 @@ func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap deli
 				"deploy again or roll back the failed one"}
 	case gap.HasOtherVersion:
 		return Lag{Code: reasoncode.VersionConflict, Reason: "a sync would not disable the version that runs there",
-			Fix: "run the pipeline again"}
+			Fix: "deploy the version that you want"}
 	case gap.Hold.Code != "":
 		return a.explainHold(gap.Hold, r.Claim)
 	case r.HasFailedEverywhere(gap.Key):
