@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/manifestfile"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -35,7 +36,7 @@ if an error occurred, or if any cluster or resource could not be compared.`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			request.Account = args[0]
-			if request.Manifests, err = readManifests(paths, recursive, c.InOrStdin()); err != nil {
+			if request.Manifests, err = manifestfile.Read(paths, recursive, c.InOrStdin()); err != nil {
 				return cmdutil.UsageErrorf("%v", err)
 			}
 			warnAboutPlaceholders(o, c, request)

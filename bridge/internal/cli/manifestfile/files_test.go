@@ -1,4 +1,4 @@
-package diffcmd
+package manifestfile
 
 import (
 	"os"
@@ -14,7 +14,7 @@ func service(name string) string {
 	return "apiVersion: v1\nkind: Service\nmetadata:\n  name: " + name + "\n"
 }
 
-func TestReadManifests_ReadsFilesDirectoriesAndStandardInput(t *testing.T) {
+func TestRead_ReadsFilesDirectoriesAndStandardInput(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for name, content := range map[string]string{
 		"app/a.yaml": "\ufeff" + strings.ReplaceAll(service("a")+"---\n# Only a comment.\n---\n"+service("b"),
@@ -47,7 +47,7 @@ func TestReadManifests_ReadsFilesDirectoriesAndStandardInput(t *testing.T) {
 		{"values.yml", false, "values.yml: a manifest has no kind"},
 	} {
 		var got []string
-		content, err := readManifests(strings.Fields(c.paths), c.recursive, strings.NewReader(service("stdin")))
+		content, err := Read(strings.Fields(c.paths), c.recursive, strings.NewReader(service("stdin")))
 		if err != nil {
 			got = append(got, err.Error())
 		}

@@ -1,4 +1,5 @@
-package diffcmd
+// Package manifestfile reads the manifests that a command's -f flags name. Its errors never quote their content.
+package manifestfile
 
 import (
 	"bytes"
@@ -16,14 +17,14 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// maxManifestBytes limits the total size of the manifests. It matches the limit of "fairlead kubectl".
+// maxManifestBytes limits the total size of the manifests. It matches the limit of the bridge.
 const maxManifestBytes = 16 << 20
 
-var errTooLarge = fmt.Errorf("the manifests exceed the limit of %d MiB; compare fewer files", maxManifestBytes>>20)
+var errTooLarge = fmt.Errorf("the manifests exceed the limit of %d MiB; specify fewer files", maxManifestBytes>>20)
 
-// readManifests returns the manifests in files, in directories and on standard input ("-"), as a stream of JSON
+// Read returns the manifests in files, in directories and on standard input ("-"), as a stream of JSON
 // objects.
-func readManifests(paths []string, recursive bool, stdin io.Reader) ([]byte, error) {
+func Read(paths []string, recursive bool, stdin io.Reader) ([]byte, error) {
 	if len(paths) == 0 {
 		return nil, errors.New(`specify the manifests with -f FILE, -f DIRECTORY or "-f -" for standard input`)
 	}
