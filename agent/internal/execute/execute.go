@@ -213,8 +213,15 @@ func isReadOnly(op *linkv1.Operation) bool { return isShortRead(op) || op.GetLog
 func (r *execution) dispatch(op *linkv1.Operation) error {
 	switch o := op.GetOperation().(type) {
 	case *linkv1.Operation_Get:
+		if o.Get.GetTable() {
+			return r.listTables(&linkv1.List{Namespace: o.Get.GetNamespace(),
+				Objects: []string{o.Get.GetKind() + "/" + o.Get.GetName()}})
+		}
 		return r.get(o.Get)
 	case *linkv1.Operation_List:
+		if o.List.GetTable() {
+			return r.listTables(r.resolveListScope(o.List))
+		}
 		if len(o.List.GetObjects()) > 0 {
 			return r.getByNames(o.List)
 		}
@@ -262,6 +269,7 @@ func (r *execution) resolveListScope(op *linkv1.List) *linkv1.List {
 		Kinds:         op.GetKinds(),
 		LabelSelector: op.GetLabelSelector(),
 		FieldSelector: op.GetFieldSelector(),
+		Poll:          op.GetPoll(),
 	}
 }
 

@@ -9,8 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 func TestGroupSettings_AreShownUnderTheirFileKeys(t *testing.T) {
@@ -69,22 +71,20 @@ func TestKubectl_ExplainsInterruptedRollout(t *testing.T) {
 	}
 }
 
-// interruptingWriter interrupts a command when the command writes to it.
-type interruptingWriter struct{ interrupt context.CancelFunc }
-
-func (w interruptingWriter) Write(p []byte) (int, error) {
-	w.interrupt()
-	return len(p), nil
-}
-
 func TestKubectl_InterruptedReadReportsNoChanges(t *testing.T) {
-	newGroupFixture(t).connect("shop-1")
+	f := newGroupFixture(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
+	f.bridge.ConnectAgent(bridgetest.NewHello("agent", "shop-1")).HandleOperations(
+		func(start *linkv1.Start) (string, *linkv1.Failure) {
+			interrupt()
+			return f.handle(start)
+		})
+	f.await("account show shop-1", "CONNECTION     Connected")
 	o := &cmdutil.Options{ProgressDelay: time.Hour, IsTerminal: func(any) bool { return true }}
 	c := newRootCommand(o)
 	c.SetOut(io.Discard)
-	c.SetErr(interruptingWriter{interrupt})
+	c.SetErr(io.Discard)
 	c.SetArgs(strings.Fields("kubectl shops -- get configmap settings -n shop"))
 	err := c.ExecuteContext(ctx)
 	if o.ExitCode(err) != cmdutil.ExitInterrupted || strings.Contains(err.Error(), "may have changed") {

@@ -38,18 +38,6 @@ func TestGroupName_IsRecognizedWhereAnAccountIsExpected(t *testing.T) {
 	if out := expectOutput(t, "freeze shops --for 1h --reason test", 0); strings.Contains(out, "warning") {
 		t.Error("freezing a group prints a warning")
 	}
-
-	var stdout, stderr strings.Builder
-	c := newRootCommand(&cmdutil.Options{ProgressDelay: time.Hour, IsTerminal: func(w any) bool {
-		return w == any(&stderr)
-	}})
-	c.SetOut(&stdout)
-	c.SetErr(&stderr)
-	c.SetArgs(strings.Fields("kubectl shops -- get pod missing"))
-	_ = c.ExecuteContext(t.Context()) // The pod does not exist.
-	if text := stderr.String(); !strings.Contains(text, `"shops" is a group`) || strings.Contains(text, "-o json") {
-		t.Errorf("got %q, want a note about the group and no complaint about -o json", text)
-	}
 }
 
 func TestGroupSet_ErrorsUseTheTermsOfTheCommand(t *testing.T) {

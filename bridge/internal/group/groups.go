@@ -115,7 +115,7 @@ func (g *Groups) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	case rejection != nil:
 		return nil, rejection
 	case opts.IsMutation:
-		return g.deployer.RunCommand(ctx, spec, members, op, opts.Resumption, output)
+		return g.deployer.RunCommand(ctx, spec, members, op, opts, output)
 	}
 	return g.Reader.Read(ctx, spec, members, op, opts.Resumption.SendToken != nil, output), nil
 }

@@ -52,6 +52,12 @@ func (o *OperationsHandler) Execute(ctx context.Context, r *connect.Request[admi
 		o.Audit.Record(ctx, c, exitError(exit))
 		return out.finish(stdout, stderr, exit)
 	}
+	switch read := op.GetOperation().(type) {
+	case *linkv1.Operation_Get:
+		read.Get.Table = m.GetTable()
+	case *linkv1.Operation_List:
+		read.List.Table = m.GetTable()
+	}
 	// Store the caller in both the operation and the context. The agent reads the operation, for impersonation. The
 	// operation history reads the context.
 	caller := admin.CallerFromContext(ctx)
@@ -64,7 +70,11 @@ func (o *OperationsHandler) Execute(ctx context.Context, r *connect.Request[admi
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, defaultExecuteTimeout))
 	defer cancel()
 	start := time.Now()
-	outcome, err := runner.Run(ctx, m.GetAccount(), op, call.Options{IsMutation: mutation}, out)
+	opts := call.Options{IsMutation: mutation}
+	if m.GetSendRolloutId() {
+		opts.OnRolloutStarted = out.sendRolloutID
+	}
+	outcome, err := runner.Run(ctx, m.GetAccount(), op, opts, out)
 	canceled := err != nil || outcome.GetState() == linkv1.Outcome_STATE_CANCELLED
 	if tokenErr := (admin.TokenInvalidatedError{}); canceled && errors.As(context.Cause(ctx), &tokenErr) {
 		err = tokenErr
@@ -126,6 +136,11 @@ func (f *frameWriter) Write(p []byte) (int, error) {
 		rest = rest[n:]
 	}
 	return len(p), f.err
+}
+
+// sendRolloutID is called before a rollout has any output.
+func (f *frameWriter) sendRolloutID(id string) {
+	f.err = f.stream.Send(&adminv1.ExecuteResponse{Frame: &adminv1.ExecuteResponse_RolloutId{RolloutId: id}})
 }
 
 func (f *frameWriter) finish(stdout, stderr string, exit int) error {

@@ -17,7 +17,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/internal/backoff"
-	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -104,16 +103,11 @@ func watchRollouts(o *cmdutil.Options, c *cobra.Command, rollouts []*adminv1.Rol
 	}
 	for {
 		for i, r := range rollouts {
-			prefix, lines := "", progressLines(r)
+			prefix := ""
 			if len(rollouts) > 1 {
 				prefix = r.GetId() + ": "
 			}
-			for _, line := range lines {
-				if !slices.Contains(printed[i], line) {
-					fmt.Fprintln(out, output.OneLine(prefix+line))
-				}
-			}
-			printed[i] = lines
+			printed[i] = printProgress(out, prefix, r, printed[i])
 		}
 		if !slices.ContainsFunc(rollouts, rolloutview.IsRunning) {
 			return nil
@@ -172,45 +166,4 @@ func pollRollout(o *cmdutil.Options, c *cobra.Command, group, id string) (*admin
 			return nil, err
 		}
 	}
-}
-
-// progressLines returns the progress of a rollout as lines of text. The lines stay the same while the rollout is
-// unchanged, so the caller can skip the lines that it has already printed.
-func progressLines(r *adminv1.Rollout) (lines []string) {
-	describe := func(prefix string, s rolloutview.MemberSet) {
-		line := fmt.Sprintf("%s%s %s: %s", prefix, formatMembers(s), s.State, s.Reason)
-		lines = append(lines, strings.TrimSuffix(line, ": "))
-	}
-	for _, s := range rolloutview.FoldByReason(r.GetWithoutWave()) {
-		if s.NeedsAttention() {
-			describe("preflight: ", s)
-		}
-	}
-	for i, wave := range r.GetWaves() {
-		prefix, started, done := fmt.Sprintf("wave %d of %d: ", i+1, len(r.GetWaves())), false, 0
-		for _, s := range rolloutview.FoldByReason(wave.GetMembers()) {
-			switch {
-			case s.State == string(rollout.Pending):
-				continue
-			case s.NeedsAttention():
-				describe(prefix, s)
-			case s.State != string(rollout.Soaking):
-				done += len(s.Names)
-			}
-			started = true
-		}
-		if rolloutview.IsSoaking(wave) {
-			lines = append(lines, prefix+"soaking, "+rolloutview.DescribeSoak(r, wave))
-		} else if started {
-			lines = append(lines, fmt.Sprintf("%s%d of %s done", prefix, done,
-				english.Pluralize(len(wave.GetMembers()), "cluster")))
-		}
-	}
-	if reason := r.GetReason(); rolloutview.IsRunning(r) && reason != "" {
-		lines = append(lines, reason)
-	}
-	if rolloutview.IsRollingBack(r) {
-		lines = append(lines, r.GetRollback().GetSummary())
-	}
-	return lines
 }

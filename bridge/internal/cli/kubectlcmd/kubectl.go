@@ -3,19 +3,22 @@
 package kubectlcmd
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/groupcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/manifestfile"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/internal/textfile"
@@ -33,16 +36,21 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Use:   "kubectl ACCOUNT -- COMMAND [ARGS]",
 		Short: "Run a kubectl command on an account or group",
 		Long: `Run a kubectl command on an account, the same way that Clouddriver does. Only the commands and
-flags that Clouddriver uses are supported. Resources are always printed as JSON, and manifests are
-read from standard input (-f -).
+flags that Clouddriver uses are supported: get, apply, create, replace, delete, patch, scale, logs,
+top and rollout.
 
-If ACCOUNT is a group, a change rolls out to all its member clusters in waves.
+In a terminal, "get" prints tables. Elsewhere, resources are printed as JSON. To choose the format,
+use -o json, yaml, name, table or wide. For apply, create and replace, -f takes a file, a directory,
+or "-" for standard input.
+
+If ACCOUNT is a group, a change rolls out to all its member clusters in waves. A terminal shows the
+progress of each wave, and tables have a row for each cluster.
 
 Flags after "--" are passed to kubectl. Before "--", --namespace and --context select the bridge.
 
 This command returns the exit code of the kubectl command.`,
 		Example: `  fairlead kubectl prod-eu -- get pods --namespace web
-  fairlead kubectl prod-eu -- apply -f - < deployment.yml`,
+  fairlead kubectl eu-shops -- apply -f deployment.yml`,
 		Args: func(c *cobra.Command, args []string) error {
 			if c.ArgsLenAtDash() != 1 || len(args) < 2 {
 				return errors.New(`specify an account or group, followed by "--" and a kubectl command; ` +
@@ -51,74 +59,64 @@ This command returns the exit code of the kubectl command.`,
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			client, err := o.Client()
-			if err != nil {
-				return err
-			}
-			stdin, err := readStdin(c.InOrStdin(), args[1:])
-			if err != nil {
-				return err
-			}
-			if err := o.PrintSelectedBridgeOnce(c.Context()); err != nil {
-				if o.KubeFlags.StandardFlags.Namespace != "" && o.ExitCode(err) != cmdutil.ExitInterrupted {
-					return fmt.Errorf("%w\nTo pass --namespace to kubectl, put it after \"--\"", err)
-				}
-				return err
-			}
-			isGroup := announceGroup(o, c, args[0])
-			arguments := withJSONOutput(args[1:], stdin)
-			_, isMutation, _ := kubectl.Parse(arguments, stdin) // The bridge reports invalid commands.
-			err = Execute(c.Context(), o, client, &adminv1.ExecuteRequest{
-				Account:   args[0],
-				Arguments: arguments,
-				Stdin:     stdin,
-				TimeoutMs: uint64(max(timeout, 0).Milliseconds()),
-			}, c.OutOrStdout(), c.ErrOrStderr())
-			if err != nil && o.ExitCode(err) == cmdutil.ExitInterrupted && isGroup && isMutation {
-				return cmdutil.NewError(cmdutil.ExitInterrupted, fmt.Sprintf(`interrupted; clusters may have changed. `+
-					`Check with "fairlead group status %s"`, shell.Quote(args[0])))
-			}
-			return o.ExplainErrorIfGroup(c.Context(), args[0], err)
+			return run(o, c, args[0], kubectl.SplitClientFlags(args[1:]), timeout)
 		},
 	}
 	command.Flags().DurationVar(&timeout, "timeout", 0, "time limit for the command (default: the bridge's limit of 10 minutes)")
 	return command
 }
 
-// announceGroup reports whether it has told the user that the account is a group. It does so only on a terminal, so
-// that scripts get the same output as from kubectl.
-func announceGroup(o *cmdutil.Options, c *cobra.Command, account string) bool {
-	if !o.IsTerminal(c.ErrOrStderr()) {
-		return false
+func run(o *cmdutil.Options, c *cobra.Command, account string, command kubectl.ClientCommand,
+	timeout time.Duration) error {
+	p, err := newPrinter(command, o.IsTerminal(c.OutOrStdout()), o.OutputFormat)
+	if err != nil {
+		return err
 	}
-	if group := o.TryGetGroup(c.Context(), account); group == nil || group.GetProblem() != "" {
-		return false
+	client, err := o.Client()
+	if err != nil {
+		return err
 	}
-	fmt.Fprintf(c.ErrOrStderr(), "%q is a group; changes roll out to all its member clusters.\n"+
-		"To follow a rollout, run \"fairlead group status %s --watch\".\n", account, shell.Quote(account))
-	return true
+	manifests, err := readManifests(c.InOrStdin(), command)
+	if err != nil {
+		return err
+	}
+	if err := o.PrintSelectedBridgeOnce(c.Context()); err != nil {
+		if o.KubeFlags.StandardFlags.Namespace != "" && o.ExitCode(err) != cmdutil.ExitInterrupted {
+			return fmt.Errorf("%w\nTo pass --namespace to kubectl, put it after \"--\"", err)
+		}
+		return err
+	}
+	op, isMutation, _ := kubectl.Parse(command.Arguments, manifests) // The bridge reports invalid commands.
+	// Only a terminal gets progress, so that scripts get the same output as from kubectl.
+	isRollout := isMutation && o.IsTerminal(c.ErrOrStderr()) && o.TryGetGroup(c.Context(), account) != nil
+	request := &adminv1.ExecuteRequest{Account: account, Arguments: command.Arguments, Stdin: manifests,
+		TimeoutMs: uint64(max(timeout, 0).Milliseconds()), Table: p != nil && p.isTable(), SendRolloutId: isRollout}
+	if p == nil {
+		err = Execute(c.Context(), o, client, request, c.OutOrStdout(), c.ErrOrStderr())
+	} else {
+		var resources bytes.Buffer
+		err = Execute(c.Context(), o, client, request, &resources, c.ErrOrStderr())
+		text, note, printErr := p.format(resources.Bytes(), op.GetList())
+		_, writeErr := io.WriteString(c.OutOrStdout(), text)
+		if err = cmp.Or(err, printErr, writeErr); err == nil && note != "" {
+			fmt.Fprintln(c.ErrOrStderr(), note)
+		}
+	}
+	if err != nil && o.ExitCode(err) == cmdutil.ExitInterrupted && isRollout {
+		return cmdutil.NewError(cmdutil.ExitInterrupted, fmt.Sprintf(`interrupted; clusters may have changed. `+
+			`Check with "fairlead group status %s"`, shell.Quote(account)))
+	}
+	return o.ExplainErrorIfGroup(c.Context(), account, err)
 }
 
-// withJSONOutput adds "-o json" to the arguments if the command is valid only with that flag. Otherwise, it returns the
-// arguments unchanged.
-func withJSONOutput(arguments []string, stdin []byte) []string {
-	if _, _, err := kubectl.Parse(arguments, stdin); err == nil {
-		return arguments
-	}
-	extended := append([]string{"-o", "json"}, arguments...)
-	if _, _, err := kubectl.Parse(extended, stdin); err != nil {
-		return arguments
-	}
-	return extended
-}
-
-// readStdin reads standard input only if the arguments request it ("-f -"), so that an open pipe cannot block other
-// commands. It returns an error if standard input is a terminal.
-func readStdin(stdin io.Reader, arguments []string) ([]byte, error) {
-	if !slices.ContainsFunc(arguments, func(a string) bool {
-		return a == "-" || strings.HasSuffix(a, "=-") || a == "-f-"
-	}) {
+// readManifests reads standard input only if the command requests it, so that an open pipe cannot block other
+// commands. Standard input alone is not parsed, so that its errors are kubectl's.
+func readManifests(stdin io.Reader, command kubectl.ClientCommand) ([]byte, error) {
+	if len(command.Filenames) == 0 {
 		return nil, nil
+	}
+	if !slices.Equal(command.Filenames, []string{"-"}) {
+		return manifestfile.Read(command.Filenames, command.IsRecursive, stdin)
 	}
 	if file, isFile := stdin.(*os.File); isFile {
 		if info, err := file.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
@@ -145,7 +143,14 @@ func Execute(ctx context.Context, o *cmdutil.Options, client adminv1connect.Admi
 		return o.ExplainWriteError(err)
 	}
 	defer func() { _ = stream.Close() }()
+	stopProgress := func() {}
+	defer func() { stopProgress() }()
 	for stream.Receive() {
+		if id := stream.Msg().GetRolloutId(); id != "" {
+			stopProgress = groupcmd.FollowRollout(ctx, o, stderr, request.GetAccount(), id)
+			continue
+		}
+		stopProgress()
 		stopWatch(false) // A command that produces output is not waiting.
 		switch f := stream.Msg().GetFrame().(type) {
 		case *adminv1.ExecuteResponse_Stdout:

@@ -56,7 +56,8 @@ func Read(paths []string, recursive bool, stdin io.Reader) ([]byte, error) {
 	return stream.Bytes(), nil
 }
 
-// expandDirectories replaces each directory with its manifest files, and removes duplicates.
+// expandDirectories replaces each directory with its manifest files, and removes duplicates. It keeps the order,
+// because a Namespace must be applied before its resources.
 func expandDirectories(paths []string, recursive bool) (files []string, err error) {
 	for _, root := range paths {
 		if info, err := os.Stat(root); root == "-" || err != nil || !info.IsDir() {
@@ -79,8 +80,11 @@ func expandDirectories(paths []string, recursive bool) (files []string, err erro
 			return nil, fmt.Errorf("cannot read directory %s: %w", root, err)
 		}
 	}
-	slices.Sort(files)
-	return slices.Compact(files), nil
+	seen := map[string]bool{}
+	return slices.DeleteFunc(files, func(file string) (isDuplicate bool) {
+		isDuplicate, seen[file] = seen[file], true
+		return isDuplicate
+	}), nil
 }
 
 func readFile(name string, stdin io.Reader) ([]plan.Object, error) {

@@ -39,6 +39,7 @@ func TestRead_ReadsFilesDirectoriesAndStandardInput(t *testing.T) {
 		{"app", false, "a b c"},
 		{"app ./app/a.yaml", true, "a b c d"},
 		{"- app/more/d.yml", false, "stdin d"},
+		{"app/more/d.yml app/a.yaml", false, "d a b"},
 		{"", false, `specify the manifests with -f FILE, -f DIRECTORY or "-f -" for standard input`},
 		{"empty", false, "no manifests found in empty; a directory must contain .yaml, .yml or .json files"},
 		{"absent.yml", false, "open absent.yml: no such file or directory"},

@@ -30,7 +30,8 @@ import (
 // RunCommand rolls out a single command to a group. With a resume token, it resumes that command's rollout
 // instead.
 func (d *Deployer) RunCommand(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
-	resumption call.Resumption, output io.Writer) (*linkv1.Outcome, error) {
+	opts call.Options, output io.Writer) (*linkv1.Outcome, error) {
+	resumption := opts.Resumption
 	req := rolloutRequest{
 		id: rand.Text(), Set: planset.New(r, nil), requestedAt: time.Now(), commandID: CommandHash(op),
 		// Skip the last wave's health check for Clouddriver. Orca checks that wave itself, with a longer timeout than
@@ -51,6 +52,8 @@ func (d *Deployer) RunCommand(ctx context.Context, r *groupspec.Spec, members []
 	}
 	if resumption.SendToken != nil {
 		req.onRecorded = func() { resumption.SendToken(req.id) }
+	} else if opts.OnRolloutStarted != nil {
+		req.onRecorded = func() { opts.OnRolloutStarted(req.id) }
 	}
 	p, err := plan.New([]*linkv1.Operation{op}, req.id, member.CallerOf(ctx))
 	if err != nil {

@@ -96,6 +96,15 @@ func joinLogs(results []member.Result) ([]byte, error) {
 	return all.Bytes(), nil
 }
 
+// joinTables returns the tables of all members, in the format of the admin API's ExecuteRequest.table.
+func joinTables(results []member.Result) (all []byte, _ error) {
+	for _, a := range results {
+		header, _ := plan.EncodeJSON(map[string]any{"member": a.Member}) // A string can always be encoded.
+		all = fmt.Appendf(all, "%s\n%s", header, a.Output)
+	}
+	return all, nil
+}
+
 // commonRevisions returns the members' revision history, or an error if their histories differ. The caller selects a
 // revision by number, so a number must mean the same revision in every member.
 func commonRevisions(results []member.Result) ([]byte, error) {

@@ -72,18 +72,24 @@ func (q *Reader) readMerged(ctx context.Context, client member.Client, r *groups
 	default:
 		return member.FailedOutcome(fmt.Sprintf("group %s: this command is not supported for a group; run it on a member", r.Name))
 	}
-	found, _, failure, release := q.readMembers(ctx, client, r, members, op,
+	found, disconnected, failure, release := q.readMembers(ctx, client, r, members, op,
 		func(string, *linkv1.Operation) *linkv1.Operation { return op }, sharedResult{})
 	defer release()
 	if failure != nil {
 		return failure
+	}
+	outcome := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
+	if op.GetGet().GetTable() || op.GetList().GetTable() {
+		if merge = joinTables; len(disconnected) > 0 {
+			outcome.Warnings = []string{"disconnected members are not shown" + rollout.FormatList(disconnected)}
+		}
 	}
 	merged, err := merge(found)
 	if err != nil {
 		return member.GroupFailure(r, err)
 	}
 	_, _ = output.Write(merged) // A write error means that the caller has disconnected.
-	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
+	return outcome
 }
 
 // readMembers runs a read-only operation on all members. The function adapt returns the operation for each

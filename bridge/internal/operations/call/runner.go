@@ -34,6 +34,8 @@ type Options struct {
 	// and from the duration metrics, which its wait would distort.
 	IsRepeatedRead bool
 	Resumption     Resumption
+	// OnRolloutStarted receives the ID of the rollout if a command starts one. It may be nil.
+	OnRolloutStarted func(id string)
 }
 
 // Resumption lets a client resume a command after the response was interrupted.

@@ -151,6 +151,17 @@ func (f *flags) addAllFlags() {
 	f.addDeleteFlags()
 }
 
+// takesNextArgument reports whether an argument is a flag whose value is the next argument.
+func (f *flags) takesNextArgument(argument string) bool {
+	var flag *pflag.Flag
+	if name, isLong := strings.CutPrefix(argument, "--"); isLong {
+		flag = f.flagSet.Lookup(name)
+	} else if len(argument) == 2 && argument[0] == '-' {
+		flag = f.flagSet.ShorthandLookup(argument[1:])
+	}
+	return flag != nil && flag.NoOptDefVal == ""
+}
+
 // parse parses the arguments, which exclude the verb, and returns the positional arguments.
 func (f *flags) parse(arguments []string) ([]string, error) {
 	setFlag := func(flag *pflag.Flag, value string) error {

@@ -78,17 +78,7 @@ func findVerb(arguments []string) int {
 		if a == "--" {
 			return -1
 		}
-		if strings.Contains(a, "=") {
-			continue
-		}
-		flag := all.flagSet.Lookup(strings.TrimPrefix(a, "--"))
-		if !strings.HasPrefix(a, "--") {
-			flag = nil
-			if len(a) == 2 {
-				flag = all.flagSet.ShorthandLookup(a[1:])
-			}
-		}
-		if flag != nil && flag.NoOptDefVal == "" {
+		if all.takesNextArgument(a) {
 			i++
 		}
 	}

@@ -2988,11 +2988,16 @@ func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
 }
 
 type ExecuteRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Account       string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	Arguments     []string               `protobuf:"bytes,2,rep,name=arguments,proto3" json:"arguments,omitempty"`
-	Stdin         []byte                 `protobuf:"bytes,3,opt,name=stdin,proto3" json:"stdin,omitempty"`
-	TimeoutMs     uint64                 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Account   string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	Arguments []string               `protobuf:"bytes,2,rep,name=arguments,proto3" json:"arguments,omitempty"`
+	Stdin     []byte                 `protobuf:"bytes,3,opt,name=stdin,proto3" json:"stdin,omitempty"`
+	TimeoutMs uint64                 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// For "get", return tables instead of resources (see fairlead.link.v1.List.table). For a group, the output of each
+	// member follows a line {"member":"NAME"}. Bridges of 0.4.0 and earlier ignore this field and the next.
+	Table bool `protobuf:"varint,5,opt,name=table,proto3" json:"table,omitempty"`
+	// If the command starts a rollout, send its ID.
+	SendRolloutId bool `protobuf:"varint,6,opt,name=send_rollout_id,json=sendRolloutId,proto3" json:"send_rollout_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3055,6 +3060,20 @@ func (x *ExecuteRequest) GetTimeoutMs() uint64 {
 	return 0
 }
 
+func (x *ExecuteRequest) GetTable() bool {
+	if x != nil {
+		return x.Table
+	}
+	return false
+}
+
+func (x *ExecuteRequest) GetSendRolloutId() bool {
+	if x != nil {
+		return x.SendRolloutId
+	}
+	return false
+}
+
 type ExecuteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Frame:
@@ -3062,6 +3081,7 @@ type ExecuteResponse struct {
 	//	*ExecuteResponse_Stdout
 	//	*ExecuteResponse_Stderr
 	//	*ExecuteResponse_ExitCode
+	//	*ExecuteResponse_RolloutId
 	Frame         isExecuteResponse_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3131,6 +3151,15 @@ func (x *ExecuteResponse) GetExitCode() int32 {
 	return 0
 }
 
+func (x *ExecuteResponse) GetRolloutId() string {
+	if x != nil {
+		if x, ok := x.Frame.(*ExecuteResponse_RolloutId); ok {
+			return x.RolloutId
+		}
+	}
+	return ""
+}
+
 type isExecuteResponse_Frame interface {
 	isExecuteResponse_Frame()
 }
@@ -3147,11 +3176,17 @@ type ExecuteResponse_ExitCode struct {
 	ExitCode int32 `protobuf:"varint,3,opt,name=exit_code,json=exitCode,proto3,oneof"`
 }
 
+type ExecuteResponse_RolloutId struct {
+	RolloutId string `protobuf:"bytes,4,opt,name=rollout_id,json=rolloutId,proto3,oneof"`
+}
+
 func (*ExecuteResponse_Stdout) isExecuteResponse_Frame() {}
 
 func (*ExecuteResponse_Stderr) isExecuteResponse_Frame() {}
 
 func (*ExecuteResponse_ExitCode) isExecuteResponse_Frame() {}
+
+func (*ExecuteResponse_RolloutId) isExecuteResponse_Frame() {}
 
 type ListAuditRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -13148,17 +13183,21 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x0erejected_agent\x18\f \x01(\tR\rrejectedAgent\"$\n" +
 	"\x12RevokeTokenRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x15\n" +
-	"\x13RevokeTokenResponse\"}\n" +
+	"\x13RevokeTokenResponse\"\xbb\x01\n" +
 	"\x0eExecuteRequest\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1c\n" +
 	"\targuments\x18\x02 \x03(\tR\targuments\x12\x14\n" +
 	"\x05stdin\x18\x03 \x01(\fR\x05stdin\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x04R\ttimeoutMs\"m\n" +
+	"timeout_ms\x18\x04 \x01(\x04R\ttimeoutMs\x12\x14\n" +
+	"\x05table\x18\x05 \x01(\bR\x05table\x12&\n" +
+	"\x0fsend_rollout_id\x18\x06 \x01(\bR\rsendRolloutId\"\x8e\x01\n" +
 	"\x0fExecuteResponse\x12\x18\n" +
 	"\x06stdout\x18\x01 \x01(\fH\x00R\x06stdout\x12\x18\n" +
 	"\x06stderr\x18\x02 \x01(\fH\x00R\x06stderr\x12\x1d\n" +
-	"\texit_code\x18\x03 \x01(\x05H\x00R\bexitCodeB\a\n" +
+	"\texit_code\x18\x03 \x01(\x05H\x00R\bexitCode\x12\x1f\n" +
+	"\n" +
+	"rollout_id\x18\x04 \x01(\tH\x00R\trolloutIdB\a\n" +
 	"\x05frame\"\xd0\x01\n" +
 	"\x10ListAuditRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x16\n" +
@@ -14528,6 +14567,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 		(*ExecuteResponse_Stdout)(nil),
 		(*ExecuteResponse_Stderr)(nil),
 		(*ExecuteResponse_ExitCode)(nil),
+		(*ExecuteResponse_RolloutId)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -5972,6 +5972,8 @@ type Get struct {
 	LogLines uint32 `protobuf:"varint,7,opt,name=log_lines,json=logLines,proto3" json:"log_lines,omitempty"`
 	// Include metadata.managedFields in the output. Agents of 0.2.0 and earlier ignore this field.
 	ManagedFields bool `protobuf:"varint,8,opt,name=managed_fields,json=managedFields,proto3" json:"managed_fields,omitempty"`
+	// See List.table.
+	Table         bool `protobuf:"varint,9,opt,name=table,proto3" json:"table,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6062,6 +6064,13 @@ func (x *Get) GetManagedFields() bool {
 	return false
 }
 
+func (x *Get) GetTable() bool {
+	if x != nil {
+		return x.Table
+	}
+	return false
+}
+
 // List reads objects by kind ("-o json get K1,K2 [-l SEL] [--field-selector SEL]") or by name ("-o json get KIND A B",
 // "-o json get KIND/A KIND/B"). Output: a v1 List.
 type List struct {
@@ -6076,7 +6085,10 @@ type List struct {
 	AllNamespaces bool `protobuf:"varint,6,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
 	// The list fills Clouddriver's cache, so the agent's kubernetes.cacheFields applies. Agents of 0.4.0 and earlier
 	// ignore this field.
-	Poll          bool `protobuf:"varint,7,opt,name=poll,proto3" json:"poll,omitempty"`
+	Poll bool `protobuf:"varint,7,opt,name=poll,proto3" json:"poll,omitempty"`
+	// The output is a stream of the API server's meta.k8s.io/v1 Tables. The object of a row has only its type, namespace
+	// and name. Agents of 0.4.0 and earlier, and APIs without tables, return the resources instead.
+	Table         bool `protobuf:"varint,8,opt,name=table,proto3" json:"table,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6156,6 +6168,13 @@ func (x *List) GetAllNamespaces() bool {
 func (x *List) GetPoll() bool {
 	if x != nil {
 		return x.Poll
+	}
+	return false
+}
+
+func (x *List) GetTable() bool {
+	if x != nil {
+		return x.Table
 	}
 	return false
 }
@@ -7585,7 +7604,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\toperation\x18\x01 \x01(\v2\x1b.fairlead.link.v1.OperationR\toperation\":\n" +
 	"\x06Caller\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1c\n" +
-	"\texecution\x18\x02 \x01(\tR\texecution\"\xf2\x01\n" +
+	"\texecution\x18\x02 \x01(\tR\texecution\"\x88\x02\n" +
 	"\x03Get\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -7594,7 +7613,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\await_ms\x18\x05 \x01(\rR\x06waitMs\x12\x1a\n" +
 	"\bdiagnose\x18\x06 \x01(\bR\bdiagnose\x12\x1b\n" +
 	"\tlog_lines\x18\a \x01(\rR\blogLines\x12%\n" +
-	"\x0emanaged_fields\x18\b \x01(\bR\rmanagedFields\"\xdd\x01\n" +
+	"\x0emanaged_fields\x18\b \x01(\bR\rmanagedFields\x12\x14\n" +
+	"\x05table\x18\t \x01(\bR\x05table\"\xf3\x01\n" +
 	"\x04List\x12\x14\n" +
 	"\x05kinds\x18\x01 \x03(\tR\x05kinds\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12%\n" +
@@ -7602,7 +7622,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x0efield_selector\x18\x04 \x01(\tR\rfieldSelector\x12\x18\n" +
 	"\aobjects\x18\x05 \x03(\tR\aobjects\x12%\n" +
 	"\x0eall_namespaces\x18\x06 \x01(\bR\rallNamespaces\x12\x12\n" +
-	"\x04poll\x18\a \x01(\bR\x04poll\"\xfc\x01\n" +
+	"\x04poll\x18\a \x01(\bR\x04poll\x12\x14\n" +
+	"\x05table\x18\b \x01(\bR\x05table\"\xfc\x01\n" +
 	"\x05Apply\x12\x1c\n" +
 	"\tmanifests\x18\x01 \x01(\fR\tmanifests\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12%\n" +

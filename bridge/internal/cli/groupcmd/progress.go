@@ -1,0 +1,96 @@
+package groupcmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/english"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// FollowRollout prints the progress of a rollout that the caller's own request is running. stop prints the last
+// progress, and nothing is written after it returns. A failed poll is skipped, because that request reports the result.
+func FollowRollout(ctx context.Context, o *cmdutil.Options, w io.Writer, group, id string) (stop func()) {
+	fmt.Fprintln(w, output.OneLine(fmt.Sprintf("Started rollout %s of group %s", id, group)))
+	var printed []string
+	poll := func(ctx context.Context) {
+		response, err := cmdutil.CallWithShortTimeout(ctx, o, cmdutil.AdminClient.ListRollouts,
+			&adminv1.ListRolloutsRequest{Group: group, Id: id})
+		if err == nil && len(response.GetRollouts()) > 0 {
+			printed = printProgress(w, "", response.GetRollouts()[0], printed)
+		}
+	}
+	pollCtx, cancel := context.WithCancel(ctx)
+	var poller sync.WaitGroup
+	poller.Go(func() {
+		for backoff.Sleep(pollCtx, cmdutil.WatchInterval) == nil {
+			poll(pollCtx)
+		}
+	})
+	return sync.OnceFunc(func() {
+		cancel()
+		poller.Wait()
+		poll(ctx)
+	})
+}
+
+// printProgress prints the progress lines of a rollout that are not in printed, and returns all of its lines.
+func printProgress(w io.Writer, prefix string, r *adminv1.Rollout, printed []string) []string {
+	lines := progressLines(r)
+	for _, line := range lines {
+		if !slices.Contains(printed, line) {
+			fmt.Fprintln(w, output.OneLine(prefix+line))
+		}
+	}
+	return lines
+}
+
+// progressLines returns the progress of a rollout as lines of text. The lines stay the same while the rollout is
+// unchanged, so the caller can skip the lines that it has already printed.
+func progressLines(r *adminv1.Rollout) (lines []string) {
+	describe := func(prefix string, s rolloutview.MemberSet) {
+		line := fmt.Sprintf("%s%s %s: %s", prefix, formatMembers(s), s.State, s.Reason)
+		lines = append(lines, strings.TrimSuffix(line, ": "))
+	}
+	for _, s := range rolloutview.FoldByReason(r.GetWithoutWave()) {
+		if s.NeedsAttention() {
+			describe("preflight: ", s)
+		}
+	}
+	for i, wave := range r.GetWaves() {
+		prefix, started, done := fmt.Sprintf("wave %d of %d: ", i+1, len(r.GetWaves())), false, 0
+		for _, s := range rolloutview.FoldByReason(wave.GetMembers()) {
+			switch {
+			case s.State == string(rollout.Pending):
+				continue
+			case s.NeedsAttention():
+				describe(prefix, s)
+			case s.State != string(rollout.Soaking):
+				done += len(s.Names)
+			}
+			started = true
+		}
+		if rolloutview.IsSoaking(wave) {
+			lines = append(lines, prefix+"soaking, "+rolloutview.DescribeSoak(r, wave))
+		} else if started {
+			lines = append(lines, fmt.Sprintf("%s%d of %s done", prefix, done,
+				english.Pluralize(len(wave.GetMembers()), "cluster")))
+		}
+	}
+	if reason := r.GetReason(); rolloutview.IsRunning(r) && reason != "" {
+		lines = append(lines, reason)
+	}
+	if rolloutview.IsRollingBack(r) {
+		lines = append(lines, r.GetRollback().GetSummary())
+	}
+	return lines
+}

@@ -1,0 +1,67 @@
+package kubectl
+
+import (
+	"slices"
+	"strings"
+)
+
+// ClientCommand is a user's command line, split into what the CLI does and what the bridge does.
+type ClientCommand struct {
+	Verb string
+	// Arguments is the command line for the bridge, which prints only JSON and reads only standard input.
+	Arguments []string
+	// PrintsResources is true if the verb has an output format. Otherwise, the other fields are empty.
+	PrintsResources bool
+	OutputFormat    string
+	Filenames       []string
+	IsRecursive     bool
+}
+
+// SplitClientFlags separates the output format and the files from a command line. It keeps the order of the flags,
+// which --record stores. Parse validates the result.
+func SplitClientFlags(arguments []string) ClientCommand {
+	c := ClientCommand{Arguments: arguments}
+	if i := findVerb(arguments); i >= 0 {
+		c.Verb = arguments[i]
+	}
+	readsFiles := slices.Contains([]string{"apply", "create", "replace"}, c.Verb)
+	if c.PrintsResources = readsFiles || c.Verb == "get"; !c.PrintsResources {
+		return c
+	}
+	all := newFlags("")
+	all.addAllFlags()
+	for c.Arguments = nil; len(arguments) > 0; {
+		flag := arguments[:1]
+		if all.takesNextArgument(flag[0]) && len(arguments) > 1 {
+			flag = arguments[:2]
+		}
+		arguments = arguments[len(flag):]
+		format, files := flagValue(flag, "-o", "--output="), flagValue(flag, "-f", "--filename=")
+		switch {
+		case format != "":
+			c.OutputFormat, flag = format, []string{"-o", "json"}
+		case readsFiles && files != "":
+			if flag = nil; c.Filenames == nil {
+				flag = []string{"-f", "-"}
+			}
+			c.Filenames = append(c.Filenames, strings.Split(files, ",")...)
+		case readsFiles && (flag[0] == "-R" || flag[0] == "--recursive"):
+			c.IsRecursive, flag = true, nil
+		}
+		c.Arguments = append(c.Arguments, flag...)
+	}
+	if c.OutputFormat == "" {
+		c.Arguments = append([]string{"-o", "json"}, c.Arguments...)
+	}
+	return c
+}
+
+// flagValue returns the value in one or two arguments, or "" if they are not a flag with one of the prefixes.
+func flagValue(flag []string, prefixes ...string) string {
+	for _, prefix := range prefixes {
+		if value, found := strings.CutPrefix(strings.Join(flag, "="), prefix); found {
+			return strings.TrimPrefix(value, "=")
+		}
+	}
+	return ""
+}
