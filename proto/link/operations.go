@@ -102,6 +102,7 @@ type openOperation struct {
 type operationSession struct {
 	id, instance         string
 	streamOpen, draining bool
+	capability           Capability
 	// openedAt is when the stream opened.
 	openedAt time.Time
 	// relayStopped is true if the session is a relay through another bridge that has stopped forwarding operations (see

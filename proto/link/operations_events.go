@@ -25,6 +25,8 @@ type Request struct {
 	// Session, if set, is the only session that may start the operation. It also matches "BRIDGE/SESSION", which is the
 	// ID of a relay to that session.
 	Session string
+	// MinimumCapability is the level that the agent needs. The operation fails instead of starting in an older agent.
+	MinimumCapability Capability
 }
 
 // Event reports the progress of an operation to its caller. It is either Output or Finished.

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"fmt"
 	"slices"
 	"sort"
 	"strings"
@@ -36,6 +37,11 @@ func (o *Operations) NextReady() (session string, ok bool) {
 	}
 	s.inReadyQueue = false
 	return s.id, true
+}
+
+// SetCapability records the level of a session's agent. Call it before Open.
+func (o *Operations) SetCapability(session string, level Capability) {
+	o.ensureSession(session).capability = level
 }
 
 // Open records that a session's operations stream is open. The instance argument identifies the agent process.
@@ -209,6 +215,11 @@ func (o *Operations) assign(now time.Time, op *openOperation) {
 			return
 		}
 		o.markNotStarted(op)
+	}
+	if op.agentInstance == "" && s.capability < op.MinimumCapability {
+		o.finish(op, notStartedOutcome(fmt.Sprintf("the agent has capability level %d, but the operation requires %d; "+
+			"upgrade the agent", s.capability, op.MinimumCapability)), false)
+		return
 	}
 	op.session, op.startSent = s, false
 	s.operationCount++

@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -96,7 +97,7 @@ type fakeAgent struct {
 
 func (w *fixture) connect(session, instance string, names ...string) fakeAgent {
 	w.t.Helper()
-	a := fakeAgent{w.OpenStream(session, instance), w.t}
+	a := fakeAgent{w.OpenStream(session, instance, link.Current), w.t}
 	a.AgentName = "agent"
 	w.directory.AddSession(session, &linkv1.Agent{Name: "agent", Instance: instance}, identity.Identity{},
 		func(string) {})

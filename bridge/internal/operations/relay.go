@@ -8,6 +8,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 
 	"github.com/fairlead/fairlead/internal/wake"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 const (
@@ -35,7 +36,8 @@ type Relay struct {
 	// MessageReady is signaled when NextMessage may have a message to return or the relay has closed.
 	MessageReady chan struct{}
 	// AgentInstance identifies the agent's process.
-	AgentInstance string
+	AgentInstance   string
+	AgentCapability link.Capability
 
 	stream *Stream
 	// These fields are guarded by Router.mu.
@@ -65,7 +67,8 @@ func (r *Router) OpenRelay(session string) (*Relay, error) {
 	if s == nil || s.draining {
 		return nil, ErrNoSession
 	}
-	relay := &Relay{MessageReady: make(chan struct{}, 1), AgentInstance: s.agentInstance, stream: s}
+	relay := &Relay{MessageReady: make(chan struct{}, 1), AgentInstance: s.agentInstance,
+		AgentCapability: s.capability, stream: s}
 	s.relays[relay] = true
 	return relay, nil
 }

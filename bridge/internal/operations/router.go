@@ -284,6 +284,8 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 		AbsentWait: wait,
 		Session:    opts.Session,
 		Spread:     r.cfg.IsDistributed != nil && r.cfg.IsDistributed(account),
+
+		MinimumCapability: requiredCapability(op.ProtoReflect()),
 	}
 	record.id, record.receivedAt = request.ID, start
 	c := &pendingCall{wake: make(chan struct{}, 1)}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 // Stream is the router's end of one session's operations stream. The session handler sends and receives its frames.
@@ -20,6 +21,7 @@ type Stream struct {
 
 	router                   *Router
 	sessionID, agentInstance string
+	capability               link.Capability
 
 	// These fields hold the state of relays through this session (see relay.go). They are guarded by Router.mu.
 	draining          bool
@@ -30,17 +32,19 @@ type Stream struct {
 }
 
 // OpenStream registers the operations stream of a session. instance identifies the agent's process.
-func (r *Router) OpenStream(session, instance string) *Stream {
+func (r *Router) OpenStream(session, instance string, capability link.Capability) *Stream {
 	s := &Stream{
 		FrameReady:    make(chan struct{}, 1),
 		router:        r,
 		sessionID:     session,
 		agentInstance: instance,
+		capability:    capability,
 		relays:        map[*Relay]bool{},
 		relayedOps:    map[string]*relayedOperation{},
 	}
 	r.updateTracker(func(now time.Time) {
 		r.streams[session] = s
+		r.operationTracker.SetCapability(session, capability)
 		r.operationTracker.Open(now, session, instance)
 	})
 	return s

@@ -9,6 +9,7 @@ import (
 
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 // readLoop receives frames from the session stream until the stream ends.
@@ -140,7 +141,10 @@ func (sess *session) serveInventory(stream agentv1.AgentService_InventoryServer)
 // serveOperations moves frames between the operations stream and the router.
 func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServer) error {
 	defer sess.cancel()
-	s := sess.service.cfg.Router.OpenStream(sess.id, sess.processID())
+	sess.mu.Lock()
+	capability := link.Capability(sess.agent.GetCapability())
+	sess.mu.Unlock()
+	s := sess.service.cfg.Router.OpenStream(sess.id, sess.processID(), capability)
 	s.OnIgnoredFrame, s.AgentName = sess.recordIgnoredOperation, sess.agentName()
 	relay := sess.service.metrics.loopBusyTime.relay
 	// Close the router's stream here too, because cleanUp may have run before OpenStream.

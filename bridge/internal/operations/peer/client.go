@@ -123,6 +123,8 @@ type relay struct {
 	endpoint                 endpoint
 	// agentName is empty if the session was found by asking the other bridge, while the database was unavailable.
 	agentName string
+	// capability comes from the other bridge, or from the database if that bridge is too old to report it.
+	capability uint32
 	// These fields are guarded by Client.mu. registered is true while the router has the relay as a session.
 	accounts   map[string]bool
 	registered bool
@@ -142,7 +144,7 @@ func (c *Client) trackSession(s store.Agent) *relay {
 			return nil
 		}
 		rl = &relay{sessionID: s.SessionID, agentName: s.Name, endpoint: endpoint{s.BridgeName, s.BridgeAddress},
-			accounts: map[string]bool{}}
+			capability: s.Capability, accounts: map[string]bool{}}
 		c.relays[s.SessionID] = rl
 	}
 	for _, account := range s.Accounts {
@@ -275,6 +277,7 @@ func (c *Client) openRelay(ctx context.Context, cancel context.CancelCauseFunc, 
 		return nil, err
 	}
 	rl.agentInstance = opened.GetOpened().GetInstance()
+	rl.capability = max(rl.capability, opened.GetOpened().GetCapability())
 	return stream, nil
 }
 
@@ -282,7 +285,7 @@ func (c *Client) openRelay(ctx context.Context, cancel context.CancelCauseFunc, 
 func (c *Client) register(rl *relay) *operations.Stream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	frames := c.opts.Router.OpenStream(rl.routerSessionID(), rl.agentInstance)
+	frames := c.opts.Router.OpenStream(rl.routerSessionID(), rl.agentInstance, link.Capability(rl.capability))
 	frames.AgentName = rl.agentName
 	rl.registered = true
 	for account := range rl.accounts {

@@ -29,6 +29,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -198,7 +199,8 @@ func (n *testBridge) connect(session, instance string, accounts ...string) fakeA
 // openSession is like connect, but does not wait for the directory.
 func (n *testBridge) openSession(session, instance string, accounts ...string) fakeAgent {
 	n.t.Helper()
-	a := fakeAgent{n.router.OpenStream(session, instance), n, session, &linkv1.Agent{Name: "agent", Instance: instance},
+	a := fakeAgent{n.router.OpenStream(session, instance, link.Current), n, session,
+		&linkv1.Agent{Name: "agent", Instance: instance},
 		map[string]bool{}}
 	n.directory.AddSession(session, a.info, identity.Identity{}, func(string) {})
 	if len(accounts) == 0 {

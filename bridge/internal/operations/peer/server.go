@@ -73,7 +73,7 @@ func (s *Server) Relay(stream grpc.BidiStreamingServer[peerv1.RelayRequest, peer
 	defer relay.Close()
 	if err := stream.Send(&peerv1.RelayResponse{
 		Response: &peerv1.RelayResponse_Opened{Opened: &peerv1.RelayOpened{
-			Instance: relay.AgentInstance}}}); err != nil {
+			Instance: relay.AgentInstance, Capability: uint32(relay.AgentCapability)}}}); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(stream.Context())

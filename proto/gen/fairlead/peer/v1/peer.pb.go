@@ -1085,7 +1085,9 @@ func (*RelayClosing) Descriptor() ([]byte, []int) {
 type RelayOpened struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The instance ID of the session's agent.
-	Instance      string `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
+	Instance string `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
+	// The agent's capability. Bridges of 0.4.0 and earlier do not set it.
+	Capability    uint32 `protobuf:"varint,2,opt,name=capability,proto3" json:"capability,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1125,6 +1127,13 @@ func (x *RelayOpened) GetInstance() string {
 		return x.Instance
 	}
 	return ""
+}
+
+func (x *RelayOpened) GetCapability() uint32 {
+	if x != nil {
+		return x.Capability
+	}
+	return 0
 }
 
 var File_fairlead_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -1188,9 +1197,12 @@ const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\aclosing\x18\x04 \x01(\v2\x1e.fairlead.peer.v1.RelayClosingH\x00R\aclosingB\n" +
 	"\n" +
 	"\bresponse\"\x0e\n" +
-	"\fRelayClosing\")\n" +
+	"\fRelayClosing\"I\n" +
 	"\vRelayOpened\x12\x1a\n" +
-	"\binstance\x18\x01 \x01(\tR\binstance2\xd6\x03\n" +
+	"\binstance\x18\x01 \x01(\tR\binstance\x12\x1e\n" +
+	"\n" +
+	"capability\x18\x02 \x01(\rR\n" +
+	"capability2\xd6\x03\n" +
 	"\vPeerService\x12L\n" +
 	"\x05Relay\x12\x1e.fairlead.peer.v1.RelayRequest\x1a\x1f.fairlead.peer.v1.RelayResponse(\x010\x01\x12N\n" +
 	"\aServing\x12 .fairlead.peer.v1.ServingRequest\x1a!.fairlead.peer.v1.ServingResponse\x12H\n" +
