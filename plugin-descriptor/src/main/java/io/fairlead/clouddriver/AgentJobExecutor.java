@@ -46,8 +46,12 @@ final class AgentJobExecutor implements JobExecutor {
   static final String SCHEME = "agent://";
   private static final Logger log = LoggerFactory.getLogger(AgentJobExecutor.class);
   private static final Set<String> READ_VERBS = Set.of("get", "logs", "top", "rollout history");
-  private static final Set<String> FLAGS_WITH_VALUE =
-      Set.of("-o", "-v", "-n", "--namespace", "--output", "--request-timeout");
+  /** A test in the bridge's kubectl package compares this list with the flags that the bridge parses. */
+  private static final Set<String> FLAGS_WITH_VALUE = Set.of(
+      "--container", "--current-replicas", "--field-manager", "--field-selector", "--filename", "--grace-period",
+      "--limit-bytes", "--namespace", "--output", "--patch", "--replicas", "--request-timeout", "--revision",
+      "--selector", "--since", "--since-time", "--tail", "--to-revision", "--type", "--v", "-c", "-f", "-l", "-n",
+      "-o", "-p", "-v");
   /** The bridge enforces the command timeout. After this additional time, the bridge is considered dead. */
   private static final Duration GRACE_TIMEOUT = Duration.ofSeconds(30);
   private static final int MAX_STDERR_BYTES = 1 << 20;
