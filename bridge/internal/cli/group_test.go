@@ -49,3 +49,9 @@ func TestGroupSet_ErrorsUseTheTermsOfTheCommand(t *testing.T) {
 	expectOutput(t, set+"--dry-run=no", cmdutil.ExitUsage, `"--dry-run" flag: must be true or false`)
 	expectOutput(t, set+"--waves many", cmdutil.ExitUsage, `nothing was changed: waves: invalid value "many"`)
 }
+
+func TestGroupSet_ShowsTheMembersThatLeave(t *testing.T) {
+	newGroupFixture(t).connect("shop-1", "shop-2")
+	expectOutput(t, "group set g --accounts shop-*", 0, "Saved group g.", "shop-2")
+	expectOutput(t, "group set g --accounts typo-*", 0, "Removed (2): shop-1, shop-2")
+}

@@ -84,7 +84,10 @@ func (f *setFlags) replaceGroup(o *cmdutil.Options, c *cobra.Command, name strin
 	if f.dryRun {
 		err = previewGroup(o, c, request)
 	} else {
-		err = saveGroup(o, c, request, "Saved group "+name+".", nil)
+		// Without a preview, as on an older bridge, the group is still saved. Saving reports an invalid definition.
+		preview, _ := cmdutil.CallWithShortTimeout(c.Context(), o, cmdutil.AdminClient.PreviewGroup,
+			&adminv1.PreviewGroupRequest{Change: request})
+		err = saveGroup(o, c, request, "Saved group "+name+".", preview)
 	}
 	if err != nil {
 		return err
