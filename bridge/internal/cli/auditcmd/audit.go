@@ -13,6 +13,9 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
+// maxDetailWidth keeps one long detail, such as the definition of a group, from widening every row in a terminal.
+const maxDetailWidth = 40
+
 // NewCommand returns the "audit" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
 	var limit uint32
@@ -23,8 +26,8 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Example: `  # List the 50 most recent entries
   fairlead audit list
 
-  # List the 100 entries before entry 1200
-  fairlead audit list --before 1200 --limit 100`,
+  # List the 100 entries before entry 1200, with complete details
+  fairlead audit list --before 1200 --limit 100 -o wide`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.ListAudit, &adminv1.ListAuditRequest{Limit: limit,
@@ -35,8 +38,12 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
 				output.PrintRow(w, "ID", "TIME", "USER", "ROLE", "ADDRESS", "ACTION", "TARGET", "DETAIL", "OUTCOME")
 				for _, e := range response.GetEntries() {
+					detail := e.GetDetail()
+					if o.IsTerminal(c.OutOrStdout()) && !o.IsWide() {
+						detail = output.Truncate(detail, maxDetailWidth)
+					}
 					output.PrintRow(w, fmt.Sprint(e.GetId()), e.GetAt().AsTime().Format(time.RFC3339), e.GetActor(),
-						e.GetRole(), e.GetRemoteAddress(), e.GetAction(), e.GetTarget(), e.GetDetail(), e.GetOutcome())
+						e.GetRole(), e.GetRemoteAddress(), e.GetAction(), e.GetTarget(), detail, e.GetOutcome())
 				}
 			})
 		},

@@ -45,7 +45,7 @@ func (o *Options) Print(out io.Writer, m proto.Message, table func(w io.Writer))
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	_, err := io.WriteString(out, o.Colorize(out, output.Sanitize(text.String())))
+	_, err := io.WriteString(out, o.Colorize(out, fitToTerminal(out, output.Sanitize(text.String()))))
 	return err
 }
 

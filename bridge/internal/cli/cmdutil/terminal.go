@@ -8,12 +8,24 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 )
 
 // IsTerminal reports whether w is a terminal.
 func IsTerminal(w any) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// fitToTerminal wraps the long rows of a table. Outside a terminal, each row stays one line for scripts.
+func fitToTerminal(out io.Writer, table string) string {
+	if f, ok := out.(*os.File); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
+			return output.WrapLastColumn(table, width)
+		}
+	}
+	return table
 }
 
 // StartProgress shows message and the elapsed time until the caller calls done. The message appears only after
