@@ -44,6 +44,11 @@ func run(ctx context.Context, args []string) error {
 	if runner.Plan, err = plan.Only(args[1:]); err != nil {
 		return err
 	}
+	if args[0] == "test-all" && len(args) == 1 {
+		if runner.Checkpoint = testrun.FindCheckpoint(ctx, root, os.Environ()); runner.Checkpoint == "" {
+			fmt.Println("This run cannot resume after an interruption, because the code has uncommitted changes.")
+		}
+	}
 	if args[0] != "check" { // A new directory for each run would invalidate the cached results of that tier.
 		env, cleanup := testrun.DatabasesInMemory("/dev/shm")
 		defer cleanup()

@@ -41,6 +41,8 @@ type stepReport struct {
 	step    Step
 	results []result
 	elapsed time.Duration
+	// isResumed is true if the step ran before an interruption.
+	isResumed bool
 }
 
 func (s *stepReport) count(o outcome) int {

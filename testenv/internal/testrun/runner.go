@@ -2,6 +2,7 @@ package testrun
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -19,6 +20,8 @@ type Runner struct {
 	AllowedSkips []string
 	// StrictSkips fails the run if a test is skipped for any other reason.
 	StrictSkips bool
+	// Checkpoint lets a run continue after an interruption.
+	Checkpoint Checkpoint
 
 	out io.Writer
 }
@@ -45,6 +48,9 @@ func (r *Runner) Run(ctx context.Context, out io.Writer) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+	if len(notRun) == 0 && r.Checkpoint != "" {
+		return errors.Join(err, os.RemoveAll(string(r.Checkpoint)))
+	}
 	return err
 }
 
@@ -60,11 +66,26 @@ func (r *Runner) runStage(ctx context.Context, stage Stage, stopped bool) []*ste
 		}
 		running.Go(func() {
 			defer func() { <-slots }()
-			reports[i] = r.runStep(ctx, step)
+			reports[i] = r.resumeOrRunStep(ctx, stage, step)
 		})
 	}
 	running.Wait()
 	return reports
+}
+
+// resumeOrRunStep always repeats the setup, whose results may be gone, and a failure that would stop the run.
+func (r *Runner) resumeOrRunStep(ctx context.Context, stage Stage, step Step) *stepReport {
+	if report := r.Checkpoint.load(step); report != nil {
+		r.println("== " + step.Name + " ran before the interruption")
+		return report
+	}
+	report := r.runStep(ctx, step)
+	if ctx.Err() == nil && !stage.Setup && (!stage.Required || report.count(failed) == 0) {
+		if err := r.Checkpoint.save(report); err != nil {
+			r.println("cannot save the checkpoint: " + err.Error())
+		}
+	}
+	return report
 }
 
 func (r *Runner) runStep(ctx context.Context, step Step) *stepReport {

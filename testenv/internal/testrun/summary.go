@@ -21,7 +21,11 @@ func (r *Runner) summarize(reports []*stepReport, notRun []string, elapsed time.
 	var problems []string
 	unexpectedSkips, anyTestPassed := 0, false
 	for _, report := range reports {
-		r.println(fmt.Sprintf("step %-20s %s", report.step.Name, report.elapsed.Round(time.Second)))
+		line := fmt.Sprintf("step %-20s %s", report.step.Name, report.elapsed.Round(time.Second))
+		if report.isResumed {
+			line += " (before the interruption)"
+		}
+		r.println(line)
 		for _, result := range report.results {
 			counts[result.outcome]++
 			anyTestPassed = anyTestPassed || result.test != "" && result.outcome == passed
