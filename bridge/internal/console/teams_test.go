@@ -12,7 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/dynamicapi"
-	"github.com/fairlead/fairlead/bridge/internal/armory" //nolint:depguard // The test requests every route.
+	"github.com/fairlead/fairlead/bridge/internal/armory"
 	"github.com/fairlead/fairlead/bridge/internal/console"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"

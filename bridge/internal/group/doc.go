@@ -1,6 +1,6 @@
 // Package group adds groups to Clouddriver's accounts. A group is one account that represents many members.
 //
-// This package only connects the packages below it, and tests them together. Imports point down this list:
+// This package only connects the packages below it, and tests them together. ARCHITECTURE.md has their layers.
 //
 //	syncer                      finds the members that are behind, and brings them to the desired state
 //	deploy                      runs a rollout; start here to follow a change
