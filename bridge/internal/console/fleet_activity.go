@@ -51,8 +51,8 @@ func recentChanges(entries []*adminv1.AuditEntry, operations []*adminv1.Operatio
 // sensitive reads and retries. A kubectl command that changes a cluster appears as an operation instead.
 func isEffectiveChange(e *adminv1.AuditEntry) bool {
 	switch e.GetAction() {
-	case "account.diff", "account.execute", "authority.show", "dynamic.due", "dynamic.no agent", "group.drift",
-		"login", "support.bundle":
+	case "account.diff", "account.execute", "agent.plan", "authority.show", "dynamic.due", "dynamic.no agent",
+		"group.drift", "login", "support.bundle":
 		return false
 	case "log.level":
 		return e.GetOutcome() == "ok" && e.GetTarget() != ""
