@@ -9,8 +9,8 @@ import (
 // buildOperations creates the components that route operations to sessions on this bridge and on other bridges.
 func (b *Bridge) buildOperations() error {
 	b.operationHistory = operations.NewHistory(b.store, b.cfg.Name, b.cfg.Operations.Retention, b.log)
-	b.operationModes = operations.NewModes(b.store, b.cfg.Operations.Mode, b.log)
-	b.freezes = operations.NewFreezes(b.store, b.log)
+	b.operationModes = operations.NewModes(b.store, b.cfg.Operations.Mode)
+	b.freezes = operations.NewFreezes(b.store)
 	router, err := operations.New(operations.Config{
 		AgentWaitTimeout: b.cfg.Operations.AbsentWait,
 		Accounts:         b.accountRegistry,

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/fiat"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/scrub"
+	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/proto/link"
@@ -25,8 +26,6 @@ const (
 	// drainTimeout is how long a stopping bridge waits for agents to disconnect and operations to finish. It is less
 	// than the default termination grace period of Kubernetes (30 s).
 	drainTimeout = 20 * time.Second
-	// groupsPollInterval is how often the bridge reloads groups, which other bridges may have changed.
-	groupsPollInterval = 5 * time.Second
 	// maxStreamsPerAgent limits the concurrent gRPC streams on an agent's connection. It allows the three streams of a
 	// session, and one more while a broken stream is being replaced.
 	maxStreamsPerAgent = 4
@@ -81,17 +80,17 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	group.Go(func() error { return b.trustManager.Tokens().Run(componentCtx) })
 	group.Go(func() error { return b.operationHistory.Run(componentCtx) })
 	group.Go(func() error { return scrub.Run(componentCtx, b.store, b.log) })
-	group.Go(func() error { return b.operationModes.Run(componentCtx) })
-	group.Go(func() error { return b.freezes.Run(componentCtx) })
 	group.Go(func() error { return b.circuitBreaker.Run(componentCtx) })
 	group.Go(func() error { return b.groups.Supervisor.RunCleanup(componentCtx) })
 	group.Go(func() error { return b.groups.Restorer.Run(componentCtx) })
 	group.Go(func() error { return b.groups.Syncer.Jobs.Run(componentCtx) })
 	group.Go(func() error { return b.groups.AutoSyncer.Run(activeCtx) })
 	group.Go(func() error { return b.agentUpgrader.Run(componentCtx) })
-	group.Go(func() error {
-		return b.directory.Poll(componentCtx, groupsPollInterval, "groups", b.groupRegistry.Refresh)
-	})
+	for name, refresh := range map[string]func(context.Context) error{
+		"groups": b.groupRegistry.Refresh, "freezes": b.freezes.Refresh, "modes": b.operationModes.Refresh,
+	} {
+		group.Go(func() error { return b.directory.Poll(componentCtx, operations.RefreshInterval, name, refresh) })
+	}
 	group.Go(func() error { return b.countingRunner.Router.RunTimers(componentCtx) })
 	group.Go(func() error { return b.peerClient.Run(componentCtx) })
 	group.Go(func() error { return b.peerClient.RunProbes(componentCtx) })

@@ -3,7 +3,6 @@ package operations
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,7 +24,6 @@ type FreezeStore interface {
 // A freeze expires according to the database's clock, even if the database is unavailable at that time.
 type Freezes struct {
 	store FreezeStore
-	log   *slog.Logger
 
 	cached    atomic.Pointer[[]cachedFreeze] // nil until the first successful Refresh
 	refreshMu sync.Mutex                     // serializes Refresh, so that an older result cannot replace a newer one
@@ -40,8 +38,8 @@ type cachedFreeze struct {
 
 // NewFreezes returns an empty Freezes. Refresh must succeed before the first operation, so that a starting bridge does
 // not allow a change that the other bridges reject.
-func NewFreezes(s FreezeStore, log *slog.Logger) *Freezes {
-	return &Freezes{store: s, log: log}
+func NewFreezes(s FreezeStore) *Freezes {
+	return &Freezes{store: s}
 }
 
 // Lookup returns the freeze that applies to an account. If several match, it returns the freeze that expires last.
@@ -126,12 +124,6 @@ func (f *Freezes) Refresh(ctx context.Context) error {
 	}
 	f.cached.Store(&current)
 	return nil
-}
-
-// Run polls for freezes set on other bridges until ctx is done. While the database is unavailable, the last known
-// freezes stay in effect.
-func (f *Freezes) Run(ctx context.Context) error {
-	return pollUntilDone(ctx, f.Refresh, "account freezes", f.log)
 }
 
 // FrozenError means that a change was rejected because the account is frozen. The error deliberately has no NotStarted

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
@@ -49,7 +50,7 @@ func newFreeze(pattern string, remaining time.Duration) store.Freeze {
 func TestFreezes_SurviveDatabaseOutageAndExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		database := &fakeFreezeStore{}
-		f := NewFreezes(database, (&logbuffer.Buffer{}).Logger())
+		f := NewFreezes(database)
 		database.unavailable = true
 		if _, err := f.List(t.Context()); err == nil {
 			t.Error("List succeeded although the database was never read")
@@ -110,8 +111,10 @@ func (s *sharedFreezeStore) PutFreezes(ctx context.Context, list []store.Freeze)
 func TestFreezes_ReachOtherBridgesWithinTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		database, log := &sharedFreezeStore{}, (&logbuffer.Buffer{}).Logger()
-		first, second := NewFreezes(database, log), NewFreezes(database, log)
-		runInBackground(t, second.Run)
+		first, second := NewFreezes(database), NewFreezes(database)
+		runInBackground(t, func(ctx context.Context) error {
+			return directory.New(directory.Options{Log: log}).Poll(ctx, RefreshInterval, "freezes", second.Refresh)
+		})
 		synctest.Wait() // The worst case: the second bridge has just polled.
 		must.NoError(t, first.Put(t.Context(), []store.Freeze{newFreeze("prod-*", time.Hour)}))
 		time.Sleep(10 * time.Second)
@@ -136,7 +139,7 @@ func TestFrozenError_IncludesActorExpiryAndReason(t *testing.T) {
 
 func testFrozenAccount(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, time.Hour)
-	freezes := NewFreezes(w.store, w.log.Logger())
+	freezes := NewFreezes(w.store)
 	w.cfg.CheckFreeze = freezes.Check
 	if err := freezes.Put(t.Context(), []store.Freeze{newFreeze("a", time.Hour)}); err != nil {
 		t.Fatal(err)

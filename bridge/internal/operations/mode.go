@@ -2,14 +2,12 @@ package operations
 
 import (
 	"context"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
-	"github.com/fairlead/fairlead/internal/wake"
 )
 
 // The operation modes. ModeFailover sends an account's operations to the agent that also caches the account.
@@ -19,12 +17,11 @@ const (
 	ModeDistributed = "distributed"
 )
 
-// pollInterval is how often modes and freezes are reloaded from the database. It determines how soon this bridge sees a
-// change that was made on another bridge.
-const pollInterval = 5 * time.Second
-
 // IsValidMode reports whether mode is ModeFailover or ModeDistributed.
 func IsValidMode(mode string) bool { return mode == ModeFailover || mode == ModeDistributed }
+
+// RefreshInterval is how soon a bridge sees a mode or a freeze that was set on another bridge.
+const RefreshInterval = 5 * time.Second
 
 // ModeStore persists the modes set at run time. It is implemented by store.Store.
 type ModeStore interface {
@@ -36,15 +33,14 @@ type ModeStore interface {
 type Modes struct {
 	store       ModeStore
 	defaultMode string
-	log         *slog.Logger
 
 	cachedRules atomic.Pointer[[]store.OperationMode]
 	refreshMu   sync.Mutex // serializes Refresh, so that an older result cannot replace a newer one
 }
 
 // NewModes returns a Modes that uses defaultMode for accounts that match no pattern.
-func NewModes(s ModeStore, defaultMode string, log *slog.Logger) *Modes {
-	return &Modes{store: s, defaultMode: defaultMode, log: log}
+func NewModes(s ModeStore, defaultMode string) *Modes {
+	return &Modes{store: s, defaultMode: defaultMode}
 }
 
 // Default returns the mode of accounts that match no pattern.
@@ -82,26 +78,5 @@ func (m *Modes) Refresh(ctx context.Context) error {
 		return err
 	}
 	m.cachedRules.Store(&list)
-	return nil
-}
-
-// Run polls for modes set on other bridges until ctx is done. While the database is unavailable, the last known modes
-// stay in effect.
-func (m *Modes) Run(ctx context.Context) error {
-	return pollUntilDone(ctx, m.Refresh, "operation modes", m.log)
-}
-
-// pollUntilDone calls refresh every pollInterval until ctx is done. It logs only the first of consecutive failures.
-func pollUntilDone(ctx context.Context, refresh func(context.Context) error, subject string, log *slog.Logger) error {
-	failing := false
-	for range wake.NowAndEvery(ctx, pollInterval) {
-		attemptCtx, cancel := context.WithTimeout(ctx, pollInterval)
-		err := refresh(attemptCtx)
-		cancel()
-		if err != nil && !failing && ctx.Err() == nil {
-			log.Warn("failed to read "+subject+"; using the last known values", "error", err.Error())
-		}
-		failing = err != nil
-	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 )
 
 // fakeModeStore is an in-memory ModeStore that a test can make unavailable.
@@ -33,7 +32,7 @@ func (r *fakeModeStore) SetOperationMode(_ context.Context, pattern, mode string
 func TestModes_LongestPatternWins(t *testing.T) {
 	database := &fakeModeStore{list: []store.OperationMode{{Pattern: "*", Mode: ModeFailover},
 		{Pattern: "prod-*", Mode: ModeDistributed}, {Pattern: "prod-eu", Mode: ModeFailover}}}
-	m := NewModes(database, ModeDistributed, (&logbuffer.Buffer{}).Logger())
+	m := NewModes(database, ModeDistributed)
 	if !m.IsDistributed("test") {
 		t.Error("want the default mode before the first refresh")
 	}
