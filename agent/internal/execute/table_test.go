@@ -9,7 +9,7 @@ import (
 
 func TestListTables_ReturnsServerColumnsWithoutAnnotations(t *testing.T) {
 	env := newTestEnv(t)
-	env.mustRun(apply(configMapWithKeys("", "a", "b")))
+	env.mustKubectl(env.agentNS, configMapWithKeys("", "a", "b"), "apply", "-f", "-")
 	for _, s := range []step{get("cm", "cm"), list("svc,cm", "", ""), listAllNamespaces("cm", ""),
 		getByNames(nil, "cm/none", "cm/cm")} {
 		op := s.op(env.agentNS)

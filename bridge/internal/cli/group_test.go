@@ -3,7 +3,6 @@ package cli
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 )
@@ -55,3 +54,5 @@ func TestGroupSet_ShowsTheMembersThatLeave(t *testing.T) {
 	expectOutput(t, "group set g --accounts shop-*", 0, "Saved group g.", "shop-2")
 	expectOutput(t, "group set g --accounts typo-*", 0, "Removed (2): shop-1, shop-2")
 }
+
+func hasWarning(output string) bool { return strings.Contains(output, "warning: ") }

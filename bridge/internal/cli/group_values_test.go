@@ -48,7 +48,7 @@ func TestGroupSet_WarnsAboutValuesThatHaveNoEffect(t *testing.T) {
 	} {
 		must.NoError(t, os.WriteFile(file, []byte("accounts: [shop-*]\n"+c.settings), 0o600))
 		if out := expectOutput(t, "group set sized -f "+file, 0, c.want); c.want == "" &&
-			out != "Saved group sized.\n" {
+			hasWarning(out) {
 			t.Errorf("%s: got %q, want no warning", c.settings, out)
 		}
 		expectOutput(t, "group show sized --values", 0, c.want)

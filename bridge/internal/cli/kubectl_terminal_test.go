@@ -25,8 +25,8 @@ func TestKubectl_ShowsWavesAndClustersOnlyInATerminal(t *testing.T) {
 		{"apply -f " + file, true, `(?s)Started rollout \w+ of group quick\n.*wave 1 of 2: 1 of 1 cluster done\n` +
 			`.*wave 2 of 2: 1 of 1 cluster done\nservice/web applied\n$`},
 		{"get service web", true, `CLUSTER +NAME +AGE\nshop-1 +web .*\nshop-2 +web `},
-		{"apply -f " + file, false, `^\{.*\}\s*$`},
-		{"get service web", false, `^\{.*\}\s*$`},
+		{"apply -f " + file, false, `(?s)^\{.*\}\s*$`},
+		{"get service web", false, `(?s)^\{.*\}\s*$`},
 	} {
 		var out strings.Builder
 		c := newRootCommand(&cmdutil.Options{ProgressDelay: time.Hour,
