@@ -239,8 +239,9 @@ func (o *Operations) pickSession(now time.Time, op *openOperation) *operationSes
 		switch {
 		case !s.streamOpen || s.draining || op.canceled || op.rejectionsByInstance[s.instance] != nil:
 		case op.Session != "" && s.id != op.Session && !strings.HasSuffix(s.id, "/"+op.Session):
-		case best == nil:
+		case best == nil, best.capability < op.MinimumCapability:
 			best = s
+		case s.capability < op.MinimumCapability:
 		case op.Spread || s.accounts[op.Account] == best.accounts[op.Account]:
 			if s.operationCount < best.operationCount {
 				best = s

@@ -47,8 +47,8 @@ func TestRouter_SendsNoFieldThatTheAgentWouldIgnore(t *testing.T) {
 		t.Errorf("got %v, want an operation that was not sent", outcome)
 	}
 
-	current := w.connect("current", "current", "b")
-	ended = w.runAsync(t.Context(), "b", op, asMutation, io.Discard)
+	current := w.connect("current", "current", "a") // During an upgrade, both agents serve the account.
+	ended = w.runAsync(t.Context(), "a", op, asMutation, io.Discard)
 	id, _ := current.expectStart("the delete")
 	current.sendOutcome(id, doneOutcome())
 	must.NoError(t, must.Receive(t, waitTimeout, "the outcome", ended).err)
