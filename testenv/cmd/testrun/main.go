@@ -45,9 +45,7 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	if args[0] == "test-all" && len(args) == 1 {
-		if runner.Checkpoint = testrun.FindCheckpoint(ctx, root, os.Environ()); runner.Checkpoint == "" {
-			fmt.Println("This run cannot resume after an interruption, because the code has uncommitted changes.")
-		}
+		runner.FindCheckpoint = func() testrun.Checkpoint { return testrun.FindCheckpoint(ctx, root, os.Environ()) }
 	}
 	if args[0] != "check" { // A new directory for each run would invalidate the cached results of that tier.
 		env, cleanup := testrun.DatabasesInMemory("/dev/shm")

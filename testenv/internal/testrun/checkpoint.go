@@ -64,9 +64,6 @@ func (c Checkpoint) load(step Step) *stepReport {
 }
 
 func (c Checkpoint) save(report *stepReport) error {
-	if c == "" {
-		return nil
-	}
 	saved := savedReport{Elapsed: report.elapsed}
 	for _, r := range report.results {
 		saved.Results = append(saved.Results, savedResult{Package: r.pkg, Test: r.test, Outcome: r.outcome,

@@ -26,7 +26,7 @@ func TestRunner_ResumesWithTheSameVerdict(t *testing.T) {
 	runner := newRunner(root, Step{Name: "good", Script: "echo good >>log"},
 		Step{Name: "bad", Script: "echo bad >>log; ! mkdir failed"},
 		Step{Name: "long", Script: "echo long >>log; if mkdir started; then echo interrupt; sleep 600; fi"})
-	runner.Checkpoint = Checkpoint(filepath.Join(root, "checkpoint"))
+	runner.FindCheckpoint = func() Checkpoint { return Checkpoint(filepath.Join(root, "checkpoint")) }
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	if runner.Run(ctx, interruptingWriter{interrupt}) == nil {

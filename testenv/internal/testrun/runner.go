@@ -20,15 +20,21 @@ type Runner struct {
 	AllowedSkips []string
 	// StrictSkips fails the run if a test is skipped for any other reason.
 	StrictSkips bool
-	// Checkpoint lets a run continue after an interruption.
-	Checkpoint Checkpoint
+	// FindCheckpoint returns the checkpoint of the current code. If it is nil, the run cannot be resumed.
+	FindCheckpoint func() Checkpoint
 
-	out io.Writer
+	out        io.Writer
+	checkpoint Checkpoint
 }
 
 // Run runs the plan and prints its progress and summary to out. It returns an error unless the run passed.
 func (r *Runner) Run(ctx context.Context, out io.Writer) error {
 	r.out = &syncWriter{out: out}
+	if r.FindCheckpoint != nil {
+		if r.checkpoint = r.FindCheckpoint(); r.checkpoint == "" {
+			r.println("This run cannot resume after an interruption, because the code has uncommitted changes.")
+		}
+	}
 	started := time.Now()
 	var reports []*stepReport
 	var notRun []string
@@ -48,8 +54,8 @@ func (r *Runner) Run(ctx context.Context, out io.Writer) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if len(notRun) == 0 && r.Checkpoint != "" {
-		return errors.Join(err, os.RemoveAll(string(r.Checkpoint)))
+	if len(notRun) == 0 && r.checkpoint != "" {
+		return errors.Join(err, os.RemoveAll(string(r.checkpoint)))
 	}
 	return err
 }
@@ -75,13 +81,14 @@ func (r *Runner) runStage(ctx context.Context, stage Stage, stopped bool) []*ste
 
 // resumeOrRunStep always repeats the setup, whose results may be gone, and a failure that would stop the run.
 func (r *Runner) resumeOrRunStep(ctx context.Context, stage Stage, step Step) *stepReport {
-	if report := r.Checkpoint.load(step); report != nil {
+	if report := r.checkpoint.load(step); report != nil {
 		r.println("== " + step.Name + " ran before the interruption")
 		return report
 	}
 	report := r.runStep(ctx, step)
-	if ctx.Err() == nil && !stage.Setup && (!stage.Required || report.count(failed) == 0) {
-		if err := r.Checkpoint.save(report); err != nil {
+	if ctx.Err() == nil && !stage.Setup && (!stage.Required || report.count(failed) == 0) &&
+		r.checkpoint != "" && r.FindCheckpoint() == r.checkpoint { // The code may have been edited during the step.
+		if err := r.checkpoint.save(report); err != nil {
 			r.println("cannot save the checkpoint: " + err.Error())
 		}
 	}
