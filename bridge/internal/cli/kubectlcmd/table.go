@@ -20,7 +20,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-var errInvalidOutput = errors.New(`cannot format the command's output; to see it, add "-o json | cat"`)
+var errInvalidOutput = errors.New("the command has run, but its output cannot be formatted")
 
 // kindTable has the rows of one kind that have the same columns. Clusters of different versions can differ in them.
 type kindTable struct {
