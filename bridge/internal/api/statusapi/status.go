@@ -77,6 +77,9 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 		AgentsAddress: s.Trust.AgentsAddress(), AgentsTlsNames: s.Trust.CertificateNames(),
 		AgentsRegistry: s.Config.Agents.Registry, AgentsImagePullSecret: s.Config.Agents.ImagePullSecret,
 	}
+	if selfCheck := s.Plugin.SelfCheck(); selfCheck != nil {
+		response.FiatEnabled = selfCheck.FiatEnabled
+	}
 	own, all := s.Monitor.BridgeProblems(), s.fleetProblems(ctx)
 	if visibility.IsLimited() {
 		own, all = hideDetails(own), append(hideDetails(s.Monitor.WithRemoteProblems(own)), all...)

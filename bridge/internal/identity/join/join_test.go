@@ -150,6 +150,10 @@ func TestPrepare_Warns(t *testing.T) {
 		"every Spinnaker user can view": func(a *join.Agent, _ *fakeBridge) {
 			a.ReadRoles, a.WriteRoles, a.RBACLevel = nil, nil, "view"
 		},
+		"to restrict access, enable Fiat": func(a *join.Agent, b *fakeBridge) {
+			a.ReadRoles, a.WriteRoles, b.status.FiatEnabled = nil, nil, new(false)
+		},
+		"Clouddriver does not use Fiat":     func(_ *join.Agent, b *fakeBridge) { b.status.FiatEnabled = new(false) },
 		"no role can view":                  func(a *join.Agent, _ *fakeBridge) { a.ReadRoles = nil },
 		"no role can deploy":                func(a *join.Agent, _ *fakeBridge) { a.WriteRoles = nil },
 		`account "existing" already exists`: func(a *join.Agent, _ *fakeBridge) { a.Account = "Existing" },

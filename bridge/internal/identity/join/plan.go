@@ -89,7 +89,7 @@ func Prepare(ctx context.Context, client adminv1connect.AdminServiceClient, a Ag
 	} else if p.Conflict != "" {
 		p.warn("%s", p.Conflict)
 	}
-	p.checkPermissions()
+	p.checkPermissions(status.FiatEnabled != nil && !status.GetFiatEnabled())
 	p.checkImage()
 	p.checkAddress(status.GetAgentsTlsNames(), a.BridgeAddress == "")
 	return p, nil

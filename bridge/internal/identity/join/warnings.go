@@ -13,14 +13,21 @@ func (p *Plan) warn(format string, args ...any) {
 	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
 }
 
-func (p *Plan) checkPermissions() {
-	const fix = "(--read and --write)"
+func (p *Plan) checkPermissions(isFiatDisabled bool) {
+	fix := "specify roles (--read and --write)"
+	if isFiatDisabled {
+		fix = "enable Fiat, and then " + fix
+	}
 	readOnly := p.RBACLevel == rbacView
 	switch {
 	case len(p.ReadRoles)+len(p.WriteRoles) == 0 && readOnly:
-		p.warn("every Spinnaker user can view account %q; to restrict access, specify roles %s", p.Account, fix)
+		p.warn("every Spinnaker user can view account %q; to restrict access, %s", p.Account, fix)
 	case len(p.ReadRoles)+len(p.WriteRoles) == 0:
-		p.warn("every Spinnaker user can deploy to account %q; to restrict access, specify roles %s", p.Account, fix)
+		p.warn("every Spinnaker user can deploy to account %q; to restrict access, %s", p.Account, fix)
+	case isFiatDisabled:
+		p.warn("Clouddriver does not use Fiat, so account %q rejects every deployment unless Gate's login provider "+
+			"gives the user a role with write access; enable Fiat, or join again without roles (--read and --write)",
+			p.Account)
 	case len(p.ReadRoles) == 0:
 		p.warn("no role can view account %q, because write access does not include read access; "+
 			"specify roles with read access (--read)", p.Account)

@@ -56,7 +56,12 @@ func (b *BridgeSettings) resolveFiatURL(s *sources) error {
 		}
 	}
 	if b.FiatURL = fiat.Text; b.FiatURL != "" {
-		s.RecordSetting("Fiat", b.FiatURL, fiat.Origin)
+		// The bridge gets the URL in any case, so that enabling Fiat needs no other change.
+		if s.clouddriverConfig != nil &&
+			s.clouddriverConfig.IgnoringErrors().Get("services.fiat.enabled").Text == "false" {
+			fiat.Text += " (disabled)"
+		}
+		s.RecordSetting("Fiat", fiat.Text, fiat.Origin)
 	} else {
 		if b.FiatURL = "http://spin-fiat:7003"; s.InstallMethod == spinnaker.Kustomize {
 			b.FiatURL = "http://fiat:7003"

@@ -217,7 +217,9 @@ type GetStatusResponse struct {
 	ProblemCodes []string `protobuf:"bytes,20,rep,name=problem_codes,json=problemCodes,proto3" json:"problem_codes,omitempty"`
 	// The entries of problems, in the same order, with their checks, levels and fixes. Empty for bridges of 0.4.0 and
 	// earlier.
-	Findings      []*Finding `protobuf:"bytes,21,rep,name=findings,proto3" json:"findings,omitempty"`
+	Findings []*Finding `protobuf:"bytes,21,rep,name=findings,proto3" json:"findings,omitempty"`
+	// Whether Clouddriver uses Fiat. Unset if no plugin has reported that to this bridge.
+	FiatEnabled   *bool `protobuf:"varint,22,opt,name=fiat_enabled,json=fiatEnabled,proto3,oneof" json:"fiat_enabled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -397,6 +399,13 @@ func (x *GetStatusResponse) GetFindings() []*Finding {
 		return x.Findings
 	}
 	return nil
+}
+
+func (x *GetStatusResponse) GetFiatEnabled() bool {
+	if x != nil && x.FiatEnabled != nil {
+		return *x.FiatEnabled
+	}
+	return false
 }
 
 type Bridge struct {
@@ -12963,7 +12972,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"reasonCode\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\x12 \n" +
 	"\vdescription\x18\x03 \x01(\tR\vdescription\"\x12\n" +
-	"\x10GetStatusRequest\"\xb3\x06\n" +
+	"\x10GetStatusRequest\"\xec\x06\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06bridge\x18\x02 \x01(\tR\x06bridge\x124\n" +
@@ -12991,7 +13000,9 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"cache_mode\x18\x12 \x01(\tR\tcacheMode\x12#\n" +
 	"\rpoll_problems\x18\x13 \x03(\tR\fpollProblems\x12#\n" +
 	"\rproblem_codes\x18\x14 \x03(\tR\fproblemCodes\x126\n" +
-	"\bfindings\x18\x15 \x03(\v2\x1a.fairlead.admin.v1.FindingR\bfindings\"\x88\x01\n" +
+	"\bfindings\x18\x15 \x03(\v2\x1a.fairlead.admin.v1.FindingR\bfindings\x12&\n" +
+	"\ffiat_enabled\x18\x16 \x01(\bH\x00R\vfiatEnabled\x88\x01\x01B\x0f\n" +
+	"\r_fiat_enabled\"\x88\x01\n" +
 	"\x06Bridge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +
@@ -14563,6 +14574,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 	if File_fairlead_admin_v1_admin_proto != nil {
 		return
 	}
+	file_fairlead_admin_v1_admin_proto_msgTypes[2].OneofWrappers = []any{}
 	file_fairlead_admin_v1_admin_proto_msgTypes[45].OneofWrappers = []any{
 		(*ExecuteResponse_Stdout)(nil),
 		(*ExecuteResponse_Stderr)(nil),
