@@ -121,8 +121,7 @@ func (n *nodeInstall) installChart() {
 // rest returns a client for the current Clouddriver pod.
 func (n *nodeInstall) rest() *testenv.REST {
 	ip := n.shell("kubectl get pods -l app.kubernetes.io/name=clouddriver -o jsonpath='{.items[0].status.podIP}'")
-	return &testenv.REST{URL: "http://" + n.cluster.Node.Forward(n.t, ip+":7002"),
-		Header: gateHeaders(guideAccount, helmAccount)}
+	return &testenv.REST{URL: "http://" + n.cluster.Node.Forward(n.t, ip+":7002")}
 }
 
 // deploy deploys a new application to each account, and waits until it is healthy.

@@ -156,8 +156,8 @@ func (q *quickstart) installAndDeploy(useImages func(*Pod)) {
 	env, pod := q.startSpinnaker(useImages)
 
 	q.addContext(guideAccount, env.Clusters[0].Kubeconfig, "")
-	if out := q.runStep(4); strings.Contains(out, "arning") {
-		t.Errorf("agent join printed a warning:\n%s", out)
+	if out := q.runStep(4); strings.Count(out, "arning") != 1 || !strings.Contains(out, "every Spinnaker user") {
+		t.Errorf("agent join must warn only that the account is unrestricted:\n%s", out)
 	}
 	all := q.liveObjects(guideAccount, "fairlead")
 	storeKeyInFile(all)
@@ -240,16 +240,10 @@ func withoutDatabaseProfile(t *testing.T, all []*object) []*object {
 	return all
 }
 
-// gateHeaders returns the headers that Gate sends for a user who has a role of each account.
-func gateHeaders(accounts ...string) http.Header {
-	return http.Header{"X-Spinnaker-User": {"alice"}, "X-Spinnaker-Accounts": {strings.Join(accounts, ",")}}
-}
-
 // runPipeline deploys the story's application with a Deploy (Manifest) stage.
 func runPipeline(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	t.Helper()
 	ctx, orca := must.Context(t, 5*time.Minute), &testenv.REST{URL: env.Orca.URL}
-	orca.Header = gateHeaders(s.Account)
 	var started struct{ Ref string }
 	must.NoError(t, orca.Do(ctx, http.MethodPost, "/orchestrate", map[string]any{
 		"application": s.App, "name": "deploy", "id": "deploy", "trigger": map[string]any{"type": "manual"},

@@ -59,6 +59,9 @@ Without --read and --write, every Spinnaker user can deploy to the account.
 
 The output contains the token. Do not paste it into a chat or a ticket.`,
 		Example: `  # Install an agent with kubectl
+  fairlead agent join --account prod-eu --enroll-within 1h --export | kubectl apply -f -
+
+  # Restrict the account to roles, if Spinnaker uses Fiat
   fairlead agent join --account prod-eu --enroll-within 1h --read dev,ops --write ops --export |
     kubectl apply -f -
 
