@@ -27,6 +27,7 @@ sandbox_image = "%s/pause:1"
 restrict_oom_score_adj = true # Lowering the score needs CAP_SYS_RESOURCE.
 disable_apparmor = true
 cni = {bin_dir = %q, conf_dir = %q}
+registry = {config_path = %q}
 `
 
 const kubeletConfig = `apiVersion: kubelet.config.k8s.io/v1beta1
@@ -52,10 +53,17 @@ func (n node) writeConfig() error {
 	for name, content := range map[string]string{
 		"registry.yml":      fmt.Sprintf(registryConfig, n.registry()),
 		"cni/node.conflist": fmt.Sprintf(cniConfig, podNetwork, serviceNetwork),
-		"containerd.toml":   fmt.Sprintf(containerdConfig, n.registry(), n.packages+"/usr/lib/cni", n.dir+"/cni"),
-		"kubelet.yml":       fmt.Sprintf(kubeletConfig, files.Max, nodeIP),
+		"containerd.toml": fmt.Sprintf(containerdConfig, n.registry(), n.packages+"/usr/lib/cni", n.dir+"/cni",
+			n.dir+"/hosts"),
+		"kubelet.yml": fmt.Sprintf(kubeletConfig, files.Max, nodeIP),
 	} {
 		err = errors.Join(err, os.WriteFile(name, []byte(content), 0o644))
+	}
+	// The node's registry replaces the public ones, so that manifests can keep their image names.
+	hosts := fmt.Appendf(nil, "server = %[1]q\n[host.%[1]q]\n", "http://"+n.registry())
+	for _, host := range []string{n.registry(), "docker.io", "ghcr.io"} {
+		dir := filepath.Join("hosts", host)
+		err = errors.Join(err, os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "hosts.toml"), hosts, 0o644))
 	}
 	return err
 }

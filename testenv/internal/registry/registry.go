@@ -16,43 +16,76 @@ const (
 	requestTimeout  = 3 * time.Minute
 )
 
+// Blob is a layer or a configuration. Images in one registry can share a Blob, which is then uploaded once.
+type Blob struct {
+	content []byte
+	digest  string
+	size    int
+	// owner is the repository that has the content, after an upload.
+	owner string
+}
+
+// NewBlob returns a Blob that has not been uploaded.
+func NewBlob(content []byte) *Blob {
+	return &Blob{content: content, digest: fmt.Sprintf("sha256:%x", sha256.Sum256(content)), size: len(content)}
+}
+
+func (b *Blob) descriptor(mediaType string) map[string]any {
+	return map[string]any{"mediaType": mediaTypePrefix + mediaType, "digest": b.digest, "size": b.size}
+}
+
+func (b *Blob) upload(registry, name string) error {
+	uploads := "http://" + registry + "/v2/" + name + "/blobs/uploads/"
+	if b.owner != "" {
+		_, err := send(http.MethodPost, uploads+"?mount="+b.digest+"&from="+b.owner, "", nil)
+		return err
+	}
+	location, err := send(http.MethodPost, uploads, "", nil)
+	if err != nil {
+		return err
+	}
+	if _, err := send(http.MethodPut, location+"&digest="+b.digest, "application/octet-stream", b.content); err != nil {
+		return err
+	}
+	b.content, b.owner = nil, name
+	return nil
+}
+
 // Push pushes an image with one uncompressed layer as NAME:TAG.
 func Push(registry, name, tag string, layer []byte, entrypoint, command []string) error {
-	config, err := json.Marshal(map[string]any{
+	return PushLayers(registry, name, tag, []*Blob{NewBlob(layer)}, entrypoint, command)
+}
+
+// PushLayers pushes an image with uncompressed layers as NAME:TAG.
+func PushLayers(registry, name, tag string, layers []*Blob, entrypoint, command []string) error {
+	var digests, descriptors []any
+	for _, layer := range layers {
+		digests, descriptors = append(digests, layer.digest), append(descriptors, layer.descriptor("layer.v1.tar"))
+	}
+	settings, err := json.Marshal(map[string]any{
 		"architecture": runtime.GOARCH, "os": "linux",
 		"config": map[string]any{"Entrypoint": entrypoint, "Cmd": command, "Env": []string{"PATH=/usr/bin:/bin"}},
-		"rootfs": map[string]any{"type": "layers", "diff_ids": []string{digest(layer)}},
+		"rootfs": map[string]any{"type": "layers", "diff_ids": digests},
 	})
 	if err != nil {
 		return err
 	}
-	repository := "http://" + registry + "/v2/" + name
-	for _, blob := range [][]byte{layer, config} {
-		upload, err := send(http.MethodPost, repository+"/blobs/uploads/", "", nil)
-		if err != nil {
-			return err
-		}
-		upload += "&digest=" + digest(blob)
-		if _, err := send(http.MethodPut, upload, "application/octet-stream", blob); err != nil {
+	config := NewBlob(settings)
+	for _, blob := range append([]*Blob{config}, layers...) {
+		if err := blob.upload(registry, name); err != nil {
 			return err
 		}
 	}
 	const manifestType = mediaTypePrefix + "manifest.v1+json"
 	manifest, err := json.Marshal(map[string]any{
 		"schemaVersion": 2, "mediaType": manifestType,
-		"config": descriptor("config.v1+json", config), "layers": []any{descriptor("layer.v1.tar", layer)},
+		"config": config.descriptor("config.v1+json"), "layers": descriptors,
 	})
 	if err != nil {
 		return err
 	}
-	_, err = send(http.MethodPut, repository+"/manifests/"+tag, manifestType, manifest)
+	_, err = send(http.MethodPut, "http://"+registry+"/v2/"+name+"/manifests/"+tag, manifestType, manifest)
 	return err
-}
-
-func digest(blob []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(blob)) }
-
-func descriptor(mediaType string, blob []byte) map[string]any {
-	return map[string]any{"mediaType": mediaTypePrefix + mediaType, "digest": digest(blob), "size": len(blob)}
 }
 
 // send sends a request to the registry, and returns the Location header of the response.
