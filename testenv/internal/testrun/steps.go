@@ -167,6 +167,15 @@ func nodeFleetStep() Step {
 	return step
 }
 
+// quickstartTestPattern matches the test that runs a whole Spinnaker on a node, which needs the machine to itself.
+const quickstartTestPattern = "^TestNewSpinnaker_"
+
+func quickstartStep() Step {
+	step := withRunPattern(moduleSuiteStep("install"), quickstartTestPattern)
+	step.Name = "quickstart"
+	return step
+}
+
 // withRunPattern returns step with only the tests that match pattern.
 func withRunPattern(step Step, pattern string) Step {
 	step.Test.Run = pattern

@@ -66,7 +66,8 @@ func fullTier(unit []string) Plan {
 			Stage{Steps: unitSteps(unit, needsRace)},
 			// Long suites come first, so that none of them runs alone at the end.
 			Stage{Jobs: jobs(), Steps: []Step{
-				moduleSuiteStep("install"), suiteStep("operations"), suiteStep("dynamic"), suiteStep("accounts"),
+				withSkipPattern(moduleSuiteStep("install"), quickstartTestPattern),
+				suiteStep("operations"), suiteStep("dynamic"), suiteStep("accounts"),
 				suiteStep("mainjob"), suiteStep("compat"), suiteStep("groups"), mysqlStep(), suiteStep("atmostonce"),
 				suiteStep("poison"), suiteStep("restart"), suiteStep("bridges"), suiteStep("pluginhost"),
 				suiteStep("badinput"), suiteStep("replay"), suiteStep("sso"), suiteStep("polling"),
@@ -81,7 +82,7 @@ func fullTier(unit []string) Plan {
 				suiteStep("failover"), suiteStep("parity"), suiteStep("identity"), suiteStep("migrate"),
 				suiteStep("tenfold"), suiteStep("pipelines"), suiteStep("field"), moduleSuiteStep("operate"),
 				suiteStep("permissions"), suiteStep("deck"), suiteStep("reads"), suiteStep("problems"),
-				withSkipPattern(suiteStep("node"), fleetTestPattern), nodeFleetStep(),
+				withSkipPattern(suiteStep("node"), fleetTestPattern), nodeFleetStep(), quickstartStep(),
 			}, postgresSteps()...)},
 			Stage{Jobs: jobs(), Steps: postgresReleaseSteps()},
 			Stage{Steps: fullClusterSteps()},

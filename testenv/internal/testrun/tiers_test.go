@@ -33,7 +33,8 @@ func stepNames(plan Plan) []string {
 // runsAllTests reports whether plan runs all tests of pkg in the default configuration.
 func runsAllTests(plan Plan, pkg string) bool {
 	return hasStep(plan, pkg, "", "") ||
-		hasStep(plan, pkg, fleetTestPattern, "") && hasStep(plan, pkg, "", fleetTestPattern)
+		hasStep(plan, pkg, fleetTestPattern, "") && hasStep(plan, pkg, "", fleetTestPattern) ||
+		hasStep(plan, pkg, quickstartTestPattern, "") && hasStep(plan, pkg, "", quickstartTestPattern)
 }
 
 // hasStep reports whether plan tests pkg in the default configuration, with the given -run and -skip patterns.

@@ -1,0 +1,2 @@
+header.enabled: true
+server.servlet.context-path: /api/v1

@@ -1,0 +1,3 @@
+users:
+  - {username: alice, roles: [{name: ops}]}
+  - {username: bob, roles: [{name: dev}]}
