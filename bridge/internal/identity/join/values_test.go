@@ -68,6 +68,7 @@ func TestManifestWarnings_NameWhatApplyCannotDo(t *testing.T) {
 		{"new", "{}", false, false, ""},
 		{"new", "{}", false, true, "add --create-namespace=false"},
 		{"new", "rbac: {namespaces: [a]}", true, true, ""},
+		{"existing", "{}", false, false, "if you removed a namespace"},
 		{"existing", "{}", true, false, "a prune can delete it"},
 		{"existing", "rbac: {namespaces: [a]}", false, false, "fairlead:existing,metadata.namespace!=a'"},
 	} {

@@ -91,7 +91,7 @@ func (p *Plan) ManifestWarnings(isSaved bool) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf(`"kubectl delete -f" on this file would delete namespace %q with `+
 			"every agent in it; for a manifest that you keep, add --create-namespace=false", p.Namespace))
 	}
-	if p.Conflict != "" && len(p.Values.RBAC.Namespaces) > 0 {
+	if p.Conflict != "" { // The earlier list is unknown, so this also applies if the new one is empty.
 		warnings = append(warnings, "if you removed a namespace from rbac.namespaces, revoke the agent's access "+
 			"to it: "+p.deleteOtherRolesCommand(p.accountResourceNames()))
 	}
