@@ -121,9 +121,11 @@ func TestDynamicAccounts_Lifecycle(t *testing.T) {
 			nil); code != http.StatusOK || !strings.Contains(text, `"INACTIVE"`) {
 			t.Fatalf("%d %s", code, text)
 		}
-		if err := s.checkReachable(ctx, 0, "two-b"); err == nil || !strings.Contains(err.Error(), `"two-b" not found`) {
-			t.Errorf("%v", err)
-		}
+		// The registry polls separately from the state for which the request waited.
+		must.Eventually(t, 30*time.Second, "the account is not found", func() bool {
+			err := s.checkReachable(ctx, 0, "two-b")
+			return err != nil && strings.Contains(err.Error(), `"two-b" not found`)
+		})
 		if code, text := s.call(0, http.MethodPost, "/v1/accounts/two-b/activate?wait=30s",
 			nil); code != http.StatusOK || !strings.Contains(text, `"ACTIVE"`) {
 			t.Fatalf("%d %s", code, text)
