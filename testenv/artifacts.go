@@ -55,7 +55,7 @@ func FindClouddriver(ctx context.Context, version string, progress io.Writer) (C
 	if err != nil {
 		return ClouddriverArtifacts{}, err
 	}
-	java, err := cache.Tool(ctx, build.Java())
+	java, err := cache.JavaFor(ctx, found.ClassPath)
 	return ClouddriverArtifacts{Java: java, ClassPath: found.ClassPath, ClouddriverMain: found.Main,
 		Jakarta: found.Generation == build.Jakarta}, err
 }

@@ -15,7 +15,7 @@ import (
 const archiveTimeout = 5 * time.Minute
 
 // ArchiveClasses starts a Clouddriver once and caches a Java class data archive, which halves the time of later starts.
-// It does nothing if the archive is already cached.
+// It does nothing if the archive is already cached, or on Java 11, which cannot write one at exit.
 func ArchiveClasses(ctx context.Context, release string) error {
 	cache, err := build.Open()
 	if err != nil {
@@ -24,6 +24,9 @@ func ArchiveClasses(ctx context.Context, release string) error {
 	clouddriver, err := cache.ClouddriverOrSameGeneration(ctx, release)
 	if err != nil {
 		return err
+	}
+	if build.NeedsJava11(clouddriver.ClassPath) {
+		return nil
 	}
 	java, err := cache.Tool(ctx, build.Java())
 	if err != nil {

@@ -78,7 +78,7 @@ func (u *launcher) addServices(ctx context.Context) (err error) {
 // startService starts a service on loopback, without remote plugin repositories, and waits until it is healthy.
 func (u *launcher) startService(ctx context.Context, s *Service, settings map[string]any) error {
 	u.progress.Update(s.name, "starting")
-	java, err := u.cache.Tool(ctx, build.Java())
+	java, err := u.cache.JavaFor(ctx, s.distribution.ClassPath)
 	if err != nil {
 		return err
 	}

@@ -125,10 +125,10 @@ func (u *launcher) startClouddriver(ctx context.Context, c *clouddriverComponent
 	name := c.name
 	u.progress.Update(name, "locating Java and the class path")
 	var err error
-	if c.java, err = u.cache.Tool(ctx, build.Java()); err != nil {
+	if c.distribution, err = u.cache.Clouddriver(ctx, u.options.Clouddriver); err != nil {
 		return err
 	}
-	if c.distribution, err = u.cache.Clouddriver(ctx, u.options.Clouddriver); err != nil {
+	if c.java, err = u.cache.JavaFor(ctx, c.distribution.ClassPath); err != nil {
 		return err
 	}
 	u.env.Clouddrivers[c.index].Version = c.distribution.Release

@@ -93,7 +93,7 @@ func (s *fixture) installFakePlugin(ctx context.Context) {
 	jar := filepath.Join(s.Dir(), "clouddriver", "plugins", "fake-armory.jar")
 	must.NoError(s.t, os.WriteFile(manifest, []byte(fakeManifest), 0o600))
 	for _, command := range [][]string{
-		{"javac", "-proc:none", "-d", classes, "-cp", classPath, fakeSource},
+		{"javac", "--release=11", "-proc:none", "-d", classes, "-cp", classPath, fakeSource},
 		{"jar", "cfm", jar, manifest, "-C", classes, "."},
 	} {
 		if out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput(); err != nil {

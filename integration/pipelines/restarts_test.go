@@ -32,6 +32,7 @@ func TestGroupRestarts(t *testing.T) {
 		}},
 		{"bridge_during_rollback", defaultGroup, bridgeKilledDuringRollback},
 		{"clouddriver_and_cancel", defaultGroup, func(c *testCase) { newCancelCase(c).cancelWhileClouddriverIsDown() }},
+		{"clouddriver_handover", defaultGroup, handOverDuringRollout},
 		{"database", defaultGroup, func(c *testCase) { restartDuringRollout(c, "mysql") }},
 		{"orca", defaultGroup, func(c *testCase) { restartDuringRollout(c, "orca") }},
 	} {
@@ -57,6 +58,17 @@ func agentLostAfterChange(c *testCase) {
 	must.NoError(c.t, c.env.Stop(c.ctx, "agent", third, true))
 	c.t.Cleanup(func() { must.NoError(c.t, c.env.Start(context.Background(), "agent", third)) })
 	c.expectMemberNamed(c.awaitStatus(id, orca.Terminal), third)
+}
+
+// A Clouddriver that stops gracefully releases its task, so that the next one does not wait for the lease to expire.
+func handOverDuringRollout(c *testCase) {
+	invariant.AtMostOnce(c.t)
+	rollout := startInLastWave(c.newCase(c.t, "", canary, second))
+	awaitLogLine(c.t, c.env.Clouddriver.Log, "Fairlead: releasing task", func() {
+		must.NoError(c.t, c.env.Restart(c.t.Context(), "clouddriver", 0, false))
+	})
+	rollout.awaitResume(time.Now())
+	rollout.finish()
 }
 
 // A deploy that has not started waits for the bridge.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -31,6 +32,42 @@ func Java() Tool {
 			return "", errors.New("not found in JAVA_HOME, the system's JDK directories or PATH")
 		},
 	}
+}
+
+// firstKorkOnJava17 is the minor version of kork 7 in Spinnaker 1.33, the first release whose images have Java 17.
+const firstKorkOnJava17 = 206
+
+var korkJarPattern = regexp.MustCompile(`/kork-core-7\.(\d+)\.[^/]*\.jar`)
+
+// NeedsJava11 reports whether classPath belongs to a service of Spinnaker 1.32 or earlier. Each service had its own
+// version numbers, so the shared library kork identifies the release.
+func NeedsJava11(classPath string) bool {
+	found := korkJarPattern.FindStringSubmatch(classPath)
+	if found == nil {
+		return false
+	}
+	minor, err := strconv.Atoi(found[1])
+	return err == nil && minor < firstKorkOnJava17
+}
+
+// JavaFor returns the java program for a Spinnaker service, in the version that the service's official image has.
+func (c *Cache) JavaFor(ctx context.Context, classPath string) (string, error) {
+	if !NeedsJava11(classPath) {
+		return c.Tool(ctx, Java())
+	}
+	dir, err := c.findPrebuilt(ctx, prebuiltPackage{name: "openjdk", version: "11.0.30", versionLimit: "12.0.0",
+		programs: []string{"java"}})
+	if err != nil {
+		return "", err
+	}
+	if dir == "" {
+		return "", &MissingError{
+			Part:  "java",
+			Text:  "Spinnaker 1.32 and earlier need Java 11 (put 11.0.30 or a later update, or micromamba, on PATH)",
+			Cause: errors.New("not found on PATH"),
+		}
+	}
+	return filepath.Join(dir, "java"), nil
 }
 
 func javaCandidates() (candidates []string) {
