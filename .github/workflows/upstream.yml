@@ -7,19 +7,31 @@ permissions:
   contents: read
 jobs:
   test-upstream:
+    name: Spinnaker ${{ matrix.release }}
     strategy:
       fail-fast: false
       matrix:
-        release: ["2026.2", main]
+        include:
+          - {release: main, registry: ghcr.io/spinnaker, tag: main-latest}
+          - {release: "2026.2", registry: ghcr.io/spinnaker, tag: 2026.2-latest}
+          # Spinnaker has announced the removal of this registry. When that happens, use a mirror.
+          - release: "1.38"
+            registry: us-docker.pkg.dev/spinnaker-community/docker
+            tag: spinnaker-1.38.0
+            only: mainjob pipelines migrate
+          - release: "1.28"
+            registry: us-docker.pkg.dev/spinnaker-community/docker
+            tag: spinnaker-1.28.10
+            only: mainjob pipelines migrate
     runs-on: ubuntu-latest
     container: {image: "golang:1.26-bookworm", options: --init}
     timeout-minutes: 120
     env:
       FAIRLEAD_TEST_CLOUDDRIVERS: ${{ matrix.release }}
-      FAIRLEAD_CLOUDDRIVER_IMAGE: ghcr.io/spinnaker/clouddriver:${{ matrix.release }}-latest
-      FAIRLEAD_ORCA_IMAGE: ghcr.io/spinnaker/orca:${{ matrix.release }}-latest
-      FAIRLEAD_FIAT_IMAGE: ghcr.io/spinnaker/fiat:${{ matrix.release }}-latest
-      FAIRLEAD_FRONT50_IMAGE: ghcr.io/spinnaker/front50:${{ matrix.release }}-latest
+      FAIRLEAD_CLOUDDRIVER_IMAGE: ${{ matrix.registry }}/clouddriver:${{ matrix.tag }}
+      FAIRLEAD_ORCA_IMAGE: ${{ matrix.registry }}/orca:${{ matrix.tag }}
+      FAIRLEAD_FIAT_IMAGE: ${{ matrix.registry }}/fiat:${{ matrix.tag }}
+      FAIRLEAD_FRONT50_IMAGE: ${{ matrix.registry }}/front50:${{ matrix.tag }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -37,4 +49,4 @@ jobs:
             docker pull --quiet "$image"
             docker image inspect --format '* {{index .RepoDigests 0}}' "$image" >>"$GITHUB_STEP_SUMMARY"
           done
-      - run: make test-upstream
+      - run: make test-upstream ONLY="${{ matrix.only }}"

@@ -117,10 +117,11 @@ func limitHistory(c *testCase) {
 		"ReplicaSet web-v002 web:3 x2", "Pods web:3 ready x2")
 }
 
+// blueGreen uses the original name of the strategy, because Orca in Spinnaker 1.28 rejects "bluegreen".
 func blueGreen(c *testCase) {
 	c.runToSuccess(c.deploy(c.service()),
-		c.deployWithTraffic("bluegreen", c.replicaSet("web:1")),
-		c.deployWithTraffic("bluegreen", c.replicaSet("web:2")))
+		c.deployWithTraffic("redblack", c.replicaSet("web:1")),
+		c.deployWithTraffic("redblack", c.replicaSet("web:2")))
 	c.expect("Service front", "ReplicaSet web-v000 web:1 x2", "Pods web:1 ready x2",
 		"ReplicaSet web-v001 web:2 traffic x2", "Pods web:2 ready traffic x2")
 }

@@ -93,11 +93,15 @@ func fullTier(unit []string) Plan {
 // upstreamTier detects a change in Clouddriver or Orca that breaks Fairlead. A missing service must not look like
 // success.
 func upstreamTier() Plan {
+	// The nightly workflow omits the other pipeline tests on Spinnaker 1.x.
+	const basicTests = "Pipelines|FleetCancel|GroupRestarts"
+	extended := withSkipPattern(suiteStep("pipelines"), "^Test(Record|"+basicTests+")$")
+	extended.Name = "pipelines-extended"
 	return Plan{Env: gateEnv(), ForbidsSkips: true, Stages: []Stage{
 		prepareStage("programs control-plane mariadb redis plugin"),
 		{Steps: []Step{
 			withRunPattern(suiteStep("mainjob"), "^TestMainJob_ThroughClouddriver$"),
-			withSkipPattern(suiteStep("pipelines"), "^TestRecord$"),
+			withRunPattern(suiteStep("pipelines"), "^Test("+basicTests+")$"), extended, suiteStep("migrate"),
 		}},
 	}}
 }
