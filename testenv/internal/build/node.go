@@ -51,8 +51,8 @@ func (c *Cache) Node(ctx context.Context) ([]string, error) {
 // nodePackages returns a directory with the files of the Debian packages that a node needs. They are unpacked, because
 // installing them would start services.
 func (c *Cache) nodePackages(ctx context.Context) (string, error) {
-	packages := []string{"containerd", "runc", "containernetworking-plugins", "busybox-static", "docker-registry",
-		"iptables", "libip4tc2", "libip6tc2", "libxtables12", "libnetfilter-conntrack3", "libnfnetlink0"}
+	packages := append([]string{"containerd", "runc", "containernetworking-plugins", "busybox-static",
+		"docker-registry"}, iptablesPackages()...)
 	key, err := Digest(nil, append([]string{runtime.GOARCH}, packages...)...)
 	if err != nil {
 		return "", err
@@ -67,6 +67,10 @@ func (c *Cache) nodePackages(ctx context.Context) (string, error) {
 		c.reportProgress("downloading containerd and a registry")
 		return c.unpackDebian(ctx, path, packages)
 	})
+}
+
+func iptablesPackages() []string {
+	return []string{"iptables", "libip4tc2", "libip6tc2", "libxtables12", "libnetfilter-conntrack3", "libnfnetlink0"}
 }
 
 func (c *Cache) unpackDebian(ctx context.Context, dir string, packages []string) error {
