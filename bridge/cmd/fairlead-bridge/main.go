@@ -1,4 +1,7 @@
 // Command fairlead-bridge is the sidecar of Clouddriver that agents connect to.
+//
+// When it is called as fairlead, it runs the CLI. The two share most of their code, so the bridge's image contains one
+// program with both names.
 package main
 
 import (
@@ -8,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -16,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge"
+	"github.com/fairlead/fairlead/bridge/internal/cli"
 	"github.com/fairlead/fairlead/internal/container"
 	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/proto/logs"
@@ -24,6 +29,9 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
+	if filepath.Base(os.Args[0]) == "fairlead" {
+		os.Exit(cli.Run(ctx))
+	}
 	context.AfterFunc(ctx, stop) // Restore default signal handling, so that a second signal exits.
 	if err := newRootCommand().ExecuteContext(ctx); err != nil {
 		fmt.Fprintf(os.Stderr, "fairlead-bridge: %s\n",

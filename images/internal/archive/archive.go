@@ -28,6 +28,10 @@ type File struct {
 	Data []byte
 }
 
+func (f File) isSameExecutable(other File) bool {
+	return f.Mode == Executable && other.Mode == Executable && len(f.Data) > 0 && bytes.Equal(f.Data, other.Data)
+}
+
 // Find returns the content of the named file, and reports whether the file exists.
 func Find(files []File, name string) ([]byte, bool) {
 	i := slices.IndexFunc(files, func(f File) bool { return f.Name == name })
@@ -49,13 +53,18 @@ func sortFiles(files []File) []File {
 	return slices.SortedFunc(slices.Values(files), func(a, b File) int { return strings.Compare(key(a), key(b)) })
 }
 
-// TarGz returns a compressed tar archive of files that are owned by root.
+// TarGz returns a compressed tar archive of files that are owned by root. It stores identical executables once,
+// with hard links.
 func TarGz(files []File, modified time.Time) ([]byte, error) {
 	var out bytes.Buffer
 	compressed := gzip.NewWriter(&out)
 	w := tar.NewWriter(compressed)
-	for _, f := range sortFiles(files) {
+	files = sortFiles(files)
+	for i, f := range files {
 		header := &tar.Header{Name: f.Name, Mode: f.Mode, Size: int64(len(f.Data)), ModTime: modified.UTC()}
+		if first := slices.IndexFunc(files[:i], f.isSameExecutable); first >= 0 {
+			header.Typeflag, header.Linkname, header.Size, f.Data = tar.TypeLink, files[first].Name, 0, nil
+		}
 		if err := w.WriteHeader(header); err != nil {
 			return nil, err
 		}
@@ -112,6 +121,9 @@ func ReadTarGz(data []byte) ([]File, error) {
 		content, err := io.ReadAll(r)
 		if err != nil {
 			return nil, err
+		}
+		if header.Typeflag == tar.TypeLink {
+			content, _ = Find(files, header.Linkname)
 		}
 		files = append(files, File{Name: header.Name, Mode: header.Mode, Data: content})
 	}

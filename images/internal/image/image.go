@@ -37,7 +37,8 @@ const (
 // Spec describes an image.
 type Spec struct {
 	Name, Description, User string
-	// Programs are installed in /usr/bin. The first program is the entrypoint.
+	// Programs are the names of the image's program in /usr/bin. The first name identifies the program to install, and
+	// is the entrypoint.
 	Programs []string
 	// HasPlugin adds the plugin jar in /plugin.
 	HasPlugin bool
@@ -82,8 +83,9 @@ func (s Spec) labels(o Origin) map[string]string {
 // Files returns the files that the image adds to its base. content maps program names and PluginJar to their bytes.
 func (s Spec) Files(content map[string][]byte) []archive.File {
 	var files []archive.File
+	program := content[s.Programs[0]]
 	for _, name := range s.Programs {
-		files = append(files, archive.File{Name: "usr/bin/" + name, Mode: archive.Executable, Data: content[name]})
+		files = append(files, archive.File{Name: "usr/bin/" + name, Mode: archive.Executable, Data: program})
 	}
 	if s.HasPlugin {
 		jar := archive.File{Name: "plugin/" + PluginJar, Mode: archive.Regular, Data: content[PluginJar]}

@@ -84,6 +84,26 @@ func TestBuild_SupportsArbitraryUserID(t *testing.T) {
 	}
 }
 
+func TestBuild_StoresBridgeAndCLIOnce(t *testing.T) {
+	flattened := mutate.Extract(build(t, image.Specs()[1], "amd64"))
+	defer flattened.Close()
+	got := map[string]string{}
+	for r := tar.NewReader(flattened); ; {
+		header, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		must.NoError(t, err)
+		content, err := io.ReadAll(r)
+		must.NoError(t, err)
+		got[header.Name] = header.Linkname + string(content)
+	}
+	if cli, bridge := got["usr/bin/fairlead"], got["usr/bin/fairlead-bridge"]; cli != "fairlead-bridge for amd64" ||
+		bridge != "usr/bin/fairlead" {
+		t.Errorf("got %q and %q, want the bridge program and a link to it", cli, bridge)
+	}
+}
+
 func TestBuild_RejectsMissingProgram(t *testing.T) {
 	base, err := image.Base("amd64")
 	must.NoError(t, err)
