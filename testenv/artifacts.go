@@ -21,9 +21,15 @@ func PluginJar(ctx context.Context, progress io.Writer) (string, error) {
 type Artifacts struct {
 	ClouddriverArtifacts
 
-	Kube, Kwok, KwokStages, Kubectl string
-	MariaDB, MariaDBInstall         string
+	// ControlPlane is the program that FAIRLEAD_CONTROL_PLANE selects. It takes ControlPlaneArg, and then the flags
+	// that testenv/kube documents. For a prebuilt control plane, the argument is the directory of its components.
+	ControlPlane, ControlPlaneArg string
+	// NodeSimulator creates and simulates nodes for the cluster in its flag --nodes-of=KUBECONFIG.
+	NodeSimulator                    string
+	Kubectl, MariaDB, MariaDBInstall string
 
+	// Deprecated: Use ControlPlane and NodeSimulator. Only FindArtifacts sets these fields.
+	Kube, Kwok, KwokStages string
 	// Deprecated: Use the fields of ClouddriverArtifacts, which FindArtifacts copies to these fields.
 	Java, ClassPath, ClouddriverMain string
 	// Deprecated: Use ClouddriverArtifacts.Jakarta.
@@ -60,9 +66,9 @@ func FindClouddriver(ctx context.Context, version string, progress io.Writer) (C
 		Jakarta: found.Generation == build.Jakarta}, err
 }
 
-// FindArtifacts finds or builds the artifacts for a Clouddriver version. If that version is missing, it uses another of
-// the same generation.
-func FindArtifacts(ctx context.Context, version string, progress io.Writer) (*Artifacts, error) {
+// FindContainerArtifacts finds or builds the artifacts for a Clouddriver version. If that version is missing, it uses
+// another of the same generation.
+func FindContainerArtifacts(ctx context.Context, version string, progress io.Writer) (*Artifacts, error) {
 	cache, err := openCacheWithProgress(progress)
 	if err != nil {
 		return nil, err
@@ -71,14 +77,17 @@ func FindArtifacts(ctx context.Context, version string, progress io.Writer) (*Ar
 	if err != nil {
 		return nil, err
 	}
+	plane, err := cache.ControlPlane(ctx)
+	if err != nil {
+		return nil, err
+	}
 	artifacts := newArtifacts(clouddriver)
+	artifacts.ControlPlane, artifacts.ControlPlaneArg = plane.Command[0], plane.Command[1]
 	for _, step := range []struct {
 		into *string
 		find func() (string, error)
 	}{
-		{&artifacts.Kube, func() (string, error) { return cache.Go(ctx, build.Kube()) }},
-		{&artifacts.Kwok, func() (string, error) { return cache.Go(ctx, build.Kwok()) }},
-		{&artifacts.KwokStages, func() (string, error) { return cache.KwokStages(ctx) }},
+		{&artifacts.NodeSimulator, func() (string, error) { return cache.Go(ctx, build.Embedded()) }},
 		{&artifacts.Kubectl, func() (string, error) { return cache.Go(ctx, build.Kubectl()) }},
 		{&artifacts.MariaDB, func() (string, error) { return cache.Tool(ctx, build.MariaDB()) }},
 		{&artifacts.MariaDBInstall, func() (string, error) { return cache.Tool(ctx, build.MariaDBInstall()) }},

@@ -35,11 +35,8 @@ func failIfRequested(t *testing.T) {
 // remain.
 func TestSuite_CleansUpAfterAbort(t *testing.T) {
 	if *environment == "container" {
-		if err := checkDocker(t.Context()); err != nil {
-			t.Skipf("needs Docker: %v", err)
-		}
 		// Skip for the same reasons as the nested run would.
-		_, err := testenv.FindArtifacts(t.Context(), testenv.Versions()[0], io.Discard)
+		_, err := testenv.FindContainerArtifacts(t.Context(), testenv.AvailableVersions(t)[0], io.Discard)
 		testenv.SkipIfMissing(t, "an environment in containers", err)
 		requireImages(t)
 	}
@@ -93,6 +90,9 @@ func newAbortedRun(t *testing.T, extraArgs ...string) *abortedRun {
 		extraArgs...)...)
 	r.cmd.Env = append(os.Environ(), "FAIRLEAD_SUITE="+suite, "FAIRLEAD_RUN="+r.name, imagesEnvVariable+"="+
 		imageVersion(), "TMPDIR="+tmp)
+	if *environment == "container" {
+		r.cmd.Env = append(r.cmd.Env, "FAIRLEAD_TEST_CLOUDDRIVERS="+testenv.AvailableVersions(t)[0])
+	}
 	r.cmd.Stdout, r.cmd.Stderr = &r.output, &r.output
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	return r

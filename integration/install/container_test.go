@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -87,9 +86,13 @@ var buildImagesOnce = sync.OnceValues(func() (string, error) {
 	return string(out), err
 })
 
-// requireImages makes the images available to a test, or skips the test if the plugin cannot be built.
+// requireImages makes the images available to a test. It fails without Docker, which -env=container asks for, and skips
+// the test if the plugin cannot be built.
 func requireImages(t *testing.T) {
 	t.Helper()
+	if err := testenv.CheckDocker(t.Context()); err != nil {
+		t.Fatalf("-env=container needs Docker; use ./with-docker or -env=process: %v", err)
+	}
 	out, err := buildImagesOnce()
 	testenv.SkipIfMissing(t, "the plugin", err)
 	if os.Getenv(imagesEnvVariable) == "" {
@@ -169,7 +172,7 @@ func newContainerEnv(t *testing.T, version string) *containerEnv {
 	// pulls the reaper's image from a registry.
 	t.Setenv("TESTCONTAINERS_HOST_OVERRIDE", "127.0.0.1")
 	t.Setenv("TESTCONTAINERS_RYUK_DISABLED", "true")
-	parts, err := testenv.FindArtifacts(t.Context(), version, &logbuffer.Buffer{})
+	parts, err := testenv.FindContainerArtifacts(t.Context(), version, &logbuffer.Buffer{})
 	testenv.SkipIfMissing(t, "an environment in containers", err)
 	c := &containerEnv{t: t, parts: parts, password: "a-password-of-the-test", version: version,
 		spinnakerContainers: map[string]testcontainers.Container{}}
@@ -189,9 +192,12 @@ func (c *containerEnv) startCluster() {
 	if out, err := build.CombinedOutput(); err != nil {
 		c.t.Fatalf("%v: %s", err, out)
 	}
-	kube := c.start("control plane", emptyImage,
-		c.withHostMounts(c.parts.Kube+":/kube:ro", dir+":"+dir),
-		testcontainers.WithCmd("/kube", "plane", "--dir="+dir, "--port=16443", "--etcd-port=12379",
+	binds := []string{c.parts.ControlPlane + ":/kube:ro", dir + ":" + dir}
+	if components := c.parts.ControlPlaneArg; filepath.IsAbs(components) {
+		binds = append(binds, components+":"+components+":ro")
+	}
+	kube := c.start("control plane", emptyImage, c.withHostMounts(binds...),
+		testcontainers.WithCmd("/kube", c.parts.ControlPlaneArg, "--dir="+dir, "--port=16443", "--etcd-port=12379",
 			"--etcd-peer-port=12380"),
 		testcontainers.WithExposedPorts("6443/tcp"),
 		network.WithNetwork([]string{"kubernetes.default.svc"}, c.clusterNetwork),
@@ -199,12 +205,8 @@ func (c *containerEnv) startCluster() {
 	sharedNetwork := c.withNetworkOf(kube)
 	c.start("relay", emptyImage, c.withHostMounts(relay+":/relay:ro"), sharedNetwork, testcontainers.WithCmd("/relay",
 		"0.0.0.0:6443", "127.0.0.1:16443"))
-	c.start("kwok", emptyImage, c.withHostMounts(c.parts.Kwok+":/kwok:ro", c.parts.KwokStages+":/stages.yaml:ro",
-		dir+":"+dir), sharedNetwork,
-		testcontainers.WithCmd("/kwok", "--config=/stages.yaml", "--kubeconfig="+filepath.Join(dir, "kubeconfig"),
-			"--manage-all-nodes=true",
-			// Without leases, the controllers mark each node as lost after 50 s, and its pods never become ready again.
-			"--node-lease-duration-seconds=40", "--server-address=127.0.0.1:10247"))
+	c.start("nodes", emptyImage, c.withHostMounts(c.parts.NodeSimulator+":/nodes:ro", dir+":"+dir), sharedNetwork,
+		testcontainers.WithCmd("/nodes", "--nodes-of="+filepath.Join(dir, "kubeconfig")))
 
 	inspected, err := kube.Inspect(c.t.Context())
 	must.NoError(c.t, err)
@@ -218,7 +220,6 @@ func (c *containerEnv) startCluster() {
 	}
 	c.kubeconfig = filepath.Join(c.t.TempDir(), "kubeconfig")
 	must.NoError(c.t, clientcmd.WriteToFile(*config, c.kubeconfig))
-	must.NoError(c.t, testenv.CreateNodes(must.Context(c.t, 2*time.Minute), c.kubeconfig))
 }
 
 // withNetworkOf puts a container into the network namespace of other.
@@ -364,12 +365,4 @@ func checkNoLeftovers(t *testing.T) {
 			t.Errorf("docker %s: %v are left", strings.Join(list, " "), left)
 		}
 	}
-}
-
-// checkDocker returns an error if Docker is unavailable.
-func checkDocker(ctx context.Context) error {
-	if out, err := exec.CommandContext(ctx, "docker", "info").CombinedOutput(); err != nil {
-		return errors.Join(err, errors.New(string(bytes.TrimSpace(out))))
-	}
-	return nil
 }

@@ -50,9 +50,6 @@ func TestDeploy_EachInstallPathAndMode(t *testing.T) {
 	// took includes the deploys and the setup of their environments, but not the additional subtests.
 	var took time.Duration
 	if *environment == "container" {
-		if err := checkDocker(t.Context()); err != nil {
-			t.Skipf("needs Docker: %v; -env=process runs the same without", err)
-		}
 		requireImages(t)
 		t.Cleanup(func() { checkNoLeftovers(t) })
 	}
