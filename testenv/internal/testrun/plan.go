@@ -59,10 +59,6 @@ type GoTest struct {
 	Cached bool
 	// Command replaces `go test` and its packages with a wrapper that accepts the same flags.
 	Command []string
-	// UnavailableStatus is the exit status with which Command reports that Requirement is missing. The step is then
-	// skipped.
-	UnavailableStatus int
-	Requirement       string
 }
 
 const (

@@ -111,6 +111,8 @@ func (r *Runner) runStep(ctx context.Context, step Step) *stepReport {
 	status := "passed"
 	if report.count(failed) > 0 {
 		status = "FAILED"
+	} else if skips := report.count(skipped); skips > 0 {
+		status = fmt.Sprintf("passed with %d skipped", skips)
 	}
 	r.println(fmt.Sprintf("== %s %s after %s", step.Name, status, report.elapsed.Round(time.Second)))
 	return report
@@ -124,8 +126,6 @@ func (r *Runner) runGoTest(ctx context.Context, report *stepReport) {
 	switch status := exitStatus(err); {
 	case err == nil:
 	case status == 1 && report.count(failed) > 0: // The results explain the status.
-	case status == test.UnavailableStatus && len(report.results) == 0:
-		report.results = []result{{outcome: skipped, reason: "needs " + test.Requirement}}
 	default:
 		report.fail(err.Error())
 	}

@@ -163,7 +163,7 @@ func TestRunner_FailsStepThatCannotStartOrHasNoResults(t *testing.T) {
 	})
 	all := &GoTest{Packages: []string{"./..."}}
 	wrapper := func(script string) *GoTest {
-		return &GoTest{Command: []string{"sh", "-c", script}, UnavailableStatus: 125, Requirement: "docker"}
+		return &GoTest{Command: []string{"sh", "-c", script}}
 	}
 	const passEvents = `echo '{"Action":"pass","Package":"p","Test":"T"}'; echo '{"Action":"pass","Package":"p"}'; `
 	for want, step := range map[string]Step{
@@ -172,16 +172,16 @@ func TestRunner_FailsStepThatCannotStartOrHasNoResults(t *testing.T) {
 		"FAILED: it: reported no results": {Dir: "empty", Test: all},
 		"no such file or directory":       {Dir: "missing", Test: all},
 		"FAILED: it: exit status 1":       {Test: wrapper(passEvents + "exit 1")},
-		"FAILED: it: exit status 125":     {Test: wrapper(passEvents + "exit 125")},
+		"FAILED: it: exit status 125":     {Test: wrapper("exit 125")},
 		"p: incomplete output":            {Test: wrapper(`echo '{"Action":"pass","Package":"p","Test":"T"}'`)},
 		"FAILED: it: exit status 7":       {Script: "(exit 7) | cat; true"},
 	} {
 		step.Name = "it"
 		expectRun(t, newRunner(root, Step{Name: "good", Script: "true"}, step), false, want)
 	}
-	unavailable := Step{Name: "it", Test: wrapper("exit 125")}
+	unavailable := Step{Name: "it", Test: wrapper(strings.Replace(passEvents, "pass", "skip", 1))}
 	expectRun(t, newRunner(root, Step{Name: "good", Test: wrapper(passEvents)}, unavailable), true,
-		"it: needs docker", "1 passed, 0 failed, 1 skipped")
+		"== it passed with 1 skipped", "1 passed, 0 failed, 1 skipped")
 	// A check that passes does not make up for tests that were all skipped.
 	expectRun(t, newRunner(root, Step{Name: "prepare", Script: "true"}, unavailable), false, "0 failed, 1 skipped")
 }

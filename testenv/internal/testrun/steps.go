@@ -274,10 +274,10 @@ func postgresReleaseSteps() (steps []Step) {
 	return steps
 }
 
+// containerStep runs the install suite in containers. It fails without Docker, because no other step runs the images.
 func containerStep() Step {
 	return Step{Name: "containers", Test: &GoTest{
-		Command:           []string{"integration/install/with-docker", "integration/install/run", "-env=container"},
-		Run:               "TestDeploy_EachInstallPathAndMode/spinnaker-kustomize|TestSuite_CleansUpAfterAbort",
-		UnavailableStatus: 125, Requirement: "docker",
+		Command: []string{"integration/install/with-docker", "integration/install/run", "-env=container"},
+		Run:     "TestDeploy_EachInstallPathAndMode/spinnaker-kustomize|TestSuite_CleansUpAfterAbort|TestWithDocker_",
 	}}
 }
