@@ -6,11 +6,12 @@ on:
 permissions:
   contents: read
 jobs:
-  # Tests that need Clouddriver, Orca or Docker skip on this runner, and the summary lists them.
+  # Tests that need Clouddriver or Orca skip on this runner, and the summary lists them.
   # upstream.yml tests against the published Clouddriver and Orca.
   test-all:
     runs-on: ubuntu-latest
-    container: {image: "golang:1.26-bookworm", options: --init}
+    # The step "containers" starts a Docker daemon in private namespaces.
+    container: {image: "golang:1.26-bookworm", options: --init --privileged}
     timeout-minutes: 240
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
