@@ -1,6 +1,7 @@
 package groupapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -200,8 +201,14 @@ func unresolvedRollouts(halted, succeeded []store.RolloutSummary) (list []store.
 		key := resource{r.Group, history.WithoutVersion(targetKey(r))}
 		successes[key] = append(successes[key], r)
 	}
+	// A rollback is resolved with its rollout, even if the next deploy was requested before the rollback started.
+	rolloutStarts := map[string]int64{}
+	for _, r := range halted {
+		rolloutStarts[journal.RollbackID(r.ID)] = r.StartedAt
+	}
 	attempts := map[resource][]string{}
 	for _, r := range halted {
+		r.StartedAt = cmp.Or(rolloutStarts[r.ID], r.StartedAt)
 		key := resource{r.Group, history.WithoutVersion(targetKey(r))}
 		resolved := slices.ContainsFunc(successes[key], func(s store.RolloutSummary) bool { return supersedes(s, r) })
 		if !resolved && !slices.Contains(attempts[key], r.Verb) {

@@ -3,6 +3,7 @@ package groupapi
 import (
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -40,5 +41,16 @@ func TestUnresolved_ReportsNewestAttemptOnly(t *testing.T) {
 	}, nil)
 	if len(got) != 1 || got[0].ID != "new" {
 		t.Errorf("got %v, want only the newest attempt", got)
+	}
+}
+
+func TestUnresolved_OmitsRollbackThatARedeployOvertook(t *testing.T) {
+	const web = "shop/Deployment web"
+	got := unresolvedRollouts([]store.RolloutSummary{
+		{ID: journal.RollbackID("aborted"), Verb: store.RollbackVerb, Target: web, StartedAt: 3},
+		{ID: "aborted", Verb: "deploy", Target: web, StartedAt: 1},
+	}, []store.RolloutSummary{{Verb: "deploy", Target: web, StartedAt: 2}})
+	if len(got) != 0 {
+		t.Errorf("got %v, want no problem", got)
 	}
 }
