@@ -112,7 +112,7 @@ func run(o *cmdutil.Options, c *cobra.Command, account string, command kubectl.C
 // readManifests reads standard input only if the command requests it, so that an open pipe cannot block other
 // commands. Standard input alone is not parsed, so that its errors are kubectl's.
 func readManifests(stdin io.Reader, command kubectl.ClientCommand) ([]byte, error) {
-	if len(command.Filenames) == 0 {
+	if !command.PrintsResources || command.Verb == "get" {
 		return nil, nil
 	}
 	if !slices.Equal(command.Filenames, []string{"-"}) {

@@ -72,7 +72,7 @@ func (q *Reader) readMerged(ctx context.Context, client member.Client, r *groups
 	default:
 		return member.FailedOutcome(fmt.Sprintf("group %s: this command is not supported for a group; run it on a member", r.Name))
 	}
-	found, disconnected, failure, release := q.readMembers(ctx, client, r, members, op,
+	found, _, failure, release := q.readMembers(ctx, client, r, members, op,
 		func(string, *linkv1.Operation) *linkv1.Operation { return op }, sharedResult{})
 	defer release()
 	if failure != nil {
@@ -80,8 +80,11 @@ func (q *Reader) readMerged(ctx context.Context, client member.Client, r *groups
 	}
 	outcome := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
 	if op.GetGet().GetTable() || op.GetList().GetTable() {
-		if merge = joinTables; len(disconnected) > 0 {
-			outcome.Warnings = []string{"disconnected members are not shown" + rollout.FormatList(disconnected)}
+		omitted := slices.DeleteFunc(slices.Clone(members), func(name string) bool {
+			return slices.ContainsFunc(found, func(a member.Result) bool { return a.Member == name })
+		})
+		if merge = joinTables; len(omitted) > 0 {
+			outcome.Warnings = []string{"these members are disconnected or lack the resource" + rollout.FormatList(omitted)}
 		}
 	}
 	merged, err := merge(found)
