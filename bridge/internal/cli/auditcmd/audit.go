@@ -13,9 +13,6 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// maxDetailWidth keeps one long detail, such as the definition of a group, from widening every row in a terminal.
-const maxDetailWidth = 40
-
 // NewCommand returns the "audit" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
 	var limit uint32
@@ -36,14 +33,14 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 				return err
 			}
 			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
+				if o.IsTerminal(c.OutOrStdout()) && !o.IsWide() {
+					printNarrow(w, response.GetEntries())
+					return
+				}
 				output.PrintRow(w, "ID", "TIME", "USER", "ROLE", "ADDRESS", "ACTION", "TARGET", "DETAIL", "OUTCOME")
 				for _, e := range response.GetEntries() {
-					detail := e.GetDetail()
-					if o.IsTerminal(c.OutOrStdout()) && !o.IsWide() {
-						detail = output.Truncate(detail, maxDetailWidth)
-					}
 					output.PrintRow(w, fmt.Sprint(e.GetId()), e.GetAt().AsTime().Format(time.RFC3339), e.GetActor(),
-						e.GetRole(), e.GetRemoteAddress(), e.GetAction(), e.GetTarget(), detail, e.GetOutcome())
+						e.GetRole(), e.GetRemoteAddress(), e.GetAction(), e.GetTarget(), e.GetDetail(), e.GetOutcome())
 				}
 			})
 		},
@@ -53,4 +50,15 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 	audit := &cobra.Command{Use: "audit", Short: "Show the audit trail"}
 	audit.AddCommand(list)
 	return audit
+}
+
+// printNarrow prints the main columns. It shortens free text, because one long cell widens every row.
+func printNarrow(w io.Writer, entries []*adminv1.AuditEntry) {
+	const maxTargetWidth, maxOutcomeWidth, maxDetailWidth = 16, 12, 24
+	output.PrintRow(w, "ID", "TIME", "USER", "ACTION", "TARGET", "OUTCOME", "DETAIL")
+	for _, e := range entries {
+		output.PrintRow(w, fmt.Sprint(e.GetId()), output.FormatAgo(e.GetAt(), time.Now()), e.GetActor(), e.GetAction(),
+			output.Truncate(e.GetTarget(), maxTargetWidth), output.Truncate(e.GetOutcome(), maxOutcomeWidth),
+			output.Truncate(e.GetDetail(), maxDetailWidth))
+	}
 }
