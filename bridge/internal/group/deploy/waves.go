@@ -98,10 +98,10 @@ func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePla
 	}
 	if totalSoak > 0 && p.timeout != 0 && totalSoak >= p.timeout-rollout.DeadlineMargin {
 		return rollout.WavePlan{}, reasoncode.SoakTooLong.Wrap(fmt.Errorf(
-			"the soak times add up to %s, but the command times out after %s; "+
+			"the soak times add up to %s, but the command times out after %s and needs %s to save its result; "+
 				`use a longer --timeout with "fairlead kubectl", set a shorter soak in the group's waves, or upgrade a `+
 				"plugin of version 0.2.0 or earlier",
-			totalSoak, p.timeout.Round(time.Second)))
+			totalSoak, p.timeout.Round(time.Second), rollout.DeadlineMargin))
 	}
 	return result, nil
 }
