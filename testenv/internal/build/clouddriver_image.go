@@ -51,7 +51,7 @@ func (c *Cache) imageSource(configured string) clouddriverSource {
 			tag = path.Base(configured)[at+1:]
 		}
 		home, err := c.unpackImage(ctx, imageService{
-			name: "Clouddriver", homeVariable: homeVariable,
+			name: "Clouddriver", dir: clouddriverHome, homeVariable: homeVariable,
 			validate: func(home string) error { _, err := readClouddriverHome(home); return err },
 		}, image, configured != "")
 		if err == nil {
@@ -73,8 +73,8 @@ func (c *Cache) imageSource(configured string) clouddriverSource {
 
 // imageService is a Spinnaker service that can be copied out of an image.
 type imageService struct {
-	// name is the service. In lowercase, it is also the directory under /opt in official images.
-	name string
+	// name is the service, and dir is its directory in official images.
+	name, dir string
 	// homeVariable is the environment variable that selects an unpacked distribution instead.
 	homeVariable string
 	// validate returns an error unless home is a distribution of the service.
@@ -83,7 +83,7 @@ type imageService struct {
 
 // unpackImage copies a service out of an image into the cache, once, and returns its directory.
 func (c *Cache) unpackImage(ctx context.Context, service imageService, image string, explicit bool) (string, error) {
-	entry, home := strings.ToLower(service.name)+"-image", "/opt/"+strings.ToLower(service.name)
+	entry, home := strings.ToLower(service.name)+"-image", service.dir
 	docker, err := exec.LookPath("docker")
 	if err != nil {
 		return "", errors.New("docker not found in PATH: install Docker, or set " +

@@ -36,19 +36,27 @@ func (c *Cache) Service(ctx context.Context, name string) (*Distribution, error)
 
 // findServiceHome returns the directory of a service, which has passed validate.
 func (c *Cache) findServiceHome(ctx context.Context, name string, validate func(home string) error) (string, error) {
-	prefix, title := "FAIRLEAD_"+strings.ToUpper(name), strings.ToUpper(name[:1])+name[1:]
+	image := strings.Replace(officialImage(""), "/clouddriver:", "/"+name+":", 1)
+	return c.findHome(ctx, name, image, "/opt/"+name, validate)
+}
+
+// findHome returns the directory in FAIRLEAD_NAME_HOME, or else a copy of an image's directory dir.
+func (c *Cache) findHome(ctx context.Context, name, defaultImage, dir string,
+	validate func(home string) error) (string, error) {
+	prefix := "FAIRLEAD_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+	title := strings.ToUpper(name[:1]) + name[1:]
 	homeVariable, imageVariable := prefix+"_HOME", prefix+"_IMAGE"
 	if home := os.Getenv(homeVariable); home != "" {
 		if err := validate(home); err != nil {
-			return "", fmt.Errorf("%s=%s: %w; set it to an unpacked %s distribution (/opt/%s in official images)",
-				homeVariable, home, err, title, name)
+			return "", fmt.Errorf("%s=%s: %w; set it to an unpacked %s distribution (%s in official images)",
+				homeVariable, home, err, title, dir)
 		}
 		return home, nil
 	}
 	named := os.Getenv(imageVariable)
-	image := cmp.Or(named, strings.Replace(officialImage(""), "/clouddriver:", "/"+name+":", 1))
-	home, err := c.unpackImage(ctx, imageService{name: title, homeVariable: homeVariable, validate: validate}, image,
-		named != "")
+	image := cmp.Or(named, defaultImage)
+	home, err := c.unpackImage(ctx, imageService{name: title, dir: dir, homeVariable: homeVariable, validate: validate},
+		image, named != "")
 	switch {
 	case err == nil:
 		return home, nil
