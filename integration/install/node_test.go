@@ -137,22 +137,27 @@ func (n *nodeInstall) deploy(name string) {
 		}))
 		app := &scenario.Application{Account: account, App: name + strings.ReplaceAll(account, "-", ""),
 			Namespace: n.cluster.Clusters[0].Namespace}
-		manifests := app.Manifests(1, "one")
-		pod := manifests[2]["spec"].(map[string]any)["template"].(map[string]any)["spec"].(map[string]any)
-		container := pod["containers"].([]any)[0].(map[string]any)
-		container["image"] = n.cluster.Clusters[0].Image
-		container["command"] = strings.Fields("httpd -f -p 8080 -h /settings")
-		container["readinessProbe"] = map[string]any{"httpGet": map[string]any{"path": "/setting", "port": 8080}}
-		if n.hasClouddriver() {
-			n.deployWithClouddriver(ctx, app, manifests)
-			continue
-		}
-		for _, manifest := range manifests {
-			n.shell("bin/fairlead kubectl " + account + " -- apply -o json -f - <<'END'\n" +
-				asYAML(t, manifest) + "END")
-		}
-		n.shell("kubectl rollout status --timeout=3m -n " + app.Namespace + " deployment/" + app.App + "-web")
+		n.deployApplication(ctx, app)
 	}
+}
+
+// deployApplication deploys through Clouddriver, or with the CLI if Clouddriver is a fake.
+func (n *nodeInstall) deployApplication(ctx context.Context, app *scenario.Application) {
+	manifests := app.Manifests(1, "one")
+	pod := manifests[2]["spec"].(map[string]any)["template"].(map[string]any)["spec"].(map[string]any)
+	container := pod["containers"].([]any)[0].(map[string]any)
+	container["image"] = n.cluster.Clusters[0].Image
+	container["command"] = strings.Fields("httpd -f -p 8080 -h /settings")
+	container["readinessProbe"] = map[string]any{"httpGet": map[string]any{"path": "/setting", "port": 8080}}
+	if n.hasClouddriver() {
+		n.deployWithClouddriver(ctx, app, manifests)
+		return
+	}
+	for _, manifest := range manifests {
+		n.shell("PATH=bin:$PATH fairlead kubectl " + app.Account + " -- apply -o json -f - <<'END'\n" +
+			asYAML(n.t, manifest) + "END")
+	}
+	n.shell("kubectl rollout status --timeout=3m -n " + app.Namespace + " deployment/" + app.App + "-web")
 }
 
 // deployWithClouddriver makes the calls of a Deploy (Manifest) stage, and waits for the pod to appear in the cache.

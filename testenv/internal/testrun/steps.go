@@ -167,12 +167,19 @@ func nodeFleetStep() Step {
 	return step
 }
 
-// quickstartTestPattern matches the test that runs a whole Spinnaker on a node, which needs the machine to itself.
-const quickstartTestPattern = "^TestNewSpinnaker_"
+// These patterns match the tests that run Spinnaker on a node. Each needs the machine to itself.
+const (
+	quickstartTestPattern = "^TestNewSpinnaker_"
+	halyardTestPattern    = "^TestRealHalyard$"
+	operatorTestPattern   = "^TestRealOperator$"
 
-func quickstartStep() Step {
-	step := withRunPattern(moduleSuiteStep("install"), quickstartTestPattern)
-	step.Name = "quickstart"
+	separateInstallTestsPattern = quickstartTestPattern + "|" + halyardTestPattern + "|" + operatorTestPattern
+)
+
+// installStep runs the tests of the install suite that match pattern.
+func installStep(name, pattern string) Step {
+	step := withRunPattern(moduleSuiteStep("install"), pattern)
+	step.Name = name
 	return step
 }
 

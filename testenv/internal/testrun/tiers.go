@@ -66,7 +66,7 @@ func fullTier(unit []string) Plan {
 			Stage{Steps: unitSteps(unit, needsRace)},
 			// Long suites come first, so that none of them runs alone at the end.
 			Stage{Jobs: jobs(), Steps: []Step{
-				withSkipPattern(moduleSuiteStep("install"), quickstartTestPattern),
+				withSkipPattern(moduleSuiteStep("install"), separateInstallTestsPattern),
 				suiteStep("operations"), suiteStep("dynamic"), suiteStep("accounts"),
 				suiteStep("mainjob"), suiteStep("compat"), suiteStep("groups"), mysqlStep(), suiteStep("atmostonce"),
 				suiteStep("poison"), suiteStep("restart"), suiteStep("bridges"), suiteStep("pluginhost"),
@@ -82,7 +82,9 @@ func fullTier(unit []string) Plan {
 				suiteStep("failover"), suiteStep("parity"), suiteStep("identity"), suiteStep("migrate"),
 				suiteStep("tenfold"), suiteStep("pipelines"), suiteStep("field"), moduleSuiteStep("operate"),
 				suiteStep("permissions"), suiteStep("deck"), suiteStep("reads"), suiteStep("problems"),
-				withSkipPattern(suiteStep("node"), fleetTestPattern), nodeFleetStep(), quickstartStep(),
+				withSkipPattern(suiteStep("node"), fleetTestPattern), nodeFleetStep(),
+				installStep("quickstart", quickstartTestPattern), installStep("halyard", halyardTestPattern),
+				installStep("operator", operatorTestPattern),
 			}, postgresSteps()...)},
 			Stage{Jobs: jobs(), Steps: postgresReleaseSteps()},
 			Stage{Steps: fullClusterSteps()},
