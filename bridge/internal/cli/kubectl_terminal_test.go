@@ -37,7 +37,8 @@ func TestKubectl_ShowsWavesAndClustersOnlyInATerminal(t *testing.T) {
 		c.SetOut(&out)
 		c.SetErr(&out)
 		c.SetArgs(strings.Fields("kubectl quick -- -n shop " + test.line))
-		if err := c.ExecuteContext(t.Context()); err != nil || !regexp.MustCompile(test.want).MatchString(out.String()) {
+		err := c.ExecuteContext(t.Context())
+		if err != nil || !regexp.MustCompile(test.want).MatchString(out.String()) {
 			t.Errorf("%s: got %q, %v; want %s", test.line, &out, err, test.want)
 		}
 	}
