@@ -74,7 +74,7 @@ func (m *converter) convertIdentity() {
 	if certificate {
 		m.writeSection("clientCertificate", map[string]any{"secretName": ""},
 			"TODO: either set secretName to a kubernetes.io/tls Secret with the existing client certificate,",
-			"or use the token below. Do not set both.")
+			"and delete the token section, or keep that section and leave secretName empty.")
 	}
 	m.writeSection("token",
 		map[string]any{"secretName": "fairlead-agent-token", "certificateSecret": "fairlead-agent-token"},

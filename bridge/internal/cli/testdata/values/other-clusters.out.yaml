@@ -7,7 +7,7 @@ bridge:
     caPin: ""
 
 # TODO: either set secretName to a kubernetes.io/tls Secret with the existing client certificate,
-# or use the token below. Do not set both.
+# and delete the token section, or keep that section and leave secretName empty.
 clientCertificate:
     secretName: ""
 
