@@ -20,6 +20,7 @@ func TestRealOperator(t *testing.T) {
 	s.tool = realOperator{}
 	s.run("ProfileInFiles", testProfileInFiles)
 	s.run("YesAndNo", testYesAndNo)
+	s.run("EditedOutput", testEditedOutput)
 	s.run("Split", testOperatorSplit)
 	s.runSharedTests()
 }
@@ -45,6 +46,21 @@ func testYesAndNo(s *site) {
 	s.tool.deployBase(s)
 	s.install("fairlead", "--apply")
 	s.expectInstalled("spin-clouddriver")
+}
+
+// testEditedOutput adds a variable to Clouddriver's container in the output, which the next run would remove.
+func testEditedOutput(s *site) {
+	s.tool.deployBase(s)
+	s.install("fairlead")
+	s.editFile(filepath.Join(s.dir, "fairlead-install/fairlead/bridge.yml"), func(file map[string]any) {
+		pod := mapAt(file, "spec", "template", "spec")
+		pod["containers"] = append(pod["containers"].([]any),
+			s.parse("{name: clouddriver, env: [{name: TZ, value: UTC}]}"))
+	})
+	s.tool.deployOutput(s)
+	if out := s.install("fairlead"); !strings.Contains(out, "omits: containers[clouddriver].env[TZ].") {
+		s.t.Errorf("the command does not name the user's variable:\n%s", out)
+	}
 }
 
 func testOperatorSplit(s *site) {

@@ -140,11 +140,13 @@ func (s *site) setPassword(password string) {
 }
 
 // install runs the install command of the tool's README with a CLI and additional flags.
-func (s *site) install(cli string, flags ...string) {
+func (s *site) install(cli string, flags ...string) string {
 	s.t.Helper()
 	must.NoError(s.t, os.RemoveAll(filepath.Join(s.dir, "fairlead-install")))
-	s.t.Log(s.shell(cli + ` install --registry "$REGISTRY" --base ` + s.base + ` --output-dir fairlead-install ` +
-		`--agent-address "$BRIDGES" --load-balancer-source-range "$AGENT_NETWORK" ` + strings.Join(flags, " ")))
+	out := s.shell(cli + ` install --registry "$REGISTRY" --base ` + s.base + ` --output-dir fairlead-install ` +
+		`--agent-address "$BRIDGES" --load-balancer-source-range "$AGENT_NETWORK" ` + strings.Join(flags, " "))
+	s.t.Log(out)
+	return out
 }
 
 func (s *site) deployment(name string) *appsv1.Deployment {

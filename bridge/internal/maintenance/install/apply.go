@@ -206,7 +206,8 @@ func (a applier) deployWithHalyard(ctx context.Context) (err error) {
 	if backup != "" {
 		fmt.Fprintf(a.log, "Updated %s. The previous files are in %s.\n", a.plan.BasePath, backup)
 	}
-	return a.run(ctx, nil, "hal", "deploy", "apply")
+	// Without --quiet, hal redraws its list of tasks with escape codes, even in a log file.
+	return a.run(ctx, nil, "hal", "deploy", "apply", "--quiet")
 }
 
 func (a applier) waitForClouddriver(ctx context.Context) error {

@@ -12,6 +12,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/render"
@@ -93,6 +94,12 @@ func (o output) deploy() (objectSet, *appsv1.Deployment, *corev1.Container) {
 		if o.plan.InstallMethod == spinnaker.Operator {
 			d = applyPatches(t, objects)
 			d.Labels["app.kubernetes.io/managed-by"] = "spinnaker-operator"
+			for _, owner := range objects {
+				if owner.GetKind() == "SpinnakerService" {
+					d.OwnerReferences = append(d.OwnerReferences,
+*metav1.NewControllerRef(owner, owner.GroupVersionKind()))
+				}
+			}
 		} else if b := spinnaker.HalyardBridge(o.copyToHalyard().DeploymentEnvironment(), "clouddriver"); b != nil {
 			pod := &d.Spec.Template.Spec
 			pod.Containers = append(pod.Containers, b.Spec.Template.Spec.Containers...)
@@ -210,10 +217,34 @@ func TestUpgrade_NamesRevertedEdits(t *testing.T) {
 func TestUpgrade_KeepsOrNamesEditsOfTheOperatorsPatch(t *testing.T) {
 	first := run(t, detect.Options{BasePath: spinnakerServiceFile(t)})
 	editFile(t, first.dir+"/fairlead/bridge.yml", "640Mi", "2Gi")
-	editFile(t, first.dir+"/fairlead/bridge.yml", " containers:\n", " containers:\n        - {name: proxy, image: a}\n")
-	upgrade := run(t, first.upgradeOptions())
+	editFile(t, first.dir+"/fairlead/bridge.yml", " containers:\n", " containers:\n        - {name: proxy, image: a}\n"+
+		"        - {name: clouddriver, env: [{name: TZ, value: UTC}], resources: {limits: {cpu: 4}}}\n")
+	objects, _, _ := first.deploy()
+	upgrade := run(t, detect.Options{BasePath: first.plan.BasePath, Cluster: fakeCluster{objects: objects}.start(t)})
 	expectContains(t, upgrade.read("fairlead/bridge.yml"), "memory: 2Gi")
-	expectContains(t, fmt.Sprint(upgrade.Warnings), "omits: containers[proxy].")
+	expectContains(t, fmt.Sprint(upgrade.Warnings),
+		"omits: containers[clouddriver].env[TZ], containers[clouddriver].resources, containers[proxy].")
+
+	denied := run(t, detect.Options{BasePath: first.plan.BasePath,
+		Cluster: fakeCluster{objects: objects, forbidden: "spinnakerservices"}.start(t)})
+	expectContains(t, fmt.Sprint(denied.Warnings), "Cannot read SpinnakerService", "omits: containers[proxy].")
+}
+
+func TestUpgrade_RemovesHalyardSettingsOfTheOtherLayout(t *testing.T) {
+	for from, to := range map[spinnaker.Method]spinnaker.Method{
+		spinnaker.Standalone: spinnaker.Halyard, spinnaker.Halyard: spinnaker.Standalone,
+	} {
+		options := run(t, detect.Options{BasePath: halyardHome(t, false), Method: from}).upgradeOptions()
+		options.Method = to
+		changed, fresh := run(t, options), run(t, detect.Options{BasePath: halyardHome(t, false), Method: to})
+		for _, file := range []string{"profiles/clouddriver-local.yml", "service-settings/clouddriver.yml"} {
+			file = render.HalyardDir + "/prod/" + file
+			for _, text := range []string{"9092", "/etc/fairlead-plugin", "/var/run/fairlead", "secretFile"} {
+				expectEqual(t, fmt.Sprint(to, ": ", text, " in ", file), strings.Count(changed.read(file), text),
+					strings.Count(fresh.read(file), text))
+			}
+		}
+	}
 }
 
 func TestUpgrade_FollowsCredentialsThatAreNotDeployedYet(t *testing.T) {

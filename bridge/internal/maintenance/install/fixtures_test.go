@@ -172,7 +172,7 @@ func (f fakeCluster) respond(r *http.Request) (int, any) {
 	var deployments []any
 	for _, o := range f.objects {
 		resource := "/namespaces/" + o.GetNamespace() + "/" + strings.ToLower(o.GetKind()) + "s"
-		if r.URL.Path == "/api/v1"+resource+"/"+o.GetName() {
+		if strings.HasSuffix(r.URL.Path, "/"+o.GetAPIVersion()+resource+"/"+o.GetName()) {
 			return http.StatusOK, o.Object
 		}
 		if o.GetKind() == "Deployment" && selector.Matches(labels.Set(o.GetLabels())) &&

@@ -1,9 +1,13 @@
 package detect
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"strings"
+
+	"go.yaml.in/yaml/v3"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/halfiles"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
@@ -22,6 +26,8 @@ type ClouddriverSettings struct {
 	HasOtherPlugins   bool
 	// SettingsOutsideBase are the deployed settings that come from an earlier output.
 	SettingsOutsideBase []halfiles.Setting
+	// DeployedOwner is the SpinnakerService in the cluster. It is nil except in an upgrade with an operator.
+	DeployedOwner *yaml.Node
 }
 
 func (c *ClouddriverSettings) resolveServices(s *sources) error {
@@ -99,4 +105,29 @@ func (c *ClouddriverSettings) findSettingsOutsideBase(s *sources) error {
 		}
 	}
 	return nil
+}
+
+// readDeployedOwner reads the SpinnakerService. Only its patches distinguish a user's edits of Clouddriver's container
+// from what Halyard generates. The install does not depend on them, so it does not require the permission.
+func (c *ClouddriverSettings) readDeployedOwner(ctx context.Context, s *sources) error {
+	if s.InstallMethod != spinnaker.Operator || s.PreviousBridge == nil || s.deployedSpinnaker == nil {
+		return nil
+	}
+	owner := metav1.GetControllerOf(s.deployedSpinnaker.PrimaryClouddriver())
+	if owner == nil {
+		return nil
+	}
+	var object map[string]any
+	request := s.cluster.client.Get().AbsPath("/apis", owner.APIVersion).Namespace(s.Namespace).
+		Resource("spinnakerservices").Name(owner.Name)
+	found, err := s.cluster.doRequest(ctx, request, "get spinnakerservices/"+owner.Name, &object)
+	switch {
+	case found:
+		c.DeployedOwner, err = yamledit.FromObject(object)
+	case err == nil || report.HasReason(err, report.Denied):
+		s.RequireReview("Cannot read SpinnakerService %s, so the output may revert edits of Clouddriver's container. "+
+			"Check the diff, or ask for permission to get spinnakerservices.", owner.Name)
+		return nil
+	}
+	return err
 }

@@ -100,6 +100,7 @@ func Run(ctx context.Context, options Options, result *report.Report) (Plan, err
 		func() error { return p.Istio.resolve(ctx, s, &p) },
 		func() error { return p.Bridge.resolveExtras(s, p.Clouddriver.Services) },
 		func() error { return p.Clouddriver.findSettingsOutsideBase(s) },
+		func() error { return p.Clouddriver.readDeployedOwner(ctx, s) },
 		s.checkSpringConfigImport,
 	} {
 		if err := step(); err != nil {

@@ -93,7 +93,7 @@ func (r halyardRenderer) render(files FileSet) error {
 			return err
 		}
 	}
-	return nil
+	return r.removeOtherLayout(files, directory)
 }
 
 func (r halyardRenderer) isDeployed(service string) bool {

@@ -196,6 +196,18 @@ var podEntryPattern = regexp.MustCompile(`^((containers|initContainers)\[[^]]*\]
 	`(\.(env|volumeMounts)\[[^]]*\]|\.resources|\.envFrom)?|nodeSelector|tolerations|affinity|hostAliases|` +
 	`serviceAccountName|priorityClassName)`)
 
+// podEntries returns the entries of a pod that match podEntryPattern, except for Fairlead's own.
+func podEntries(pod corev1.PodSpec) (map[string]bool, error) {
+	n, err := yamledit.FromObject(pod)
+	entries := map[string]bool{}
+	for field := range yamledit.Flatten(n) {
+		if entry := podEntryPattern.FindString(field); entry != "" && !strings.Contains(entry, "[fairlead") {
+			entries[entry] = true
+		}
+	}
+	return entries, err
+}
+
 // warnAboutRemovedPodFields names what was added to Clouddriver's pod in the patches of an earlier output.
 func (r *renderer) warnAboutRemovedPodFields() error {
 	if r.Base.Path == "" || r.InstallMethod == spinnaker.Halyard || r.PreviousBridge == nil {
@@ -205,21 +217,15 @@ func (r *renderer) warnAboutRemovedPodFields() error {
 		if !slices.Contains(r.Clouddriver.Services, spinnaker.ServiceName(d)) {
 			continue
 		}
-		deployed, deployedErr := yamledit.FromObject(d.Spec.Template.Spec)
-		declared, err := yamledit.FromObject(r.Base.DeclaredPod(spinnaker.ServiceName(d)))
-		if err = cmp.Or(deployedErr, err); err != nil {
+		removed, deployedErr := podEntries(d.Spec.Template.Spec)
+		patched, patchedErr := podEntries(spinnaker.PatchedPod(r.Clouddriver.DeployedOwner, spinnaker.ServiceName(d)))
+		declared, err := podEntries(r.Base.DeclaredPod(spinnaker.ServiceName(d)))
+		if err = cmp.Or(deployedErr, patchedErr, err); err != nil {
 			return err
 		}
-		removed := map[string]bool{}
-		for field := range yamledit.Flatten(deployed) {
-			if entry := podEntryPattern.FindString(field); entry != "" && !strings.Contains(entry, "[fairlead") &&
-				!r.mayComeFromOperator(entry) {
-				removed[entry] = true
-			}
-		}
-		for field := range yamledit.Flatten(declared) {
-			delete(removed, podEntryPattern.FindString(field))
-		}
+		maps.DeleteFunc(removed, func(entry string, _ bool) bool {
+			return declared[entry] || !patched[entry] && r.mayComeFromOperator(entry)
+		})
 		if len(removed) > 0 {
 			r.RequireReview("Deployment %s has fields that the output omits: %s. To keep them, add them to --base.", d.Name,
 				strings.Join(slices.Sorted(maps.Keys(removed)), ", "))

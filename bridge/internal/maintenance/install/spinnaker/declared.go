@@ -162,3 +162,9 @@ func (b *Base) PendingConfig(d *appsv1.Deployment, read SecretOrConfigMapReader)
 	}
 	return newSpringConfig(files, env, read)
 }
+
+// PatchedPod is like DeclaredPod for only the patches of a SpinnakerService, which can be nil.
+func PatchedPod(spinnakerService *yaml.Node, service string) corev1.PodSpec {
+	b := Base{Halyard: &HalyardConfig{patches: yamledit.Get(spinnakerService, "spec", "kustomize")}}
+	return b.DeclaredPod(service)
+}
