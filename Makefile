@@ -50,8 +50,8 @@ bin/fairlead-agent: package = ./agent/cmd/fairlead-agent
 bin/testenv: package = ./testenv/cmd/testenv
 bin/prepare: package = ./testenv/cmd/prepare
 bin/testrun: package = ./testenv/cmd/testrun
-bin/demo: package = ./integration/cmd/demo
-bin/bench: package = ./integration/cmd/bench
+bin/demo: package = ./integration/demo
+bin/bench: package = ./integration/benchmarks
 bin/agent-fleet: package = ./agent/cmd/agent-fleet
 # Always run go build, which tracks its own dependencies.
 .PHONY: $(addprefix bin/,$(programs) prepare testrun demo bench agent-fleet)

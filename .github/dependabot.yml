@@ -2,7 +2,7 @@ version: 2
 updates:
   # The other modules import the root module, so they are updated together.
   - package-ecosystem: gomod
-    directories: [/, /integration/install, /integration/operate, /images]
+    directories: [/, /integration/install, /integration/monitoring, /images]
     schedule: {interval: weekly}
     groups:
       kubernetes:

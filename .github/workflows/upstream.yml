@@ -18,11 +18,11 @@ jobs:
           - release: "1.38"
             registry: us-docker.pkg.dev/spinnaker-community/docker
             tag: spinnaker-1.38.0
-            only: mainjob pipelines migrate
+            only: endtoend pipelines migrate
           - release: "1.28"
             registry: us-docker.pkg.dev/spinnaker-community/docker
             tag: spinnaker-1.28.10
-            only: mainjob pipelines migrate
+            only: endtoend pipelines migrate
     runs-on: ubuntu-latest
     container: {image: "golang:1.26-bookworm", options: --init}
     timeout-minutes: 120

@@ -3,7 +3,7 @@ package deck
 import (
 	"testing"
 
-	"github.com/fairlead/fairlead/integration/orca"
+	"github.com/fairlead/fairlead/integration/internal/orca"
 )
 
 const consoleLink = ` a[href*="/console/rollouts/"]`

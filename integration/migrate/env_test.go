@@ -19,7 +19,7 @@ import (
 
 	_ "github.com/go-sql-driver/mysql" // the driver
 
-	"github.com/fairlead/fairlead/integration/scenario"
+	"github.com/fairlead/fairlead/integration/internal/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )

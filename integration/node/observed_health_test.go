@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/fairlead/fairlead/integration/orca"
+	"github.com/fairlead/fairlead/integration/internal/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )

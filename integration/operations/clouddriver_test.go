@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	sigsyaml "sigs.k8s.io/yaml"
 
-	"github.com/fairlead/fairlead/integration/matrix"
+	"github.com/fairlead/fairlead/integration/internal/matrix"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )

@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/fairlead/fairlead/integration/matrix"
+	"github.com/fairlead/fairlead/integration/internal/matrix"
 	"github.com/fairlead/fairlead/internal/testing/seed"
 	"github.com/fairlead/fairlead/testenv"
 )

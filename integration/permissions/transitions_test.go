@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/fairlead/fairlead/integration/scenario"
+	"github.com/fairlead/fairlead/integration/internal/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/integration/orca"
-	"github.com/fairlead/fairlead/integration/scenario"
+	"github.com/fairlead/fairlead/integration/internal/orca"
+	"github.com/fairlead/fairlead/integration/internal/scenario"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"

@@ -3,7 +3,7 @@ package pipelines
 import (
 	"regexp"
 
-	"github.com/fairlead/fairlead/integration/orca"
+	"github.com/fairlead/fairlead/integration/internal/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 

@@ -1,4 +1,4 @@
-// Package polling runs the main job with a real Clouddriver that caches in Redis, and a bridge in polling mode.
+// Package polling runs the end-to-end test with a real Clouddriver that caches in Redis, and a bridge in polling mode.
 package polling
 
 import (
@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/fairlead/fairlead/integration/matrix"
-	"github.com/fairlead/fairlead/integration/scenario"
+	"github.com/fairlead/fairlead/integration/internal/matrix"
+	"github.com/fairlead/fairlead/integration/internal/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -32,7 +32,7 @@ type fixture struct {
 	admin adminv1connect.AdminServiceClient
 }
 
-func TestMainJob_OnRedis(t *testing.T) {
+func TestEndToEnd_OnRedis(t *testing.T) {
 	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
 			f := newFixture(t, version)

@@ -23,7 +23,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/fairlead/fairlead/integration/scenario"
+	"github.com/fairlead/fairlead/integration/internal/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -165,7 +165,7 @@ func (f *splitFixture) testSecret(t *testing.T) {
 	}
 }
 
-// The embedded cluster has no RBAC, so the fault is a revoked token. integration/operate tests a denial.
+// The embedded cluster has no RBAC, so the fault is a revoked token. integration/monitoring tests a denial.
 func (f *splitFixture) testFailingPoll(t *testing.T) {
 	const serviceAccount = "fairlead-agent"
 	ctx := must.Context(t, 4*time.Minute)

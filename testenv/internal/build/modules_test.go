@@ -14,7 +14,7 @@ func TestSuiteModules_ShareDependencyVersions(t *testing.T) {
 	root, err := Root()
 	must.NoError(t, err)
 	ours := moduleVersions(t, root, "-test", "./...")
-	for _, suite := range []string{"integration/install", "integration/operate"} {
+	for _, suite := range []string{"integration/install", "integration/monitoring"} {
 		for name, version := range moduleVersions(t, filepath.Join(root, suite), "-test", "./...") {
 			if ours[name] != "" && ours[name] != version {
 				t.Errorf("%s is %s in go.mod and %s in %s/go.mod: use the same version",

@@ -67,9 +67,9 @@ func Testenv() Program {
 func Demo() Program {
 	return Program{
 		Name:    "demo",
-		Package: "./integration/cmd/demo",
-		Sources: []string{"integration/cmd/demo", "integration/scenario", "testenv", "internal/release", "proto/gen",
-			"internal/shell", "plugin-descriptor/deck", "go.mod", "go.sum"},
+		Package: "./integration/demo",
+		Sources: []string{"integration/demo", "integration/internal/scenario", "testenv", "internal/release",
+			"proto/gen", "internal/shell", "plugin-descriptor/deck", "go.mod", "go.sum"},
 	}
 }
 

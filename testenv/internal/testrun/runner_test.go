@@ -146,7 +146,7 @@ func TestRunner_FailsUnexpectedSkipOnlyInCI(t *testing.T) {
 }
 
 func TestRunner_FailsAllowedSkipInUpstreamTier(t *testing.T) {
-	plan, err := tier(t, "test-upstream").Only([]string{"mainjob"})
+	plan, err := tier(t, "test-upstream").Only([]string{"endtoend"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -64,9 +64,11 @@ func testPackages(root string) ([]string, error) {
 
 // isSuite reports whether pkg is an integration suite or in another module, so that a tier has to list it by name.
 func isSuite(pkg string) bool {
-	return strings.HasPrefix(pkg, "./images/") ||
-		strings.HasPrefix(pkg, "./integration/") && pkg != "./integration/matrix" &&
-			!strings.HasPrefix(pkg, "./integration/cmd/")
+	if rest, ok := strings.CutPrefix(pkg, "./integration/"); ok {
+		dir, _, _ := strings.Cut(rest, "/")
+		return !slices.Contains([]string{"benchmarks", "demo", "internal"}, dir)
+	}
+	return strings.HasPrefix(pkg, "./images/")
 }
 
 // unitPackages returns the packages with unit tests.
@@ -98,7 +100,7 @@ func lintStep() Step {
 	env, parallel := build.BulkCompiler()
 	return Step{Name: "lint", Env: []string{"GOGC=300", "GOMEMLIMIT=6GiB"}, Script: toolsPathScript + `
 export GOLANGCI_LINT_CACHE="$PWD/bin/lint-cache" GOWORK="$PWD/testenv/lint.work"
-patterns="./... ./images/... ./integration/install/... ./integration/operate/..."
+patterns="./... ./images/... ./integration/install/... ./integration/monitoring/..."
 # The linter would download and compile the packages too, but with slower settings.
 GOMAXPROCS=16 go list -e -test $patterns >/dev/null
 ` + strings.Join(env, " ") + " go list " + parallel + ` -deps -e -test -export $patterns >/dev/null
@@ -218,7 +220,7 @@ func mysqlStep() Step {
 		Test: &GoTest{
 			Packages: []string{
 				"./bridge/internal/store", "./bridge/internal/cache", "./bridge/internal/group",
-				"./integration/mainjob",
+				"./integration/endtoend",
 			},
 		},
 	}
@@ -230,8 +232,8 @@ func postgresGateStep() Step {
 	return Step{
 		Name: "postgres", Env: []string{"FAIRLEAD_TEST_DATABASE=postgres"},
 		Test: &GoTest{
-			Packages: []string{"./integration/mainjob", "./bridge/internal/store", "./bridge/internal/group"},
-			Run:      "^Test(Store_WithRealServer$|(RolloutJournal|Scrub|PutAccount|ConflictingCachedNames|MainJob)_)",
+			Packages: []string{"./integration/endtoend", "./bridge/internal/store", "./bridge/internal/group"},
+			Run:      "^Test(Store_WithRealServer$|(RolloutJournal|Scrub|PutAccount|ConflictingCachedNames|EndToEnd)_)",
 		},
 	}
 }
@@ -252,8 +254,8 @@ func postgresSteps() []Step {
 			"./bridge", "./bridge/internal/store", "./bridge/internal/cache", "./bridge/internal/session",
 			"./bridge/internal/session/directory", "./bridge/internal/accounts", "./bridge/internal/accounts/dynamic",
 			"./bridge/internal/accounts/rejected", "./bridge/internal/accounts/scan", "./bridge/internal/identity",
-			"./bridge/internal/api/viewsapi", "./bridge/internal/operations", "./integration/mainjob",
-			"./integration/restart", "./bridge/internal/group",
+			"./bridge/internal/api/viewsapi", "./bridge/internal/operations", "./integration/endtoend",
+			"./integration/agentrestart", "./bridge/internal/group",
 		}}),
 		// These commands depend on the inventory index, the rollout journal and Armory's tables.
 		step("postgres-cli", GoTest{

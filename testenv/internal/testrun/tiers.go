@@ -50,7 +50,7 @@ func gateTier(unit []string) Plan {
 	return Plan{Env: gateEnv(), Stages: append(staticStages("gate"),
 		Stage{Steps: unitSteps(unit, racesInGate)},
 		Stage{Jobs: jobs(), Steps: []Step{
-			suiteStep("mainjob"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
+			suiteStep("endtoend"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
 			withRunPattern(suiteStep("node"), "^TestCanary_"), postgresGateStep(), pluginStep(),
 			suiteStep("pluginhost"), suiteStep("replay"), suiteStep("badinput"), suiteStep("convergence"),
 			suiteStep("cachefields"), journalStep(), packagerStep(),
@@ -67,12 +67,12 @@ func fullTier(unit []string) Plan {
 			// Long suites come first, so that none of them runs alone at the end.
 			Stage{Jobs: jobs(), Steps: []Step{
 				withSkipPattern(moduleSuiteStep("install"), separateInstallTestsPattern),
-				suiteStep("operations"), suiteStep("dynamic"), suiteStep("accounts"),
-				suiteStep("mainjob"), suiteStep("compat"), suiteStep("groups"), mysqlStep(), suiteStep("atmostonce"),
-				suiteStep("poison"), suiteStep("restart"), suiteStep("bridges"), suiteStep("pluginhost"),
-				suiteStep("badinput"), suiteStep("replay"), suiteStep("sso"), suiteStep("polling"),
-				suiteStep("convergence"), suiteStep("cachefields"), pluginStep(), journalStep(), packagerStep(),
-				containerStep(),
+				suiteStep("operations"), suiteStep("dynamicaccounts"), suiteStep("accounts"),
+				suiteStep("endtoend"), suiteStep("compat"), suiteStep("groups"), mysqlStep(), suiteStep("atmostonce"),
+				suiteStep("cacheisolation"), suiteStep("agentrestart"), suiteStep("multibridge"),
+				suiteStep("pluginhost"), suiteStep("badinput"), suiteStep("replay"), suiteStep("sso"),
+				suiteStep("polling"), suiteStep("convergence"), suiteStep("cachefields"), pluginStep(), journalStep(),
+				packagerStep(), containerStep(),
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
 			}},
 			// This step compiles for five platforms, which would starve any suite next to it.
@@ -80,8 +80,8 @@ func fullTier(unit []string) Plan {
 			// These suites depend on real heartbeats and timeouts, so each one has the machine to itself.
 			Stage{Steps: append([]Step{
 				suiteStep("failover"), suiteStep("parity"), suiteStep("identity"), suiteStep("migrate"),
-				suiteStep("tenfold"), suiteStep("pipelines"), suiteStep("field"), moduleSuiteStep("operate"),
-				suiteStep("permissions"), suiteStep("deck"), suiteStep("reads"), suiteStep("problems"),
+				suiteStep("overload"), suiteStep("pipelines"), suiteStep("regressions"), moduleSuiteStep("monitoring"),
+				suiteStep("permissions"), suiteStep("deck"), suiteStep("fastreads"), suiteStep("problems"),
 				withSkipPattern(suiteStep("node"), fleetTestPattern), nodeFleetStep(),
 				installStep("quickstart", quickstartTestPattern), installStep("halyard", halyardTestPattern),
 				installStep("operator", operatorTestPattern),
@@ -102,7 +102,7 @@ func upstreamTier() Plan {
 	return Plan{Env: gateEnv(), ForbidsSkips: true, Stages: []Stage{
 		prepareStage("programs control-plane mariadb redis plugin"),
 		{Steps: []Step{
-			withRunPattern(suiteStep("mainjob"), "^TestMainJob_ThroughClouddriver$"),
+			withRunPattern(suiteStep("endtoend"), "^TestEndToEnd_ThroughClouddriver$"),
 			withRunPattern(suiteStep("pipelines"), "^Test("+basicTests+")$"), extended, suiteStep("migrate"),
 		}},
 	}}

@@ -75,7 +75,7 @@ func TestTier_IncludesEverySuite(t *testing.T) {
 
 func TestTier_GateHasRequiredStepsAndTestAllIncludesThem(t *testing.T) {
 	gate, full := stepNames(tier(t, "test")), stepNames(tier(t, "test-all"))
-	for _, name := range []string{"format", "generated", "lint", "lint-java", "plugin", "compat", "mainjob", "node"} {
+	for _, name := range []string{"format", "generated", "lint", "lint-java", "plugin", "compat", "endtoend", "node"} {
 		if !slices.Contains(gate, name) {
 			t.Errorf("make test lacks step %s", name)
 		}
@@ -123,12 +123,13 @@ func TestTier_OnlySoakDrawsSeed(t *testing.T) {
 }
 
 func TestPlanOnly_KeepsSetupAndRejectsUnknownStep(t *testing.T) {
-	plan, err := tier(t, "test").Only([]string{"mainjob"})
+	plan, err := tier(t, "test").Only([]string{"endtoend"})
 	must.NoError(t, err)
-	if names := stepNames(plan); !slices.Equal(names, []string{"prepare", "mainjob"}) {
+	if names := stepNames(plan); !slices.Equal(names, []string{"prepare", "endtoend"}) {
 		t.Errorf("steps are %v", names)
 	}
-	if _, err := tier(t, "test").Only([]string{"main-job"}); err == nil || !strings.Contains(err.Error(), "mainjob") {
+	_, err = tier(t, "test").Only([]string{"end-to-end"})
+	if err == nil || !strings.Contains(err.Error(), "endtoend") {
 		t.Errorf("got %v, want an error that lists the steps", err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 // A row's hash must not depend on whether its pod was watched or fetched.
 func FuzzCanonicalPodMatchesDecodedPod(f *testing.F) {
-	pods, err := os.ReadFile("../../../../integration/cmd/bench/internal/recorded/testdata/pods.jsonl")
+	pods, err := os.ReadFile("../../../../integration/benchmarks/internal/recorded/testdata/pods.jsonl")
 	must.NoError(f, err)
 	for pod := range bytes.Lines(pods) {
 		f.Add(pod)

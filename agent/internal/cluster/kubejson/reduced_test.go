@@ -53,7 +53,7 @@ func TestReduced_KeepsOnlyExpectedShapes(t *testing.T) {
 
 // BenchmarkRecordedPods decodes and renders the 11 recorded pod states.
 func BenchmarkRecordedPods(b *testing.B) {
-	pods, err := os.ReadFile("../../../../integration/cmd/bench/internal/recorded/testdata/pods.jsonl")
+	pods, err := os.ReadFile("../../../../integration/benchmarks/internal/recorded/testdata/pods.jsonl")
 	must.NoError(b, err)
 	for _, mode := range []cachefields.Mode{cachefields.Full, cachefields.Reduced} {
 		b.Run(string(mode), func(b *testing.B) {

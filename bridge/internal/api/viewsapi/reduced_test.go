@@ -63,7 +63,7 @@ func putAndDescribe(t *testing.T, records *cats.Inventory, object map[string]any
 func readRecordedObjects(t *testing.T) (objects []map[string]any) {
 	const root = "../../../../"
 	for _, file := range []string{"proto/cats/testdata/golden/2026.2/objects.jsonl",
-		"integration/cmd/bench/internal/recorded/testdata/pods.jsonl"} {
+		"integration/benchmarks/internal/recorded/testdata/pods.jsonl"} {
 		content, err := os.ReadFile(root + file)
 		must.NoError(t, err)
 		for line := range bytes.Lines(content) {

@@ -26,7 +26,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Tests what is reused and when, with a fake provider. integration/reads compares real Clouddrivers. */
+/** Tests what is reused and when, with a fake provider. integration/fastreads compares real Clouddrivers. */
 class FastReadsTest {
   /** The bridge computes the same slots for the scopes "web" and "shop" (revision_test.go). */
   static final int WEB_SLOT = 81, SHOP_SLOT = 162, ACCOUNT_SLOT = 1024, CLUSTER_KEYS_SLOT = 1025;

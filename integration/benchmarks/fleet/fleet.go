@@ -1,0 +1,160 @@
+// Package fleet measures a whole Spinnaker with thousands of full clusters. The API servers are fakes in this process
+// (testenv/fakekube). The agents, two bridges, the database, Clouddriver, Gate, Fiat, Front50 and Orca are real.
+//
+// Every timed response is validated. A failed phase does not stop the run, but fails it, as does an objective that was
+// missed or not measured. README.md describes the method.
+package fleet
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/integration/benchmarks/internal/setup"
+	"github.com/fairlead/fairlead/integration/internal/measurement"
+	"github.com/fairlead/fairlead/internal/cachefields"
+	"github.com/fairlead/fairlead/testenv"
+)
+
+// referenceAccounts is the size of the first step, with which the objectives compare the full fleet.
+const referenceAccounts = 20
+
+// mediumAccounts is the size of the last step before the full fleet.
+const mediumAccounts = 500
+
+// The memory limit of this process is baseMemoryBytes, plus clusterMemoryBytes for each fake cluster.
+const baseMemoryBytes, clusterMemoryBytes = 512 << 20, 1536 << 10
+
+// options holds the command-line flags.
+type options struct {
+	accounts, teamClusters, tabs int
+	heapMiB, databaseMiB         int
+	churnRate                    float64
+	quick                        bool
+	fields                       cachefields.Mode
+	phases                       []string
+	dir                          string
+	watchCheckInterval           time.Duration
+	keepPeriod                   time.Duration
+}
+
+// bench is the state of a run. Only one phase runs at a time.
+type bench struct {
+	measurement.Report
+	options
+
+	cleanups setup.Cleanups
+	env      *testenv.Env
+	db       *sql.DB
+	clusters *clusters
+	results  results
+	// isBaseline is true while Clouddriver runs with fastReads turned off.
+	isBaseline bool
+	// isDisconnected is true after the agents have stopped. Reads then do not count for the objectives.
+	isDisconnected bool
+	// warmPID is the last Clouddriver process that was warmed up.
+	warmPID int
+}
+
+func parseOptions(arguments []string) (options, error) {
+	o := options{fields: cachefields.Full}
+	flags := flag.NewFlagSet("bench fleet", flag.ExitOnError)
+	flags.IntVar(&o.accounts, "accounts", 0, "number of accounts (default 2000, or 50 with -quick)")
+	flags.BoolVar(&o.quick, "quick", false, "use a small fleet, with short warm-ups and measurements")
+	flags.IntVar(&o.teamClusters, "team-clusters", 25, "number of clusters in which each team application runs")
+	flags.IntVar(&o.tabs, "tabs", 50, "number of open Deck tabs")
+	flags.Float64Var(&o.churnRate, "churn", 0.1, "changes per second for each account")
+	flags.IntVar(&o.heapMiB, "heap", 3072, "Clouddriver's heap, in MiB")
+	flags.IntVar(&o.databaseMiB, "database", 7168, "the database's buffer pool, in MiB")
+	flags.DurationVar(&o.watchCheckInterval, "watch-check", 30*time.Minute,
+		"interval between the agents' watch checks, which is 2m in a real installation")
+	flags.Func("fields", "the fleet's kubernetes.cacheFields (default full)", func(value string) (err error) {
+		o.fields, err = cachefields.ParseMode(value)
+		return err
+	})
+	phases := flags.String("phases", "deploy,load,kill,baseline", "comma-separated phases to run on the full fleet")
+	flags.StringVar(&o.dir, "dir", "", "directory for data and logs, which is not deleted (default temporary)")
+	flags.DurationVar(&o.keepPeriod, "keep", 0, "keep the fleet for this long, and read phases from standard input")
+	if err := flags.Parse(arguments); err != nil {
+		return o, err
+	}
+	if o.accounts == 0 {
+		o.accounts = 2000
+		if o.quick {
+			o.accounts = 50
+		}
+	}
+	o.phases = strings.FieldsFunc(*phases, func(r rune) bool { return r == ',' })
+	switch {
+	case flags.NArg() > 0:
+		return o, fmt.Errorf("unexpected argument %q", flags.Arg(0))
+	case o.accounts <= referenceAccounts:
+		return o, fmt.Errorf("-accounts is %d, but must be more than %d", o.accounts, referenceAccounts)
+	case min(o.teamClusters, o.tabs, o.heapMiB, o.databaseMiB) < 1 || o.churnRate <= 0:
+		return o, errors.New("-team-clusters, -tabs, -churn, -heap and -database must be positive")
+	}
+	return o, nil
+}
+
+// scale returns the duration of a warm-up or a measurement, which -quick shortens.
+func (o *options) scale(d time.Duration) time.Duration {
+	if o.quick {
+		return d / 4
+	}
+	return d
+}
+
+// Run runs the benchmark with the given command-line arguments and prints the results.
+func Run(ctx context.Context, arguments []string) (err error) {
+	b := &bench{}
+	if b.options, err = parseOptions(arguments); err != nil {
+		return err
+	}
+	for _, command := range b.phases {
+		if _, err := b.findPhase(command); err != nil {
+			return err
+		}
+	}
+	// A collection of the fakes' heap takes seconds, and also stalls the clients that time requests. The phases
+	// therefore collect before they measure, and the runtime collects only at the limit.
+	debug.SetGCPercent(-1)
+	debug.SetMemoryLimit(baseMemoryBytes + int64(b.accounts+2*cohortAccounts)*clusterMemoryBytes)
+	defer func() { err = errors.Join(err, b.cleanups.Run()) }()
+	if err := b.runPhase(ctx, "start", b.start); err != nil {
+		return err
+	}
+	errs := []error{b.runPhase(ctx, "empty", b.measureEmptyStage)}
+	steps := slices.DeleteFunc([]int{referenceAccounts, 100, mediumAccounts},
+		func(n int) bool { return n >= b.accounts })
+	for _, size := range append(steps, b.accounts) {
+		grow := func(ctx context.Context) error { return b.grow(ctx, size) }
+		phases := []phase{grow, b.measureReads, b.measureUsage}
+		if size == mediumAccounts && size < b.accounts && slices.Contains(b.phases, "load") {
+			phases = append(phases, b.measureLoad)
+		}
+		for _, run := range phases {
+			errs = append(errs, b.runPhase(ctx, strconv.Itoa(size), run))
+		}
+	}
+	for _, command := range append(b.phases, "check") {
+		errs = append(errs, b.runCommand(ctx, command))
+	}
+	errs = append(errs, ctx.Err())
+	if b.keepPeriod > 0 {
+		b.serveCommands(ctx, os.Stdin)
+	}
+	return errors.Join(errs...)
+}
+
+// record prints a measurement without an objective.
+func (b *bench) record(description string, value float64, unit string) {
+	b.Record(measurement.Measurement{Description: description, Value: value, Unit: unit})
+}

@@ -1,0 +1,129 @@
+package endtoend
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/integration/internal/scenario"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/testenv"
+)
+
+func testRestarts(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
+	for _, part := range []string{"agent", "bridge"} {
+		for _, kill := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, kill=%v, writes no row", part, kill), func(t *testing.T) {
+				ctx := must.Context(t, 2*time.Minute)
+				// A new agent process resyncs every kind, while an agent that reconnects to its bridge resumes.
+				kinds := map[string]int{"agent": allKinds, "bridge": 0}[part]
+				epoch := awaitAttached(ctx, t, env, 0, 0)
+				before, err := env.WaitForIdleCache(ctx)
+				must.NoError(t, err)
+				must.NoError(t, env.Restart(ctx, part, 0, kill))
+				awaitAttached(ctx, t, env, epoch+1, kinds)
+				if changed := rowsWrittenSince(ctx, t, env, before); len(changed) > 0 {
+					t.Errorf("a restart of the %s with nothing changed wrote %v", part, changed)
+				}
+				expectWorking(ctx, t, c, s)
+			})
+		}
+	}
+	t.Run("one connection for each agent", func(t *testing.T) { testSingleConnection(t, env) })
+}
+
+// allKinds counts the ten kinds that are cached by default, plus applications and clusters.
+const allKinds = 12
+
+// awaitAttached waits until the account is connected at epoch or later, with at least that many live kinds and no
+// pending kinds. It returns the current epoch.
+func awaitAttached(ctx context.Context, t *testing.T, env *testenv.Env, epoch uint64, kinds int) uint64 {
+	t.Helper()
+	var found uint64
+	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
+		client, err := env.Bridges[0].AdminClient()
+		if err != nil {
+			return err
+		}
+		response, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+		if err != nil {
+			return err
+		}
+		for _, a := range response.Msg.GetAccounts() {
+			if a.GetName() != env.Clusters[0].Account {
+				continue
+			}
+			if a.GetState() != "connected" || a.GetEpoch() < epoch || len(a.GetKindsPending()) > 0 ||
+				len(a.GetKindsLive()) < kinds {
+				return fmt.Errorf("account is %s at epoch %d (want %d), live %v, pending %v", a.GetState(),
+					a.GetEpoch(), epoch, a.GetKindsLive(), a.GetKindsPending())
+			}
+			found = a.GetEpoch()
+			return nil
+		}
+		return fmt.Errorf("account %s is not there", env.Clusters[0].Account)
+	}))
+	return found
+}
+
+// expectWorking checks that a read through the agent succeeds and that a change reaches the cache.
+func expectWorking(ctx context.Context, t *testing.T, c client, s *scenario.Application) {
+	t.Helper()
+	var manifest map[string]any
+	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) (err error) {
+		manifest, err = c.getDeployment(ctx, s)
+		return err
+	}))
+	if manifest["kind"] != "Deployment" {
+		t.Errorf("reading the Deployment returned %v", manifest)
+	}
+	value := fmt.Sprint(time.Now().UnixNano())
+	must.NoError(t, s.SetLabel(ctx, value))
+	must.NoError(t, c.awaitLabel(ctx, s, value))
+}
+
+// testSingleConnection checks that the agent has exactly one TCP connection to the bridge's agent port.
+func testSingleConnection(t *testing.T, env *testenv.Env) {
+	port := env.Bridges[0].Agents[strings.LastIndex(env.Bridges[0].Agents, ":")+1:]
+	if n := countConnections(t, env.Agents[0].PID, port); n != 1 {
+		t.Errorf("the agent has %d connections to the bridge, want 1", n)
+	}
+}
+
+// countConnections counts a process's established TCP connections to a remote port, using /proc.
+func countConnections(t *testing.T, pid int, port string) int {
+	t.Helper()
+	var number int
+	_, err := fmt.Sscanf(port, "%d", &number)
+	must.NoError(t, err)
+	sockets := map[string]bool{}
+	descriptors, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
+	must.NoError(t, err)
+	for _, d := range descriptors {
+		target, err := os.Readlink(fmt.Sprintf("/proc/%d/fd/%s", pid, d.Name()))
+		if err == nil && strings.HasPrefix(target, "socket:[") {
+			sockets[strings.TrimSuffix(strings.TrimPrefix(target, "socket:["), "]")] = true
+		}
+	}
+	n := 0
+	for _, table := range []string{"tcp", "tcp6"} {
+		content, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", pid, table))
+		must.NoError(t, err)
+		for _, line := range strings.Split(string(content), "\n") {
+			fields := strings.Fields(line)
+			if len(fields) < 10 || fields[3] != "01" || !sockets[fields[9]] {
+				continue
+			}
+			if strings.HasSuffix(fields[2], fmt.Sprintf(":%04X", number)) {
+				n++
+			}
+		}
+	}
+	return n
+}

@@ -1,3 +1,0 @@
-// Package operate tests the alert rules and dashboards with Prometheus's own engine. It is a separate module because
-// Prometheus has hundreds of dependencies.
-package operate
