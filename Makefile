@@ -161,48 +161,14 @@ demo: bin/prepare ## Deploy a sample application and roll back a bad canary (KEE
 	@FAIRLEAD_BUILD=$$($(build_version)); export FAIRLEAD_BUILD; bin/prepare demo && bin/demo
 
 .PHONY: bench
-bench: bin/bench ## Benchmark deploys, reads and cache lag against the built-in provider
+bench: bin/bench ## Benchmark deploys, reads and cache lag against the built-in provider; integration/benchmarks/README.md lists the other benchmarks
 	@bin/bench
 
-.PHONY: bench-pipelines
-bench-pipelines: bin/bench ## Benchmark pipelines through a real Orca against the built-in provider (ARGS="-run stage,failures")
-	@bin/bench pipelines $(ARGS)
-
-.PHONY: bench-release
-bench-release: bin/bench bin/agent-fleet ## Benchmark a release to groups through a real Orca; takes two hours (ARGS="-members 2,20")
-	@bin/bench release $(ARGS)
-
-.PHONY: bench-operations
-bench-operations: bin/bench ## Benchmark concurrent operations against kubectl, and while watch events flow
-	@bin/bench operations $(ARGS)
-
-.PHONY: bench-cache
-bench-cache: bin/bench ## Benchmark caching on fake API servers (ARGS="-run lag -o json"; see bin/bench cache -h)
-	@bin/bench cache $(ARGS)
-
-.PHONY: bench-watchcheck
-bench-watchcheck: bin/bench ## Benchmark the cost of a watch check for a real API server (ARGS="-objects 1000")
-	@bin/bench watchcheck $(ARGS)
-
-.PHONY: bench-accounts
-bench-accounts: bin/bench ## Benchmark Clouddriver startup and new accounts with 2,000 accounts on fake API servers (ARGS="-accounts 200")
-	@bin/bench accounts $(ARGS)
-
-.PHONY: bench-fleet
-bench-fleet: bin/bench ## Benchmark 2,000 full clusters through Clouddriver, Gate, Fiat and Orca (ARGS=-quick takes about five minutes after startup)
-	@bin/bench fleet $(ARGS)
-
-.PHONY: bench-rollouts
-bench-rollouts: bin/bench bin/agent-fleet ## Benchmark 100 concurrent rollouts to 1,000 simulated clusters (ARGS=-tenth)
-	@bin/bench rollouts $(ARGS)
-
-.PHONY: bench-search
-bench-search: bin/bench ## Benchmark the console's search with 5,000 accounts and 500,000 resources (ARGS="-accounts 100")
-	@bin/bench search $(ARGS)
-
-.PHONY: bench-failover
-bench-failover: bin/bench bin/agent-fleet ## Benchmark failover of three bridges and 500 agents; takes an hour (ARGS="-run kill -agents 100")
-	@bin/bench failover $(ARGS)
+benchmarks := $(addprefix bench-,accounts cache failover fleet operations pipelines release rollouts search watchcheck)
+.PHONY: $(benchmarks)
+bench-failover bench-release bench-rollouts: bin/agent-fleet
+$(benchmarks): bench-%: bin/bench
+	@bin/bench $* $(ARGS)
 
 .PHONY: generate
 generate: bin/prepare ## Regenerate proto/gen and the Deck plugin's index.js
