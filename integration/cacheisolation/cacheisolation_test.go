@@ -17,8 +17,8 @@ import (
 
 	"github.com/fairlead/fairlead/integration/internal/matrix"
 	"github.com/fairlead/fairlead/integration/internal/rawagent"
-	"github.com/fairlead/fairlead/integration/internal/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/scenario"
 	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"

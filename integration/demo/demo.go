@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/fairlead/fairlead/integration/internal/scenario"
+	"github.com/fairlead/fairlead/internal/testing/scenario"
 	"github.com/fairlead/fairlead/testenv"
 )
 

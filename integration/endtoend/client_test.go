@@ -3,7 +3,7 @@ package endtoend
 import (
 	"context"
 
-	"github.com/fairlead/fairlead/integration/internal/scenario"
+	"github.com/fairlead/fairlead/internal/testing/scenario"
 )
 
 // client is the Spinnaker side of the end-to-end test: a real Clouddriver, or the plugin host. The restart and fault

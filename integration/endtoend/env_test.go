@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/fairlead/fairlead/integration/internal/scenario"
+	"github.com/fairlead/fairlead/internal/testing/scenario"
 	"github.com/fairlead/fairlead/testenv"
 )
 

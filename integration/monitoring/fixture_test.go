@@ -23,8 +23,8 @@ import (
 	"go.yaml.in/yaml/v3"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/fairlead/fairlead/integration/internal/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/scenario"
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/faultnet"
 )

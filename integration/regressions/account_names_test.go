@@ -19,8 +19,8 @@ import (
 	_ "github.com/go-sql-driver/mysql" // the driver
 	"go.yaml.in/yaml/v3"
 
-	"github.com/fairlead/fairlead/integration/internal/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/scenario"
 	"github.com/fairlead/fairlead/testenv"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/fairlead/fairlead/integration/internal/scenario"
+	"github.com/fairlead/fairlead/internal/testing/scenario"
 	"github.com/fairlead/fairlead/testenv"
 )
 

@@ -68,7 +68,7 @@ func Demo() Program {
 	return Program{
 		Name:    "demo",
 		Package: "./integration/demo",
-		Sources: []string{"integration/demo", "integration/internal/scenario", "testenv", "internal/release",
+		Sources: []string{"integration/demo", "internal/testing/scenario", "testenv", "internal/release",
 			"proto/gen", "internal/shell", "plugin-descriptor/deck", "go.mod", "go.sum"},
 	}
 }
