@@ -147,7 +147,7 @@ func (p *rolloutPage) selectCluster(name string, links rolloutLinks, defaultStep
 		OperationsURL: operationsURL(p.Rollout, name), CloseURL: links.with("cluster", "", "step", "")}
 	for _, m := range p.GetRollback().GetMembers() {
 		if m.GetAccount() == name {
-			details.Rollback = new(rollbackMemberMark(m))
+			details.Rollback = new(rollbackMark(m.GetState()))
 			details.RollbackResults = rollbackReasons(&adminv1.Rollback{Members: []*adminv1.Rollback_Member{m}}, false)
 		}
 	}

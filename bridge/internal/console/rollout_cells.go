@@ -155,7 +155,7 @@ func memberReasons(r *adminv1.Rollout, members []*adminv1.Rollout_Member) (rows 
 // rollbackReasons returns a row for each result of a rollback. isPrediction is true for the result of a dry run.
 func rollbackReasons(r *adminv1.Rollback, isPrediction bool) (rows []reasonRow) {
 	for _, result := range rolloutview.FoldRollback(r, isPrediction, false) {
-		rows = append(rows, reasonRow{stateMark: stateMark{rollbackShape(result.State), stateLabel(result.Text)},
+		rows = append(rows, reasonRow{stateMark: stateMark{rollbackMark(result.State).Shape, stateLabel(result.Text)},
 			Resource: result.Resource, Reason: result.Reason, Names: result.Names})
 	}
 	return sortReasons(rows)

@@ -1,6 +1,9 @@
 package console
 
 import (
+	"cmp"
+	_ "embed"
+	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -9,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/internal/humantime"
-	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -36,92 +38,63 @@ type stateMark struct {
 	Label string
 }
 
+// marksJSON is also bundled into the Deck plugin, so run "make generate" after you change the file.
+//
+//go:embed rollout_marks.json
+var marksJSON []byte
+
+var markRules = func() (rules struct {
+	ProgressOrder             []markShape
+	Rollout, Member, Rollback []markRule
+}) {
+	if err := json.Unmarshal(marksJSON, &rules); err != nil {
+		panic(err)
+	}
+	return rules
+}()
+
+// markRule applies if all fields in When have the given values. Its label defaults to the state.
+type markRule struct {
+	stateMark
+
+	When map[string]any
+}
+
+// findMark returns the mark of the first rule that applies. Without one, it returns a warning.
+func findMark(rules []markRule, state string, fields map[string]any) stateMark {
+	fields["state"] = state
+	for _, rule := range rules {
+		applies := true
+		for name, value := range rule.When {
+			applies = applies && fields[name] == value
+		}
+		if applies {
+			return stateMark{rule.Shape, cmp.Or(rule.Label, stateLabel(state))}
+		}
+	}
+	return stateMark{shapeWarning, stateLabel(state)}
+}
+
 func isInProgress(r *adminv1.Rollout) bool { return r.GetState() == string(rollout.Running) }
 
-// rolloutMark returns the mark of a rollout. Only a complete rollout without a rollback is green.
 func rolloutMark(r *adminv1.Rollout) stateMark {
-	mark := stateMark{shapeFailed, stateLabel(rolloutview.DescribeState(r))}
-	switch code := reasoncode.Code(r.GetReasonCode()); {
-	case rolloutview.IsRollingBack(r):
-		mark.Shape = shapeActive
-	case r.GetRollback().GetState() == string(rollback.Complete):
-		mark.Shape = shapeRestored
-	case r.GetRollback() != nil:
-	case r.GetState() == string(rollout.Complete):
-		mark.Shape = shapeHealthy
-	case r.GetState() == string(rollout.Partial):
-		mark.Shape = shapeWarning
-	case !isInProgress(r):
-	case code == reasoncode.Paused:
-		return stateMark{shapeWarning, "Paused"}
-	case code == reasoncode.Stopping:
-		return stateMark{shapeWarning, "Stopping"}
-	case code == reasoncode.Stalled:
-		return stateMark{shapeWarning, "Stalled"}
-	default:
-		mark.Shape = shapeActive
-	}
-	return mark
+	return findMark(markRules.Rollout, r.GetState(), map[string]any{
+		"reasonCode": r.GetReasonCode(), "abortEffect": r.GetAbortEffect(),
+		"hasRollback": r.GetRollback() != nil, "rollback": r.GetRollback().GetState(),
+		"allRestored": !slices.ContainsFunc(r.GetRollback().GetMembers(), func(m *adminv1.Rollback_Member) bool {
+			return m.GetState() != string(rollback.MemberRestored)
+		}),
+	})
 }
 
-// memberMark returns the mark of a member's state. A rollout that has ended no longer waits for its members.
 func memberMark(r *adminv1.Rollout, m *adminv1.Rollout_Member) stateMark {
-	mark := stateMark{shapeWarning, stateLabel(m.GetState())}
-	switch phase := rollout.Phase(m.GetState()); {
-	case m.GetReasonCode() == string(reasoncode.Verified):
-		return stateMark{shapeHealthy, "Verified"}
-	case m.GetReasonCode() == string(reasoncode.NotVerified):
-		mark.Label = "Not verified"
-	case phase == rollout.Healthy:
-		mark.Shape = shapeHealthy
-	case phase == rollout.Applied:
-		mark.Shape = shapeApplied
-	case phase == rollout.Failed:
-		mark.Shape = shapeFailed
-	case phase == rollout.Skipped:
-		mark.Shape = shapeSkipped
-	case phase == rollout.Pending && isInProgress(r):
-		mark.Shape = shapeWaiting
-	case phase == rollout.Pending:
-		return stateMark{shapeWaiting, "Not started"}
-	case phase == rollout.Progressing && !isInProgress(r):
-		mark.Label = "Not healthy"
-	case !isInProgress(r):
-		mark.Label = "Outcome unknown"
-	case m.GetDegraded():
-		mark.Label = "Degraded"
-	case phase == rollout.Soaking:
-		mark.Shape = shapeSoaking
-	case phase == rollout.Applying || phase == rollout.Progressing || phase == rollout.Verifying:
-		mark.Shape = shapeActive
-	}
-	return mark
+	return findMark(markRules.Member, m.GetState(),
+		map[string]any{"reasonCode": m.GetReasonCode(), "degraded": m.GetDegraded(), "ended": !isInProgress(r)})
 }
 
-// rollbackShape returns the shape for the state of a member or a resource in a rollback.
-func rollbackShape(state string) markShape {
-	switch state {
-	case string(rollback.Restored), string(rollback.Removed):
-		return shapeRestored
-	case string(rollback.MemberPending):
-		return shapeActive
-	case string(rollback.Kept):
-		return shapeSkipped
-	case string(rollback.MemberNotRestored), string(rollback.Failed):
-		return shapeFailed
-	}
-	return shapeWarning
-}
-
-func rollbackMemberMark(m *adminv1.Rollback_Member) stateMark {
-	mark := stateMark{rollbackShape(m.GetState()), stateLabel(m.GetState())}
-	switch rollback.MemberState(m.GetState()) {
-	case rollback.MemberPending:
-		mark.Label = "Restoring"
-	case rollback.MemberUnhealthy:
-		mark.Label = "Restored, not healthy"
-	}
-	return mark
+// rollbackMark returns the mark of a member or a resource in a rollback.
+func rollbackMark(state string) stateMark {
+	return findMark(markRules.Rollback, state, map[string]any{})
 }
 
 // allMembers returns the members of a rollout: first those in no wave, and then those of each wave.
@@ -140,7 +113,7 @@ func latestMarks(r *adminv1.Rollout) map[string]stateMark {
 		marks[m.GetAccount()] = memberMark(r, m)
 	}
 	for _, m := range r.GetRollback().GetMembers() {
-		marks[m.GetAccount()] = rollbackMemberMark(m)
+		marks[m.GetAccount()] = rollbackMark(m.GetState())
 	}
 	return marks
 }
@@ -154,8 +127,6 @@ type markCount struct {
 
 // countMarks counts the members with each mark, from the most advanced state to the least advanced one.
 func countMarks(marks map[string]stateMark) (counts []markCount) {
-	order := []markShape{shapeHealthy, shapeApplied, shapeRestored, shapeSoaking, shapeActive, shapeWarning,
-		shapeFailed, shapeSkipped, shapeWaiting}
 	byMark := map[stateMark]int{}
 	for _, mark := range marks {
 		byMark[mark]++
@@ -167,7 +138,7 @@ func countMarks(marks map[string]stateMark) (counts []markCount) {
 		if a.Shape == b.Shape {
 			return strings.Compare(b.Label, a.Label)
 		}
-		return slices.Index(order, a.Shape) - slices.Index(order, b.Shape)
+		return slices.Index(markRules.ProgressOrder, a.Shape) - slices.Index(markRules.ProgressOrder, b.Shape)
 	})
 	for i := 1; i < len(counts); i++ {
 		counts[i].Offset = counts[i-1].Offset + counts[i-1].Count

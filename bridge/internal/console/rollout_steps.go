@@ -159,12 +159,9 @@ func rollbackStep(r *adminv1.Rollout, links rolloutLinks) *rolloutStep {
 	var cells []clusterCell
 	finished := &adminv1.Rollback{}
 	for _, m := range report.GetMembers() {
-		cells = append(cells, links.cell(step.ID, m.GetAccount(), rollbackMemberMark(m)))
+		cells = append(cells, links.cell(step.ID, m.GetAccount(), rollbackMark(m.GetState())))
 		if m.GetState() != string(rollback.MemberPending) {
 			finished.Members = append(finished.Members, m)
-		}
-		if m.GetState() == string(rollback.MemberUnhealthy) && step.Shape == shapeRestored {
-			step.Shape = shapeWarning
 		}
 	}
 	step.Cells = newCellList("Clusters in the rollback", cells)

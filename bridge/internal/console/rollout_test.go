@@ -96,7 +96,7 @@ func TestRolloutPage_ExplainsAndRollsBackCrashingCanary(t *testing.T) {
 	}
 	b.follow("button.danger", scenario.FleetApp)
 	b.awaitText("#rollback", "back 1 of 1 changed clusters (by admin token)", scenario.FleetCanary+" Restored")
-	b.awaitText("#state", "Stopped, rolled back")
+	b.awaitText("#state", "Rolled back")
 	b.saveScreenshots("rollout-rolled-back")
 	after, err := fleet.AwaitGoodRelease(ctx)
 	must.NoError(t, err)
@@ -191,7 +191,7 @@ func TestRolloutPage_FollowsAbortsAndRollsBackPipeline(t *testing.T) {
 	f.setReady(func(account, _ string) bool { return account != "shop-eu-01" })
 	manager.expectPage("GET", path+"/rollback", http.StatusOK, "27 of 28 changed clusters would be restored",
 		"Would be skipped", "shop-ap-03", "Roll back anyway")
-	manager.expectPage("POST", path+"/rollback partial=1", http.StatusOK, "Stopped, rolling back", "Abort rollback")
+	manager.expectPage("POST", path+"/rollback partial=1", http.StatusOK, "Rolling back", "Abort rollback")
 	b.awaitText("#rollback", "26 of 28 changed clusters restored", "shop-eu-01 Restoring")
 	viewer.expectPage("GET", path, http.StatusOK, "rolling back", "!Abort rollback")
 	f.setReady(nil)
@@ -200,7 +200,7 @@ func TestRolloutPage_FollowsAbortsAndRollsBackPipeline(t *testing.T) {
 	b.awaitText(".actions", "Retry rollback")
 	b.saveScreenshots("rollout-rollback-incomplete")
 	b.open("/console/rollouts")
-	b.awaitText("tbody", "Stopped, rollback incomplete", "28 of 48", "Complete")
+	b.awaitText("tbody", "Rollback incomplete", "28 of 48", "Complete")
 	b.saveScreenshots("rollouts")
 
 	// The console only starts a rollback. The CLI waits, so its entry has the result.
@@ -217,9 +217,9 @@ func (f *fixture) expectWaitingRollback(user *httpClient, path string) {
 	f.callAdmin("FreezeAccounts", map[string]any{"patterns": []string{"shop-ap-03"}, "reason": "sale",
 		"until": time.Now().Add(time.Hour)})
 	f.callAdmin("RollBackRollout", map[string]any{"group": "shops"})
-	user.expectPage("GET", path, http.StatusOK, "Stopped, rollback waiting", "will be restored automatically",
+	user.expectPage("GET", path, http.StatusOK, "Rollback waiting", "will be restored automatically",
 		"Abort rollback")
-	user.expectPage("POST", path+"/abort effect=rollback-stopped", http.StatusOK, "Stopped, rollback incomplete",
+	user.expectPage("POST", path+"/abort effect=rollback-stopped", http.StatusOK, "Rollback incomplete",
 		"!Abort rollback")
 }
 
