@@ -121,6 +121,17 @@ func TestRemoveFromHalyard_KeepsTheUsersSettings(t *testing.T) {
 		"gate-local.yml\n# disabled: true\n/")
 }
 
+func TestRemoveFromHalyard_KeepsAProviderThatTheUserConfigured(t *testing.T) {
+	const profile = "/default/profiles/clouddriver-local.yml"
+	for _, own := range []string{"accounts: []", "accounts: [{name: prod}]", "verifyAccountHealth: false"} {
+		home := halyardFixture(t, "0.4.0")
+		editFile(t, home+profile, "kubernetes:\n", "kubernetes:\n  "+own+"\n")
+		_, _, err := RemoveFromHalyard(home)
+		must.NoError(t, err)
+		expectContains(t, readTree(t, home+"/default/profiles"), own+"\n  enabled: true")
+	}
+}
+
 // fakeCommands replaces PATH with a directory of shell scripts.
 func fakeCommands(t *testing.T, scripts map[string]string) {
 	directory := t.TempDir()

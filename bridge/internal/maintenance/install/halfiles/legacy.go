@@ -27,12 +27,8 @@ func legacyChanges(hal *spinnaker.HalyardConfig, file string) (certain, uncertai
 	has := func(comment string) bool { return bytes.Contains(content, []byte(comment)) }
 	documents, _ := yamledit.ParseUserFile(file, content) // The code that edits the file reports the error.
 	settings := Settings(documents...)
-	others := slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool { return isFairleadSetting(s.Name) })
-	hasOther := func(part string) bool {
-		return slices.ContainsFunc(others, func(s Setting) bool {
-			return strings.Contains(s.Name, part) && !s.HasName("kubernetes.enabled")
-		})
-	}
+	hasOther := func(part string) bool { return hasUserKey(documents, part) }
+	hasPlugin := slices.ContainsFunc(settings, func(s Setting) bool { return isFairleadSetting(s.Name) })
 	for _, s := range settings {
 		var isCertain bool
 		switch value := s.Node.Value; {
@@ -44,10 +40,10 @@ func legacyChanges(hal *spinnaker.HalyardConfig, file string) (certain, uncertai
 			isCertain = has("# Spinnaker 2025.4 and later.")
 		case s.HasName("spinnaker.extensibility.plugins-root-path") && value == "/opt/clouddriver/plugins":
 			isCertain = has("# Halyard sets the same path") && !hasOther("extensibility.plugins.")
-		case s.HasName("kubernetes.enabled") && len(others) < len(settings):
+		case s.HasName("kubernetes.enabled") && hasPlugin:
 			// Without accounts, or with Halyard's own setting, this one has no effect.
-			isCertain = hal.EnablesKubernetes() ||
-				!hasOther("kubernetes.") && !hasOther("account.storage") && !hasOther("cloud.config")
+			isCertain = !hasOther("kubernetes.") &&
+				(hal.EnablesKubernetes() || !hasOther("account.storage") && !hasOther("cloud.config"))
 		case !s.HasName("kubernetes.imagePullSecrets"):
 			continue
 		}
@@ -58,6 +54,16 @@ func legacyChanges(hal *spinnaker.HalyardConfig, file string) (certain, uncertai
 		}
 	}
 	return certain, uncertain
+}
+
+// hasUserKey reports whether part occurs in the name of a scalar or a list that Fairlead does not set.
+func hasUserKey(documents []*yaml.Node, part string) bool {
+	return slices.ContainsFunc(documents, func(document *yaml.Node) bool {
+		return yamledit.Prune(yamledit.Root(yamledit.Clone(document)), "", func(name string, n *yaml.Node) bool {
+			return n.Kind != yaml.MappingNode && strings.Contains(name, part) && !isFairleadSetting(name) &&
+				name != "kubernetes.enabled"
+		})
+	})
 }
 
 func inferRecord(hal *spinnaker.HalyardConfig) (r Record) {
