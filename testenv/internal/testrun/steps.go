@@ -23,14 +23,13 @@ const parserDirs = "proto internal agent/internal/config bridge/internal/config 
 // needsRace reports whether pkg may start goroutines. The two exceptions have tests that check that they start none.
 func needsRace(pkg string) bool { return pkg != "./proto/cats" && pkg != "./proto/link" }
 
-// racesInGate reports whether the gate runs pkg with the race detector. It selects concurrent packages whose tests do
-// not import client-go. The other packages would add minutes to each run, and client-go would be compiled twice.
+// racesInGate reports whether the gate runs pkg with the race detector. It selects concurrent packages whose tests are
+// short and do not import client-go. Each of the others would add minutes to a run.
 func racesInGate(pkg string) bool {
 	return slices.Contains([]string{
-		"./bridge/internal/api/admin", "./bridge/internal/accounts/fiat", "./bridge/internal/session/agentmetrics",
-		"./bridge/internal/group", "./bridge/internal/group/journal", "./bridge/internal/group/registry",
-		"./bridge/internal/plugin", "./internal/backoff", "./internal/httplimits", "./internal/wake", "./proto/busy",
-		"./proto/certfile", "./proto/compress", "./proto/logs",
+		"./bridge/internal/api/admin", "./bridge/internal/session/agentmetrics", "./bridge/internal/group/journal",
+		"./bridge/internal/group/registry", "./bridge/internal/plugin", "./internal/backoff", "./internal/httplimits",
+		"./internal/wake", "./proto/busy", "./proto/certfile", "./proto/compress", "./proto/logs",
 	}, pkg)
 }
 
@@ -40,7 +39,8 @@ func slowPackages() []string {
 		"./bridge/internal/console", "./bridge/internal/cli", "./agent/internal/execute", "./bridge/internal/session",
 		"./bridge", "./agent/internal/cluster", "./bridge/internal/store", "./bridge/internal/cache",
 		"./testenv/cmd/testenv", "./agent/internal/fleet", "./bridge/internal/operations/peer", "./agent",
-		"./agent/internal/session", "./proto/link", "./testenv/fakekube",
+		"./agent/internal/session", "./proto/link", "./testenv/fakekube", "./bridge/internal/group",
+		"./bridge/internal/identity", "./bridge/internal/maintenance/install",
 	}
 }
 

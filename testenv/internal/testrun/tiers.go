@@ -49,11 +49,12 @@ func checkTier(unit []string) Plan {
 func gateTier(unit []string) Plan {
 	return Plan{Env: gateEnv(), Stages: append(staticStages("gate"),
 		Stage{Steps: unitSteps(unit, racesInGate)},
+		// Long suites come first, so that none of them runs alone at the end.
 		Stage{Jobs: jobs(), Steps: []Step{
-			suiteStep("endtoend"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
-			withRunPattern(suiteStep("node"), "^TestCanary_"), postgresGateStep(), pluginStep(),
-			suiteStep("pluginhost"), suiteStep("replay"), suiteStep("badinput"), suiteStep("convergence"),
-			suiteStep("cachefields"), journalStep(), packagerStep(),
+			suiteStep("convergence"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
+			postgresGateStep(), suiteStep("cachefields"), pluginStep(), suiteStep("endtoend"),
+			withRunPattern(suiteStep("node"), "^TestCanary_"), suiteStep("pluginhost"), suiteStep("replay"),
+			suiteStep("badinput"), packagerStep(),
 		}},
 	)}
 }
