@@ -58,7 +58,7 @@ func testEditedOutput(s *site) {
 			s.parse("{name: clouddriver, env: [{name: TZ, value: UTC}]}"))
 	})
 	s.tool.deployOutput(s)
-	if out := s.install("fairlead"); !strings.Contains(out, "omits: containers[clouddriver].env[TZ].") {
+	if out := s.install("fairlead"); !strings.Contains(out, "containers[clouddriver].env[TZ].") {
 		s.t.Errorf("the command does not name the user's variable:\n%s", out)
 	}
 }

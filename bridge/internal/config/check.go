@@ -30,12 +30,17 @@ type CheckResult struct {
 
 // Check validates a configuration file outside the bridge container. The container's environment variables are not
 // available there, so Check lists unset required settings in MissingVariables instead of Problems.
-func Check(file string, lookupEnv func(string) (string, bool)) (result CheckResult) {
+func Check(file string, lookupEnv func(string) (string, bool)) CheckResult {
 	content, err := readConfigFile(file, lookupEnv)
 	if err != nil {
 		return CheckResult{Problems: []error{err}}
 	}
-	_, err = parseWithEnv(file, content, lookupEnv, func(c *Config) []error {
+	return CheckContent(file, content, lookupEnv)
+}
+
+// CheckContent is like Check, but takes the content of the file.
+func CheckContent(file string, content []byte, lookupEnv func(string) (string, bool)) (result CheckResult) {
+	_, err := parseWithEnv(file, content, lookupEnv, func(c *Config) []error {
 		result.Warnings = c.Doubts()
 		return slices.DeleteFunc(c.validate(), func(problem error) bool {
 			unset, ok := errors.AsType[missingSettingError](problem)

@@ -21,6 +21,8 @@ func RangeArgs(minArgs, maxArgs int) cobra.PositionalArgs {
 				name += " " + strings.TrimSuffix(words[len(args)+1], "...")
 			}
 			return fmt.Errorf("missing %s; usage: %s", name, line)
+		case len(args) > maxArgs && (args[maxArgs] == "true" || args[maxArgs] == "false"):
+			return fmt.Errorf("unexpected argument %q; to set a flag, write --FLAG=%[1]s", args[maxArgs])
 		case len(args) > maxArgs:
 			return fmt.Errorf("unexpected argument %q; usage: %s", args[maxArgs], line)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -16,6 +15,7 @@ import (
 	strictjson "sigs.k8s.io/json"
 	"sigs.k8s.io/yaml"
 
+	"github.com/fairlead/fairlead/bridge/internal/podfields"
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
@@ -90,16 +90,8 @@ func (v *Values) decode(root *yamlv3.Node) error {
 func decodeStrict(text []byte, into any) error {
 	unknown, err := strictjson.UnmarshalStrict(text, into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		want := "an integer"
-		switch wrong.Type.Kind() {
-		case reflect.String:
-			want = `a string (quote values such as "true" and "1")`
-		case reflect.Slice:
-			want = "a list"
-		case reflect.Map, reflect.Struct:
-			want = "a map"
-		}
-		return fmt.Errorf("%s: got %s, expected %s", strings.TrimPrefix(wrong.Field, "scheduling."), wrong.Value, want)
+		wrong.Field = strings.TrimPrefix(wrong.Field, "scheduling.")
+		return podfields.ExplainType(wrong)
 	}
 	if len(unknown) == 0 {
 		return err

@@ -9,11 +9,12 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"github.com/fairlead/fairlead/bridge/internal/podfields"
 )
 
 // reservedPodKeys are the labels and annotations that the manifests or the chart set on the pod.
@@ -73,28 +74,6 @@ func validateToleration(path *field.Path, t corev1.Toleration) field.ErrorList {
 	return problems
 }
 
-func (r *RBACValues) validate(path *field.Path) field.ErrorList {
-	problems := checkChoice(path.Child("level"), r.Level, RBACLevels...)
-	for i, namespace := range r.Namespaces {
-		switch at := path.Child("namespaces").Index(i); {
-		case len(validation.IsDNS1123Label(namespace)) > 0:
-			problems = append(problems, field.Invalid(at, namespace,
-				"must be the name of one namespace (lowercase letters, digits and '-'), without wildcards"))
-		case slices.Index(r.Namespaces, namespace) < i:
-			problems = append(problems, field.Duplicate(at, namespace))
-		}
-	}
-	for i, rule := range r.ExtraRules {
-		switch at, hasURLs := path.Child("extraRules").Index(i), len(rule.NonResourceURLs) > 0; {
-		case hasURLs && len(r.Namespaces) > 0:
-			problems = append(problems, field.Forbidden(at, "nonResourceURLs cannot be combined with rbac.namespaces"))
-		case len(rule.Verbs) == 0 || !hasURLs && (len(rule.APIGroups) == 0 || len(rule.Resources) == 0):
-			problems = append(problems, field.Required(at, `set apiGroups ("" is the core group), resources and verbs`))
-		}
-	}
-	return problems
-}
-
 func (v *Values) validateResources() error {
 	if v.Resources == nil {
 		return nil
@@ -132,13 +111,12 @@ func (v *Values) validateResources() error {
 
 func validateQuantities(section string, quantities map[string]json.RawMessage) error {
 	for _, name := range slices.Sorted(maps.Keys(quantities)) {
-		if !slices.Contains([]string{"cpu", "memory", "ephemeral-storage"}, name) && !strings.Contains(name, "/") {
-			return fmt.Errorf("resources.%s: unknown resource %q; use cpu, memory or ephemeral-storage", section, name)
+		value := strings.Trim(string(quantities[name]), `"`)
+		if string(quantities[name]) == "null" { // This removes a default.
+			value = "0"
 		}
-		var quantity resource.Quantity
-		if err := quantity.UnmarshalJSON(quantities[name]); err != nil || quantity.Sign() < 0 {
-			return fmt.Errorf("resources.%s.%s: invalid quantity %s; use a value such as 500m for CPU or 512Mi for memory",
-				section, name, quantities[name])
+		if err := podfields.ValidateQuantity(section, name, value); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -97,7 +97,7 @@ func (o output) deploy() (objectSet, *appsv1.Deployment, *corev1.Container) {
 			for _, owner := range objects {
 				if owner.GetKind() == "SpinnakerService" {
 					d.OwnerReferences = append(d.OwnerReferences,
-*metav1.NewControllerRef(owner, owner.GroupVersionKind()))
+						*metav1.NewControllerRef(owner, owner.GroupVersionKind()))
 				}
 			}
 		} else if b := spinnaker.HalyardBridge(o.copyToHalyard().DeploymentEnvironment(), "clouddriver"); b != nil {
@@ -160,6 +160,10 @@ func TestExtras_RejectsInvalidFiles(t *testing.T) {
 	const mount = "volumeMounts: [{name: a, mountPath: /a}]\n"
 	for content, want := range map[string]string{
 		"resources: {limits: {cpu: }}":                                "resources.limits.cpu: invalid quantity",
+		"resources: {limits: {memroy: 1Gi}}":                          `unknown resource "memroy"`,
+		"resources: {limits: {memory: 512m}}":                         "invalid quantity",
+		"env: [{name: FAIRLEAD_LOG_LEVEL, value: loud}]":              "FAIRLEAD_LOG_LEVEL",
+		"volumes: {a: b}":                                             "volumes: got object, expected a list",
 		"volumemounts: []":                                            `unknown field "volumemounts"`,
 		"env: {A: password-from-extras}":                              "as in a Kubernetes pod",
 		"env: [{name: A}, {name: A}]":                                 "A is listed twice",

@@ -115,6 +115,8 @@ func (b *BridgeSettings) resolveHealthFailAfter(s *sources, keyExists bool) {
 	case s.cluster == nil && keyExists:
 		// Offline, an existing key is the only sign of an upgrade.
 		s.RecordDefault(setting, "off", "--fail-after")
+		s.Warn("The output turns fail-after off, because the installed value cannot be read offline. For the default "+
+			"of a first install, pass --fail-after %s.", defaultHealthFailAfter)
 	default:
 		b.HealthFailAfter = defaultHealthFailAfter
 		s.RecordSetting(setting, b.HealthFailAfter, "the default of a first install")

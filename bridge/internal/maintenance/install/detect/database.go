@@ -3,6 +3,7 @@ package detect
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
@@ -80,6 +81,9 @@ func (r *databaseResolver) resolvePassword() (err error) {
 	switch {
 	case r.DatabasePasswordFile != "":
 		password, err := readPasswordFile(r.DatabasePasswordFile)
+		if slices.Contains(password, '\n') {
+			r.RequireReview("--database-password-file has several lines. Check that it contains only the password.")
+		}
 		d.PasswordRef = r.copyPassword(password)
 		r.RecordSetting(setting, "copied to Secret "+DatabaseSecretName, "--database-password-file")
 		return err

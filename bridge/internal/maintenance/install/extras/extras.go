@@ -11,12 +11,12 @@ import (
 
 	"go.yaml.in/yaml/v3"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
 	kubernetesjson "sigs.k8s.io/json"
 	kubernetesyaml "sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
+	"github.com/fairlead/fairlead/bridge/internal/podfields"
 )
 
 // Extras is the content of the file for --bridge-extras.
@@ -47,9 +47,8 @@ func Parse(name string, content []byte) (e Extras, err error) {
 	}
 	for section, quantities := range yamledit.Entries(yamledit.Get(root, "resources")) {
 		for key, value := range yamledit.Entries(quantities) {
-			if _, err := resource.ParseQuantity(value.Value); err != nil {
-				return e, fmt.Errorf("%s:%d: resources.%s.%s: invalid quantity %q; use a value such as 500m or 2Gi", name,
-					value.Line, section, key, value.Value)
+			if err := podfields.ValidateQuantity(section, key, value.Value); err != nil {
+				return e, fmt.Errorf("%s:%d: %w", name, value.Line, err)
 			}
 		}
 	}
@@ -60,7 +59,7 @@ func Parse(name string, content []byte) (e Extras, err error) {
 		return e, fmt.Errorf("%s has a duplicate or invalid key; use each key once in a mapping", name)
 	}
 	unknown, err := kubernetesjson.UnmarshalStrict(content, &e)
-	if err = cmp.Or(err, cmp.Or(unknown...)); err != nil {
+	if err = cmp.Or(podfields.ExplainType(err), cmp.Or(unknown...)); err != nil {
 		return e, fmt.Errorf("%s: %w; use env, envFrom, volumeMounts, volumes and resources, as in a Kubernetes pod", name, err)
 	}
 	if err := e.validate(); err != nil {

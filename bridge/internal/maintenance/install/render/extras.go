@@ -2,8 +2,6 @@ package render
 
 import (
 	"cmp"
-	"path"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -12,7 +10,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/extras"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/halfiles"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
@@ -128,24 +125,6 @@ func (r *renderer) addExtrasFile(files FileSet) {
 			for _, document := range f.documents {
 				yamledit.Walk(document, func(n *yaml.Node) { f.IsSensitive = f.IsSensitive || n.Value == variable })
 			}
-		}
-	}
-}
-
-// warnAboutUnmountedFiles warns about files in the bridge configuration that no volume provides.
-func (r *renderer) warnAboutUnmountedFiles(bridge *corev1.Container) {
-	documents, _ := yamledit.ParseUserFile(detect.BridgeConfigFile, r.Bridge.Config) // The bridge validates the file.
-	for _, s := range halfiles.Settings(documents...) {
-		file := s.Node.Value
-		isMounted := slices.ContainsFunc(bridge.VolumeMounts, func(m corev1.VolumeMount) bool {
-			return strings.HasPrefix(file+"/", path.Clean(m.MountPath)+"/")
-		})
-		isOverridden := slices.ContainsFunc(bridge.Env, func(v corev1.EnvVar) bool {
-			return s.HasName(strings.TrimPrefix(v.Name, "FAIRLEAD_"))
-		})
-		if strings.HasSuffix(s.Name, "File") && path.IsAbs(file) && !isMounted && !isOverridden &&
-			!strings.HasPrefix(file, "/etc/ssl/") && !strings.HasPrefix(file, "/var/run/secrets/") {
-			r.RequireReview("No volume provides the file in %s of the bridge configuration. Mount it with --bridge-extras.", s.Name)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -350,42 +349,4 @@ func CheckDuplicateKeys(name string, document *yaml.Node) error {
 		return report.InvalidOptionf("--base: %v", err)
 	}
 	return nil
-}
-
-// commentLinePattern finds the comments of a file without settings, which a YAML parser discards.
-var commentLinePattern = regexp.MustCompile(`#[^\r\n]*`)
-
-// recordChanges adds the record from which an uninstall reverts the user's files.
-func (r halyardRenderer) recordChanges(files FileSet) error {
-	hal := r.Base.Halyard
-	record, err := halfiles.Load(hal)
-	if err != nil {
-		return err
-	}
-	halfiles.WarnAboutUncertainSettings(hal, r.Report)
-	directory := HalyardDir + "/" + hal.DeploymentName + "/"
-	for _, name := range spinnaker.EditedHalyardFiles() {
-		merged := files[directory+name]
-		if merged == nil {
-			continue
-		}
-		if record.RemovePodUser(name, merged.documents[0]) {
-			r.Warn("The output removes the runAsUser that an earlier release added to %s. Each container in the pod "+
-				"runs as its image's user again.", name)
-		}
-		original, err := yamledit.ParseUserFile(name, hal.Files[name])
-		if err != nil {
-			return err
-		}
-		if comments := commentLinePattern.FindAllString(string(hal.Files[name]), -1); len(original) == 0 {
-			merged.documents[0].HeadComment = strings.Join(comments, "\n")
-			merged.IsSensitive = merged.IsSensitive || len(comments) > 0
-		}
-		if replaced := record.Update(name, original, merged.documents); len(replaced) > 0 {
-			r.Warn("The output replaces your value of %s in %s.", strings.Join(replaced, ", "), name)
-		}
-	}
-	content, err := record.Encode()
-	files[directory+spinnaker.HalyardRecordFile] = &File{RawContent: content}
-	return err
 }

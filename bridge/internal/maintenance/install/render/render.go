@@ -219,7 +219,12 @@ func (r *renderer) checkOutput(files FileSet) error {
 	if err != nil {
 		return err
 	}
-	r.warnAboutUnmountedFiles(spinnaker.FindContainer(generated, spinnaker.BridgeContainerName))
+	bridge := spinnaker.FindContainer(generated, spinnaker.BridgeContainerName)
+	if err := r.checkBridgeConfig(bridge); err != nil {
+		return err
+	}
+	r.warnAboutUnmountedFiles(bridge)
+	r.warnAboutMisspelledVariables()
 	r.warnAboutRevertedSettings(files)
 	return cmp.Or(r.warnAboutRevertedEdits(generated), r.warnAboutRemovedPodFields())
 }

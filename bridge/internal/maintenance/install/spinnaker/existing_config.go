@@ -153,8 +153,8 @@ func (b *Base) readManifests(name string, manifests []byte) error {
 	switch {
 	case b.SecretsAndConfigMaps[ObjectRef{ConfigMapKind, BridgeConfigMap}] != nil ||
 		slices.ContainsFunc(deployments, hasBridge):
-		return fmt.Errorf("%s already includes Fairlead; remove the Fairlead component from it, because the output "+
-			"directory adds its own", name)
+		return fmt.Errorf("%s already includes Fairlead; if it is an earlier output, pass the --base of that run; "+
+			"otherwise, remove the Fairlead component from it, because the output adds its own", name)
 	case len(services) > 1:
 		return fmt.Errorf("%s contains several SpinnakerServices; specify a base with only one", name)
 	case len(services) == 1:

@@ -1,0 +1,42 @@
+package install
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
+)
+
+func TestInstall_RejectsAConfigurationThatStopsTheBridge(t *testing.T) {
+	forEachMethod(t, func(t *testing.T, options detect.Options) {
+		options.BridgeConfigFile = tempFile(t, "agents: {advertize: x}")
+		expectContains(t, runError(t, options), "would not start", "advertize", "--bridge-config")
+	})
+}
+
+func TestInstall_OnlyDoubtsAConfigurationWithUnreadableVariables(t *testing.T) {
+	out := run(t, detect.Options{BasePath: releasedBase, BridgeConfigFile: tempFile(t, "log: {level: loud}"),
+		BridgeExtrasFile: tempFile(t, "envFrom: [{secretRef: {name: settings}}]")})
+	expectContains(t, fmt.Sprint(out.Warnings), "may not start", "log.level")
+	expectEqual(t, "needs a review", out.NeedsReview, true)
+}
+
+func TestInstall_WarnsAboutDoubtfulInput(t *testing.T) {
+	halyardWith := func(file, content string) string {
+		return writeTree(t, halyardFixture(t, "original"), map[string]string{"default/" + file: content})
+	}
+	for want, options := range map[string]detect.Options{
+		"did you mean FAIRLEAD_LOG_LEVEL": {BasePath: releasedBase,
+			BridgeExtrasFile: tempFile(t, "env: [{name: FAIRLEAD_LOG_LEVLE, value: debug}]")},
+		"pass --fail-after 5m": {BasePath: releasedBase, UseExistingKey: true},
+		"has several lines":    {BasePath: releasedBase, DatabasePasswordFile: tempFile(t, "a: b\nc: d\n")},
+		"expands the YAML aliases in profiles/spinnaker-local.yml": {
+			BasePath: halyardWith("profiles/spinnaker-local.yml", "a: &a {b: c}\nd: *a\n")},
+	} {
+		expectContains(t, fmt.Sprint(run(t, options).Warnings), want)
+	}
+	merged := run(t, detect.Options{BasePath: halyardWith("service-settings/clouddriver.yml",
+		"kubernetes: {podAnnotations: {"+detect.IstioInboundAnnotation+`: "8008"}}`)})
+	expectEqual(t, "warns about merged ports", strings.Contains(fmt.Sprint(merged.Warnings), "replaces"), false)
+}
