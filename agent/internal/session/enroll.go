@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/wake"
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -312,10 +313,8 @@ func (c *connection) runRenewLoop(address string) {
 			c.fail(errors.New("the enrollment token has changed"))
 			return
 		}
-		select {
-		case <-c.ctx.Done():
+		if backoff.Sleep(c.ctx, tokenPollInterval) != nil {
 			return
-		case <-time.After(tokenPollInterval):
 		}
 	}
 }

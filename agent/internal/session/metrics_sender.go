@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -18,10 +19,8 @@ const (
 // sendMetrics sends the agent's metrics immediately and then at each interval, until the connection closes. Metrics are
 // sent only when the session stream has no other frame to send.
 func (c *connection) sendMetrics(interval time.Duration) {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
 	warned := false
-	for {
+	for range wake.NowAndEvery(c.ctx, interval) {
 		text, err := c.session.cfg.GatherMetrics()
 		switch {
 		case err != nil || len(text) > maxMetricsBytes:
@@ -35,11 +34,6 @@ func (c *connection) sendMetrics(interval time.Duration) {
 				Frame: &linkv1.SessionUp_Metrics{Metrics: &linkv1.Metrics{Text: text}}}:
 			default: // Skip these metrics, because the previous metrics have not been sent yet.
 			}
-		}
-		select {
-		case <-ticker.C:
-		case <-c.ctx.Done():
-			return
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/cats"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -139,10 +140,8 @@ func (p *Prober) Run(ctx context.Context) error {
 			// The status monitor reports database outages.
 			p.opts.Log.Debug("cannot choose a cache row for Clouddriver to look up", "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, probeInterval) != nil {
 			return nil
-		case <-time.After(probeInterval):
 		}
 	}
 }

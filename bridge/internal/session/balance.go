@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 // This file balances agents across bridges. A Kubernetes Service or a load balancer distributes agents only when they
@@ -123,15 +125,8 @@ func (f roundsWithoutAgentsByBridge) countEligibleBridges(loads map[string]int) 
 func (s *Service) runBalancer(ctx context.Context) {
 	b := &balancer{service: s, drainedAt: map[string]time.Time{}, drainBackoff: balanceInterval,
 		roundsWithoutAgents: roundsWithoutAgentsByBridge{}}
-	ticker := time.NewTicker(balanceInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-ticker.C:
-			b.rebalance(now)
-		}
+	for now := range wake.Every(ctx, balanceInterval) {
+		b.rebalance(now)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 // pollInterval is how often the configuration file is read. A change applies only after two reads return the same
@@ -43,8 +44,6 @@ func (w *Watcher) Run(ctx context.Context) error {
 	if w.cfg.File == "" {
 		return nil
 	}
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
 	read := func() string {
 		content, err := os.ReadFile(w.cfg.File)
 		if err != nil {
@@ -55,12 +54,8 @@ func (w *Watcher) Run(ctx context.Context) error {
 	// Start with a value that matches no file content, so that the file is always reloaded once. It may have changed
 	// while the bridge was waiting for its database.
 	applied := "error: not read yet"
-	for previous := read(); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
+	previous := read()
+	for range wake.Every(ctx, pollInterval) {
 		current := read()
 		stable := current == previous
 		// Retry an invalid file, because it may refer to a file that Kubernetes has not mounted yet.
@@ -69,6 +64,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 			w.reload()
 		}
 	}
+	return nil
 }
 
 // reload applies the file's policies and identity rules, unless the file is invalid.

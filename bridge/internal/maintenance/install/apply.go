@@ -22,6 +22,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
 	"github.com/fairlead/fairlead/bridge/internal/profile"
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/release"
 )
 
@@ -248,10 +249,8 @@ func waitForOperator(ctx context.Context, isDone func() (bool, error)) error {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("the operator did not deploy the changes within %s (check its log)", reconcileTimeout)
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, reconcileInterval) != nil {
 			return ctx.Err()
-		case <-time.After(reconcileInterval):
 		}
 	}
 }

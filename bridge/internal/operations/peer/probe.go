@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
+	"github.com/fairlead/fairlead/internal/wake"
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 )
 
@@ -47,16 +48,10 @@ type probeResult struct {
 
 // RunProbes probes the other live bridges until ctx is done.
 func (c *Client) RunProbes(ctx context.Context) error {
-	ticker := time.NewTicker(probeInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-			c.probeAll(ctx, time.Now())
-		}
+	for range wake.Every(ctx, probeInterval) {
+		c.probeAll(ctx, time.Now())
 	}
+	return nil
 }
 
 // probeAll probes each live bridge once, and replaces c.peers.

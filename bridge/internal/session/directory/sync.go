@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/busy"
 )
@@ -54,10 +55,8 @@ func (d *Directory) Run(ctx context.Context) error {
 // next interval. Other packages use Poll for their own database polling.
 func (d *Directory) Poll(ctx context.Context, interval time.Duration, name string,
 	f func(context.Context) error) error {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
 	failing := false
-	for {
+	for range wake.NowAndEvery(ctx, interval) {
 		err := d.runWithTimeout(ctx, max(interval, attemptTimeout), name, f)
 		if ctx.Err() != nil {
 			return nil
@@ -69,12 +68,8 @@ func (d *Directory) Poll(ctx context.Context, interval time.Duration, name strin
 			d.opts.Log.Info("database reads have recovered", "what", name)
 		}
 		failing = err != nil
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
 	}
+	return nil
 }
 
 func (d *Directory) runWithTimeout(ctx context.Context, timeout time.Duration, name string,
@@ -104,10 +99,8 @@ func (d *Directory) register(ctx context.Context) bool {
 			return true
 		}
 		d.opts.Log.Debug("failed to register this bridge; will retry", "error", err)
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, refreshInterval) != nil {
 			return false
-		case <-time.After(refreshInterval):
 		}
 	}
 }
