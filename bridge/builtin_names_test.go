@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -106,7 +107,7 @@ func TestBuiltInNames_ReportSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	must.NoError(t, startWithBuiltIn(t, cfg, opsAccount("prod"), `{"name":"cloud","provider":"aws"}`).Stop())
-	cfg.Accounts.Groups = config.Groups{{Name: "Cloud", Accounts: []string{"shop-*"}}}
+	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "Cloud", Accounts: []string{"shop-*"}}})
 	b := startWithBuiltIn(t, cfg)
 	expectNameRejected(t, b, "prod")
 	expectNameRejected(t, b, "Pröd")
@@ -221,7 +222,7 @@ func TestBuiltInNames_UpgradeKeepsReplacements(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	cfg := bridgetest.NewConfig(t, d.DSN)
-	cfg.Accounts.Groups = config.Groups{{Name: "configured", Accounts: []string{"shop-*"}}}
+	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "configured", Accounts: []string{"shop-*"}}})
 	b := startWithBuiltIn(t, cfg)
 	setGroup(b, "shops", "shop-*")
 	must.NoError(t, b.Stop())

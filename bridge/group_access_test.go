@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -108,11 +109,11 @@ func TestAdminExecute_RunsOnGroupsAsCaller(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	cfg := bridgetest.NewConfig(t, d.DSN)
-	cfg.Accounts.Groups = config.Groups{
+	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{
 		{Name: "team-a-own", Accounts: []string{"team-a-*"}},
 		{Name: "team-a-shared", Accounts: []string{"team-*"}},
 		{Name: "empty", Accounts: []string{"none-*"}},
-	}
+	})
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
 	operator, manager := operatorAndManager(t, b)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -25,8 +26,9 @@ const listGroupsPath = "/fairlead.admin.v1.AdminService/ListGroups"
 func TestGroups_SelectMembersByZoneAndLabelsWhileDisconnected(t *testing.T) {
 	t.Parallel()
 	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
-	cfg.Accounts.Groups = config.Groups{{Name: "eu-prod", Accounts: []string{"*"}, Zones: []string{"eu"},
-		Labels: map[string]string{"env": "prod"}}}
+	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "eu-prod", Accounts: []string{"*"},
+		Zones:  []string{"eu"},
+		Labels: map[string]string{"env": "prod"}}})
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
 	members := func() string {
@@ -103,8 +105,8 @@ func TestGroupCommand_ResumesAfterInterruption(t *testing.T) {
 		`"spec":{"replicas":1}}`
 	d := storetest.Start(t).NewDatabase(t)
 	cfg := bridgetest.NewConfig(t, d.DSN)
-	cfg.Accounts.Groups = config.Groups{{Name: "shops", Accounts: []string{"shop-*"},
-		Waves: []config.Wave{{Accounts: 1}}, Settle: time.Hour, MaximumFailures: 1}}
+	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "shops", Accounts: []string{"shop-*"},
+		Waves: []config.Wave{{Accounts: 1}}, ReadinessTimeout: time.Hour, MaxFailures: 1}})
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
 	// The rollout stays in the first wave until the test makes the Deployment ready.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -67,7 +68,7 @@ func TestProblems_ShowWrongPluginSecretOnEveryBridge(t *testing.T) {
 func TestProblems_ReachMetricsWithoutStatusRequest(t *testing.T) {
 	t.Parallel()
 	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
-	cfg.Accounts.Groups = config.Groups{{Name: "empty", Accounts: []string{"none-*"}}}
+	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "empty", Accounts: []string{"none-*"}}})
 	b := bridgetest.Run(t, cfg)
 	b.WaitFor("the metric counts the empty group", func() bool {
 		_, text := b.Get("http://" + cfg.Metrics.Address + "/metrics")

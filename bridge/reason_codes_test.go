@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
 
@@ -14,7 +15,7 @@ func TestAdminAPI_ProblemsHaveReasonCodes(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	cfg := bridgetest.NewConfig(t, d.DSN)
-	cfg.Accounts.Groups = config.Groups{{Name: "empty", Accounts: []string{"none-*"}}}
+	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "empty", Accounts: []string{"none-*"}}})
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"*"}, time.Second
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()

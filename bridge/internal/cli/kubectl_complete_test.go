@@ -8,15 +8,16 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
 
 func TestKubectl_CompletesAccountsAndGroups(t *testing.T) {
 	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
-	cfg.Accounts.Groups = config.Groups{
+	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{
 		{Name: "shops", Accounts: []string{"shop-*"}},
 		{Name: "hidden", Accounts: []string{"none-*"}},
-	}
+	})
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)

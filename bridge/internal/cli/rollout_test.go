@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/kubectlcmd"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
@@ -42,10 +43,10 @@ func newGroupFixture(t *testing.T) *groupFixture {
 	t.Helper()
 	f := &groupFixture{t: t, db: storetest.Start(t).NewDatabase(t)}
 	cfg := bridgetest.NewConfig(t, f.db.DSN)
-	cfg.Accounts.Groups = config.Groups{
-		{Name: "shops", Accounts: []string{"shop-*"}, Waves: []config.Wave{{Accounts: 1}}, Settle: time.Hour},
+	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{
+		{Name: "shops", Accounts: []string{"shop-*"}, Waves: []config.Wave{{Accounts: 1}}, ReadinessTimeout: time.Hour},
 		{Name: "empty", Accounts: []string{"none-*"}},
-	}
+	})
 	f.bridge = bridgetest.Run(t, cfg)
 	f.bridge.WaitForReady()
 	t.Setenv("FAIRLEAD_BRIDGE", f.bridge.URL)

@@ -19,10 +19,10 @@ const singleGroupPath = "group"
 
 // ParseGroup parses one group from JSON, in the format of an accounts.groups entry. For invalid settings, it returns
 // the *groupspec.FieldError of the first, whose description also lists the others.
-func ParseGroup(definition string) (Group, error) {
+func ParseGroup(definition string) (groupspec.Spec, error) {
 	var items []yaml.Node // In a list, the parser cannot ignore text after the group.
 	if yaml.Unmarshal(fmt.Appendf(nil, "[%s]", normalizeJSON([]byte(definition))), &items) != nil || len(items) != 1 {
-		return Group{}, errors.New("expected exactly one group in JSON")
+		return groupspec.Spec{}, errors.New("expected exactly one group in JSON")
 	}
 	r := &decoder{omittedPrefix: singleGroupPath + "."}
 	g := r.decodeGroup(&items[0], singleGroupPath, nil)
@@ -34,27 +34,28 @@ func ParseGroup(definition string) (Group, error) {
 	for _, problem := range r.problems[1:] {
 		first.Description += "\n" + errors.Unwrap(problem).Error() // The position means nothing without a file.
 	}
-	return Group{}, first
+	return groupspec.Spec{}, first
 }
 
 // DecodeGroupFile decodes a YAML or JSON file that has the settings of one group. It reports unknown settings and
 // invalid types with their lines. It does not validate the group as a whole, because the caller can add settings.
-func DecodeGroupFile(file string, content []byte) (Group, error) {
+func DecodeGroupFile(file string, content []byte) (groupspec.Spec, error) {
 	content, err := textfile.DecodeFile(file, content)
 	if err != nil {
-		return Group{}, err
+		return groupspec.Spec{}, err
 	}
 	root, err := textfile.ParseYAMLDocument(file, normalizeJSON(content))
 	if err != nil {
-		return Group{}, err
+		return groupspec.Spec{}, err
 	}
 	if root == nil || root.Kind != yaml.MappingNode {
-		return Group{}, fmt.Errorf(`%s: expected the settings of one group, such as accounts: ["shop-*"]`, file)
+		return groupspec.Spec{}, fmt.Errorf(`%s: expected the settings of one group, such as accounts: ["shop-*"]`,
+			file)
 	}
 	r := &decoder{file: file, omittedPrefix: singleGroupPath + "."}
 	g := r.decodeGroup(root, singleGroupPath, groupspec.FileKeys())
 	if err := errors.Join(r.problems...); err != nil {
-		return Group{}, err
+		return groupspec.Spec{}, err
 	}
 	return g, nil
 }

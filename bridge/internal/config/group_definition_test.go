@@ -35,10 +35,12 @@ syncOnConnect: true
 
 func TestDecodeGroupFile_ReadsEverySetting(t *testing.T) {
 	got, err := DecodeGroupFile("shops.yaml", []byte(completeGroupFile))
-	want := Group{
+	want := groupspec.Spec{
 		Name: "shops", Accounts: []string{"shop-*"}, Except: []string{"shop-test"}, Zones: []string{"eu"},
-		Labels: map[string]string{"env": "prod"}, MaximumFailures: 2, SkipAbsent: true, AwaitAbsent: 90 * time.Second,
-		Settle: 10 * time.Minute, Substitute: true, MaxConcurrent: 20, AutoRollback: true, CanarySoak: time.Minute,
+		Labels: map[string]string{"env": "prod"}, MaxFailures: 2, SkipDisconnected: true,
+		WaitForDisconnected: 90 * time.Second,
+		ReadinessTimeout:    10 * time.Minute, Substitute: true, MaxConcurrent: 20, AutoRollback: true,
+		CanarySoak:    time.Minute,
 		SyncOnConnect: true,
 		Values: groupspec.Values{"replicas": int64(2), "id": int64(9007199254740993), "tag": "1.10", "debug": false,
 			"day": "2026-01-02", "text": `é😀 "\`},

@@ -10,9 +10,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 )
 
-// Group is a Clouddriver account that deploys to several member accounts.
-type Group = groupspec.Spec
-
 // Wave is one step of a rollout.
 type Wave = groupspec.Wave
 
@@ -22,18 +19,19 @@ type Groups []Group
 func (*Groups) describeType() string { return "a list of groups" }
 
 func (list *Groups) decode(r *decoder, n *yaml.Node, path string) {
-	*list = nil
+	var specs []groupspec.Spec
 	for i, item := range r.listItems(n, path) {
 		fieldPath := fmt.Sprintf("%s[%d]", path, i)
 		g := r.decodeGroup(item, fieldPath, groupspec.FileKeys())
-		r.validateGroup(item, fieldPath, &g, *list)
-		*list = append(*list, g)
+		r.validateGroup(item, fieldPath, &g, specs)
+		specs = append(specs, g)
 	}
+	*list = NewGroups(specs)
 }
 
 // decodeGroup decodes the settings of one group and applies the defaults. names maps a stored key to its preferred
 // name. It must be nil for a definition that is stored as written, because older bridges know only the stored keys.
-func (r *decoder) decodeGroup(n *yaml.Node, path string, names map[string]string) Group {
+func (r *decoder) decodeGroup(n *yaml.Node, path string, names map[string]string) groupspec.Spec {
 	g := groupspec.Default()
 	fields := fieldDecoders{}
 	for key, field := range g.Fields() {
@@ -85,7 +83,7 @@ func (r *decoder) decodeDuration(n *yaml.Node, path string, into *time.Duration)
 	}
 }
 
-func (r *decoder) validateGroup(n *yaml.Node, path string, g *Group, earlier []Group) {
+func (r *decoder) validateGroup(n *yaml.Node, path string, g *groupspec.Spec, earlier []groupspec.Spec) {
 	for _, invalid := range g.Validate(earlier) {
 		r.addProblem(n, path+"."+invalid.Field, "%s", invalid.Description)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // loadGroups loads a configuration file that has the given accounts.groups.
-func loadGroups(t *testing.T, groups string) (Groups, error) {
+func loadGroups(t *testing.T, groups string) ([]groupspec.Spec, error) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "bridge.yml")
 	content := "database: {dsn: u@tcp(h:3306)/c}\nkeyFile: /k\nplugin: {secretFile: /s}\nadmin: {tokenFile: /t}\n" +
@@ -25,7 +25,7 @@ func loadGroups(t *testing.T, groups string) (Groups, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.Accounts.Groups, nil
+	return c.Accounts.Groups.Specs(), nil
 }
 
 func TestLoad_ReadsGroups(t *testing.T) {
@@ -33,12 +33,14 @@ func TestLoad_ReadsGroups(t *testing.T) {
   - {name: eu, accounts: [eu-*], except: [eu-test], waves: [2, 25%, all], maximumFailures: 3,
      skipAbsent: true, awaitAbsent: 2m, settle: 1m, zones: [eu-*], labels: {env: prod}}
 `)
-	want := Groups{
-		{Name: "all", Accounts: []string{"*"}, Waves: []Wave{{Accounts: 1}, {Share: 0.1}}, Settle: 3 * time.Minute,
-			LastWaveSettle: 30 * time.Minute, CanarySoak: time.Minute},
+	want := []groupspec.Spec{
+		{Name: "all", Accounts: []string{"*"}, Waves: []Wave{{Accounts: 1}, {Share: 0.1}},
+			ReadinessTimeout:         3 * time.Minute,
+			LastWaveReadinessTimeout: 30 * time.Minute, CanarySoak: time.Minute},
 		{Name: "eu", Accounts: []string{"eu-*"}, Except: []string{"eu-test"},
-			Waves: []Wave{{Accounts: 2}, {Share: 0.25}}, MaximumFailures: 3, SkipAbsent: true, Settle: time.Minute,
-			AwaitAbsent: 2 * time.Minute, CanarySoak: time.Minute,
+			Waves: []Wave{{Accounts: 2}, {Share: 0.25}}, MaxFailures: 3, SkipDisconnected: true,
+			ReadinessTimeout:    time.Minute,
+			WaitForDisconnected: 2 * time.Minute, CanarySoak: time.Minute,
 			Zones: []string{"eu-*"}, Labels: map[string]string{"env": "prod"}},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
@@ -48,8 +50,8 @@ func TestLoad_ReadsGroups(t *testing.T) {
 
 func TestParseGroup_UsesFileFormat(t *testing.T) {
 	g, err := ParseGroup(`{"name":"eu","accounts":["eu-*"],"waves":["1","10%"],"settle":"1m"}`)
-	want := Group{Name: "eu", Accounts: []string{"eu-*"}, Waves: []Wave{{Accounts: 1}, {Share: 0.1}},
-		Settle: time.Minute, CanarySoak: time.Minute}
+	want := groupspec.Spec{Name: "eu", Accounts: []string{"eu-*"}, Waves: []Wave{{Accounts: 1}, {Share: 0.1}},
+		ReadinessTimeout: time.Minute, CanarySoak: time.Minute}
 	if err != nil || !reflect.DeepEqual(g, want) {
 		t.Errorf("%+v %v", g, err)
 	}

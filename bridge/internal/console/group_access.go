@@ -33,7 +33,7 @@ func (c *Console) loadManagedGroup(req *pageRequest, name string) (g managedGrou
 	if err := groupspec.UnmarshalStrict([]byte(r.Msg.GetDefinition()), &g.Settings); err != nil {
 		return g, fmt.Errorf("cannot read the definition of group %q: %w", name, err)
 	}
-	if !req.user.CanManage(name) || !req.user.CanGrant(g.Settings.AccountPatterns) {
+	if !req.user.CanManage(name) || !req.user.CanGrant(g.Settings.Accounts) {
 		return g, permissionError(req, fmt.Sprintf("group %q: %s", name, admin.GroupPermissionMessage))
 	}
 	return g, nil

@@ -264,8 +264,8 @@ func newGroupPreview(r *adminv1.PreviewGroupResponse, digest string) *groupPrevi
 // checkPatternsWithSpaces rejects a new pattern that contains a space and matches no account, because it is probably a
 // list without commas. Saving it would silently select or exclude nothing.
 func (c *Console) checkPatternsWithSpaces(req *pageRequest, base, d *groupspec.Definition) error {
-	saved := slices.Concat(base.AccountPatterns, base.ExcludePatterns)
-	patterns := slices.DeleteFunc(slices.Concat(d.AccountPatterns, d.ExcludePatterns),
+	saved := slices.Concat(base.Accounts, base.Except)
+	patterns := slices.DeleteFunc(slices.Concat(d.Accounts, d.Except),
 		func(pattern string) bool { return len(strings.Fields(pattern)) < 2 || slices.Contains(saved, pattern) })
 	if len(patterns) == 0 {
 		return nil

@@ -29,7 +29,8 @@ func (f *fixture) expectDefinition(name, want string) {
 func TestGroupForm(t *testing.T) {
 	db := storetest.Start(t).NewDatabase(t)
 	cfg := bridgetest.NewConfig(t, db.DSN)
-	cfg.Accounts.Groups = config.Groups{{Name: "configured", Accounts: []string{"bank"}, MaxConcurrent: 7}}
+	cfg.Accounts.Groups = config.NewGroups([]groupspec.Spec{{Name: "configured", Accounts: []string{"bank"},
+		MaxConcurrent: 7}})
 	f := &fixture{t: t, db: db, Bridge: bridgetest.Run(t, cfg)}
 	f.WaitForReady()
 	f.connectAgent("agent", "v0.1.0", nil, "shop-eu-1", "shop-eu-2", "shop-eu-3", "shop-us-1", "bank")

@@ -193,8 +193,9 @@ func (p *groupPage) setMembers(last *adminv1.Rollout, health memberHealth) {
 	}
 }
 
-// DefaultHealthTimeouts describes the readiness timeouts of a group that does not set them.
-func (groupPage) DefaultHealthTimeouts() string {
+// DefaultReadinessTimeouts describes the readiness timeouts of a group that does not set them.
+func (groupPage) DefaultReadinessTimeouts() string {
 	spec := groupspec.Default()
-	return fmt.Sprintf("%s (%s in the last wave)", humantime.Format(spec.Settle), humantime.Format(spec.LastWaveSettle))
+	return fmt.Sprintf("%s (%s in the last wave)", humantime.Format(spec.ReadinessTimeout),
+		humantime.Format(spec.LastWaveReadinessTimeout))
 }

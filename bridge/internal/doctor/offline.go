@@ -122,7 +122,7 @@ func storedAccountsHeader(ctx context.Context, cfg *config.Config, database *sto
 	for _, group := range groups {
 		names = append(names, group.Name)
 	}
-	for _, group := range cfg.Accounts.Groups {
+	for _, group := range cfg.Accounts.Groups.Specs() {
 		names = append(names, group.Name)
 	}
 	return NewAccountsHeader(names, profiles)

@@ -31,7 +31,7 @@ func admissionObstacles() map[string]func(*fixture) {
 
 // startInOtherGroup starts a rollout in shop-00. The returned function checks that the rollout still succeeds.
 func (w *fixture) startInOtherGroup(t *testing.T) (expectSuccess func()) {
-	w.specs = append(w.specs, groupspec.Spec{Name: "other", Accounts: []string{"shop-00"}, Settle: time.Hour,
+	w.specs = append(w.specs, groupspec.Spec{Name: "other", Accounts: []string{"shop-00"}, ReadinessTimeout: time.Hour,
 		AutoRollback: true})
 	w.setBehavior("shop-00", crashingImage)
 	s := deployStage(applyWeb("2"))

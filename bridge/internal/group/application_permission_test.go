@@ -120,7 +120,7 @@ func TestCheckHealth_OmitsReasonsOfOtherApplications(t *testing.T) {
 		}
 	})
 	runWithFixture(t, "partial rollout of several applications", func(t *testing.T, w *fixture) {
-		w.specs[0].SkipAbsent = true
+		w.specs[0].SkipDisconnected = true
 		w.setConnected("shop-02", false)
 		s := deployStage(inApplication("shop", applyCommand(configMap("a", "1"))),
 			inApplication("public", applyWeb("1")))

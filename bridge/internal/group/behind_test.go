@@ -45,7 +45,7 @@ func (w *fixture) leaveBehind(t *testing.T) {
 
 func (w *fixture) rollOutWithout(t *testing.T, absent string, s *stage) {
 	t.Helper()
-	w.specs[0].SkipAbsent = true
+	w.specs[0].SkipDisconnected = true
 	w.setConnected(absent, false)
 	w.mustRollOut(t, s)
 	w.setConnected(absent, true)

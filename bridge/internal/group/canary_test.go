@@ -16,7 +16,7 @@ const canaryFailed = "the canary failed, which maxFailures does not allow"
 func runTolerant(t *testing.T, name string, test func(t *testing.T, w *fixture)) {
 	t.Helper()
 	runWithDefaults(t, name, func(t *testing.T, w *fixture) {
-		w.specs[0].MaximumFailures = 3
+		w.specs[0].MaxFailures = 3
 		test(t, w)
 	})
 }
@@ -47,7 +47,7 @@ func TestCanary_StopsRolloutWithAnyFirstWave(t *testing.T) {
 
 func TestCanary_StopsRolloutInAnyPhase(t *testing.T) {
 	runTolerant(t, "apply", func(t *testing.T, w *fixture) {
-		w.specs[0].Settle, w.specs[0].LastWaveSettle = 0, 0
+		w.specs[0].ReadinessTimeout, w.specs[0].LastWaveReadinessTimeout = 0, 0
 		w.interceptCanary(func(op *linkv1.Operation) *linkv1.Outcome {
 			return map[bool]*linkv1.Outcome{true: serverError("Forbidden", "denied")}[op.GetApply() != nil]
 		})
@@ -100,7 +100,7 @@ func TestCanary_MovesToFirstMemberThatTestsTheChange(t *testing.T) {
 		w.expect(t, webKey, images, imageField)
 	}
 	runTolerant(t, "disconnected", func(t *testing.T, w *fixture) {
-		w.specs[0].SkipAbsent = true
+		w.specs[0].SkipDisconnected = true
 		w.setConnected("shop-00", false)
 		expectSecondIsCanary(t, w, deployStage(applyWeb("1")), "- 1 -")
 	})
@@ -125,7 +125,7 @@ func TestCanary_MovesToFirstMemberThatTestsTheChange(t *testing.T) {
 
 func TestCanary_StopsRolloutIfItDisconnects(t *testing.T) {
 	runTolerant(t, "during the soak", func(t *testing.T, w *fixture) {
-		w.specs[0].SkipAbsent = true
+		w.specs[0].SkipDisconnected = true
 		time.AfterFunc(10*time.Second, func() { w.setConnected("shop-00", false) })
 		expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), canaryFailed, "health was unknown")
 		w.expect(t, webKey, "1 - -", imageField)

@@ -69,7 +69,7 @@ func TestChange_FailuresStopNextWave(t *testing.T) {
 			t.Errorf("changed %v\n%s", w.changed, problem)
 		}
 		w = newFixture(30)
-		w.intercept, w.specs[0].MaximumFailures = failing, 2
+		w.intercept, w.specs[0].MaxFailures = failing, 2
 		if _, problem := w.run(t, applyOp, true); problem != "" || len(w.changed) != 30 {
 			t.Errorf("with two failures allowed %d were changed: %s", len(w.changed), problem)
 		}
@@ -88,7 +88,7 @@ func TestChange_SkipsDisconnectedMembersIfConfigured(t *testing.T) {
 		if _, problem := w.run(t, applyOp, true); len(w.changed) != 0 || !strings.Contains(problem, "not connected") {
 			t.Errorf("changed %v: %s", w.changed, problem)
 		}
-		w.specs[0].SkipAbsent = true
+		w.specs[0].SkipDisconnected = true
 		if _, problem := w.run(t, applyOp, true); len(w.changed) != 2 || problem != "" {
 			t.Errorf("changed %v: %s", w.changed, problem)
 		}
@@ -129,7 +129,7 @@ func deploymentWithReady(ready string) string {
 func TestChange_WaitsForPreviousWaveToBeReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(3)
-		w.specs[0].Waves, w.specs[0].Settle = []groupspec.Wave{{Accounts: 1}}, time.Minute
+		w.specs[0].Waves, w.specs[0].ReadinessTimeout = []groupspec.Wave{{Accounts: 1}}, time.Minute
 		ready, op := "1", applyWeb("1").op()
 		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			switch {
@@ -198,7 +198,7 @@ func TestChange_WaitsForDisconnectedMemberIfConfigured(t *testing.T) {
 			}
 			return nil, "", nil
 		}
-		w.specs[0].AwaitAbsent = time.Minute
+		w.specs[0].WaitForDisconnected = time.Minute
 		if _, problem := w.run(t, applyOp, true); len(w.changed) != 3 || problem != "" {
 			t.Errorf("changed %v: %s", w.changed, problem)
 		}

@@ -37,7 +37,7 @@ func TestRollout_WaitsForJobBeyondGroupTimeout(t *testing.T) {
 		w.setBehavior("shop-00", crashingImage)
 		s := newStage("RunJob", applyCommand(workload("Job", "a", "1")))
 		ended := w.start(t, s)
-		time.Sleep(2 * w.specs[0].Settle)
+		time.Sleep(2 * w.specs[0].ReadinessTimeout)
 		w.expect(t, "job/n/a", "1 - -", imageField)
 		expectText(t, w.newestRollout(t).Members[0].Reason, "job a: 0 of 1 pods have succeeded")
 		w.setBehavior("shop-00", "")
@@ -98,7 +98,7 @@ func TestRead_ShowsLeastHealthyMember(t *testing.T) {
 // An older plugin sends single commands and leaves the last wave to Orca's reads.
 func TestRead_FailsForDisconnectedMemberThatHasUnconfirmedChange(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.specs[0].SkipAbsent = true
+		w.specs[0].SkipDisconnected = true
 		w.setBehavior("shop-02", crashingImage)
 		ctx := call.WithCaller(t.Context(), call.Caller{Execution: "release"})
 		_, problem := runWithOptions(ctx, w.groups(), applyWeb("1").op(),
@@ -118,7 +118,7 @@ func TestRead_FailsForDisconnectedMemberThatHasUnconfirmedChange(t *testing.T) {
 
 func TestRollout_FailsMemberThatDisconnectsBeforeItIsHealthy(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.specs[0].SkipAbsent = true
+		w.specs[0].SkipDisconnected = true
 		w.setBehavior("shop-02", crashingImage)
 		ended := w.start(t, deployStage(applyWeb("1")))
 		w.setConnected("shop-02", false)
@@ -138,7 +138,7 @@ func TestRollout_StopsWhenCanaryIsRepairedDirectly(t *testing.T) {
 		"ConfigMap":     {applyCommand(configMap("a", "fixed")), "configMap a no longer has this change"},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			w.specs[0].MaximumFailures = 2 // A conflict is not a tolerated failure.
+			w.specs[0].MaxFailures = 2 // A conflict is not a tolerated failure.
 			w.kubectl("*", applyWeb("1"), applyCommand(configMap("a", "1")))
 			w.setBehavior("shop-00", crashingImage)
 			ended := w.start(t, deployStage(applyCommand(configMap("a", "bad")), applyWeb("bad")))

@@ -33,7 +33,7 @@ func (w *fixture) readNotices(ctx context.Context) string {
 func TestCheckHealth_NamesSkippedMemberForDeck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(3)
-		w.specs[0].SkipAbsent = true
+		w.specs[0].SkipDisconnected = true
 		w.setConnected("shop-02", false)
 		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.setConnected("shop-02", true)

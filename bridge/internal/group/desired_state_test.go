@@ -72,7 +72,7 @@ func TestSyncOnConnect_RecreatesWhatWaitingRollbackRemoved(t *testing.T) {
 		release := func(image, version string) *stage {
 			return deployStage(applyCommand(versioned(configMap("cfg", image), version)), applyWeb(image))
 		}
-		w.specs[0].SkipAbsent = true
+		w.specs[0].SkipDisconnected = true
 		w.mustRollOut(t, release("1", "v000"))
 		w.mustRollOut(t, release("2", "v001"))
 		w.setConnected("shop-02", false)

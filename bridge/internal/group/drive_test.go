@@ -15,7 +15,7 @@ import (
 
 func TestRollout_StopDuringSlowReadLeavesMemberUntouched(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.specs[0].Settle = 0
+		w.specs[0].ReadinessTimeout = 0
 		reads := 0
 		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if member != "shop-01" || op.GetGet() == nil {
@@ -72,7 +72,7 @@ func TestCheck_TimeoutKeepsTheLastRealReason(t *testing.T) {
 
 func TestRollout_OutlastsClouddriversCommandTimeout(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.specs[0].Settle = time.Hour
+		w.specs[0].ReadinessTimeout = time.Hour
 		w.setBehavior("shop-00", crashingImage)
 		ended := w.start(t, deployStage(applyWeb("1")))
 		time.Sleep(2 * member.StepTimeout)

@@ -92,7 +92,7 @@ func TestPreflightDiff_CoversEachOperation(t *testing.T) {
 func TestPreflightDiff_ReportsUnknownResultsWithoutFailing(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.addMember()
-		w.specs[0].SkipAbsent, w.specs[0].Settle = true, 0
+		w.specs[0].SkipDisconnected, w.specs[0].ReadinessTimeout = true, 0
 		w.kubectl("*", applyCommand(configMap("a", "1")))
 		w.setConnected("shop-03", false)
 		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {

@@ -85,7 +85,7 @@ func withFixture(t *testing.T, test func(t *testing.T, w *fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(3)
-		w.specs[0].Waves, w.specs[0].Settle = []groupspec.Wave{{Accounts: 1}, {Accounts: 2}}, time.Minute
+		w.specs[0].Waves, w.specs[0].ReadinessTimeout = []groupspec.Wave{{Accounts: 1}, {Accounts: 2}}, time.Minute
 		test(t, w)
 		w.expectReasonCodes(t)
 	})

@@ -151,7 +151,7 @@ func TestCheckHealth_WatchesFewMembersOfLargeGroup(t *testing.T) {
 
 func TestRollout_FailsMembersAfterTheirLimit(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.specs[0].Waves, w.specs[0].MaximumFailures = []groupspec.Wave{{Accounts: 3}}, 1
+		w.specs[0].Waves, w.specs[0].MaxFailures = []groupspec.Wave{{Accounts: 3}}, 1
 		policy := readiness.Policy{FailAfter: 12 * time.Second, MaxLogLines: 5}
 		w.policies = map[string]readiness.Policy{"shop-00": policy, "shop-01": policy}
 		w.crash("shop-00", "shop-01", "shop-02")

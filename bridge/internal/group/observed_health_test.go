@@ -80,7 +80,7 @@ func TestHealth_DefaultTimeoutCountsTimeWithoutProgress(t *testing.T) {
 		"explicit timeout": {"13 23 33 43", "not healthy after 3m0s (readinessTimeout)", true},
 	} {
 		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
-			w.specs[0].Settle, w.specs[0].LastWaveSettle = 3*time.Minute, 30*time.Minute
+			w.specs[0].ReadinessTimeout, w.specs[0].LastWaveReadinessTimeout = 3*time.Minute, 30*time.Minute
 			if c.isExplicit {
 				w.specs[0].MarkSet("settle")
 			}

@@ -11,7 +11,7 @@ import (
 // recovers.
 func (w *fixture) runPartialFirstStage(t *testing.T, phase string) {
 	t.Helper()
-	w.specs[0].MaximumFailures, w.specs[0].SkipAbsent = 1, true
+	w.specs[0].MaxFailures, w.specs[0].SkipDisconnected = 1, true
 	w.mustRollOut(t, deployStage(applyWeb("1")))
 	w.setBehavior("shop-01", crashingImage)
 	w.setConnected("shop-01", phase == "failed")
@@ -55,7 +55,7 @@ func TestPipeline_IncludesMemberAfterRestartedStageSucceeds(t *testing.T) {
 func TestPipeline_RecognizesRestartedStageWithLongExecutionID(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		const execution = "45efb32d-1445-4332-a8d3-305c1aef1038:01JD4Y8Q2M7V5T0B3N6K9W1XZC:1"
-		w.specs[0].SkipAbsent = true
+		w.specs[0].SkipDisconnected = true
 		w.setConnected("shop-01", false)
 		w.mustRollOut(t, deployStage(applyCommand(configMap("a", "1"))).inPipeline(execution))
 		w.setConnected("shop-01", true)

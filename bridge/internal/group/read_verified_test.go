@@ -77,7 +77,7 @@ func withCache(t *testing.T, name string, test func(t *testing.T, c *fakeCache))
 		t.Run(name+"/"+string(fields), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newFixture(pollMembers)
-				w.specs[0].Settle = time.Minute
+				w.specs[0].ReadinessTimeout = time.Minute
 				w.kubectl("*", applyWeb("1"))
 				test(t, &fakeCache{fixture: w, fields: fields, staleRows: map[string]string{}})
 			})
@@ -187,7 +187,7 @@ func TestCheckHealth_ReadsAllMembersWhenInDoubt(t *testing.T) {
 		"cache is wrong":      func(_ *testing.T, c *fakeCache) { c.crash("shop-00") },
 		"journal has no rows": func(_ *testing.T, c *fakeCache) { clear(c.journal) },
 		"later rollout without health checks": func(t *testing.T, c *fakeCache) {
-			c.specs[0].Settle = 0
+			c.specs[0].ReadinessTimeout = 0
 			c.mustRollOut(t, deployStage(applyWeb("2")))
 		},
 		"later rollout stopped": func(t *testing.T, c *fakeCache) {

@@ -251,7 +251,7 @@ func TestCommand_AppliesEachDocumentMemberByMember(t *testing.T) {
 // The agents of a sidecar need time to notice the loss of its node.
 func TestResume_WaitsForAgentsAfterPodLossAtAnyPoint(t *testing.T) {
 	forEachCrashPoint(t, func(w *fixture) *stage {
-		w.specs[0].Settle = 5 * time.Minute
+		w.specs[0].ReadinessTimeout = 5 * time.Minute
 		return deployStage(applyWeb("1"))
 	}, func(t *testing.T, w *fixture, s *stage) {
 		for name := range w.clusters {
@@ -276,7 +276,8 @@ func (checkpointedTasks) FindTaskLease(context.Context, string) ([]store.TaskLea
 
 func TestCleanup_WaitsForClouddriverIfTaskHasCheckpoint(t *testing.T) {
 	runWithFixture(t, "no Clouddriver", func(t *testing.T, w *fixture) {
-		w.specs[0].Settle, w.specs[0].Waves = time.Minute, []groupspec.Wave{{Accounts: 1, Soak: time.Hour}}
+		w.specs[0].ReadinessTimeout = time.Minute
+		w.specs[0].Waves = []groupspec.Wave{{Accounts: 1, Soak: time.Hour}}
 		s := deployStage(applyWeb("1"))
 		crash := w.startCrashable(t, s)
 		time.Sleep(time.Minute)
@@ -295,7 +296,8 @@ func TestCleanup_WaitsForClouddriverIfTaskHasCheckpoint(t *testing.T) {
 
 func TestAbort_DoesNotWaitForAgentOfUnchangedMember(t *testing.T) {
 	runWithFixture(t, "after a pod loss", func(t *testing.T, w *fixture) {
-		w.specs[0].Settle, w.specs[0].Waves = time.Minute, []groupspec.Wave{{Accounts: 1, Soak: 10 * time.Second}}
+		w.specs[0].ReadinessTimeout = time.Minute
+		w.specs[0].Waves = []groupspec.Wave{{Accounts: 1, Soak: 10 * time.Second}}
 		g, start := w.groups(), time.Now()
 		g.Supervisor.TaskLeases.OnClaim()
 		time.AfterFunc(5*time.Second, func() { w.setConnected("shop-01", false) })

@@ -66,7 +66,7 @@ func TestRetry_PatchesOnceAfterOtherEvents(t *testing.T) {
 			w.setConnected("shop-01", true)
 		}, once, ""},
 		"attempt that skips a member": {func(t *testing.T, w *fixture) {
-			w.specs[0].SkipAbsent = true
+			w.specs[0].SkipDisconnected = true
 			w.setConnected("shop-01", false)
 			w.failStageIn(t, "shop-00", newStage("Patch", appendArg()))
 			w.setConnected("shop-01", true)

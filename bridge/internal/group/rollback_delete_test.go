@@ -346,7 +346,7 @@ func TestRollBack_KeepsResourceWithUnknownEffects(t *testing.T) {
 func TestRollBack_ReportsDependentsThatStay(t *testing.T) {
 	for owner, kind := range map[string]string{"CronJob": "Job", "StatefulSet": "ControllerRevision"} {
 		runWithFixture(t, kind, func(t *testing.T, w *fixture) {
-			w.specs[0].Settle = 0
+			w.specs[0].ReadinessTimeout = 0
 			w.mustRollOut(t, deployStage(applyCommand(workload(owner, "web", "1"))))
 			key := w.addObject(kind, "web-1", objectKey(owner, "n", "web"))
 			w.forbidDeletes("ControllerRevision")

@@ -25,7 +25,7 @@ func supportingManifests(kind string) (manifests []string) {
 // deployManifests rolls out manifests to the canary alone, and returns their keys.
 func (w *fixture) deployManifests(t *testing.T, manifests ...string) (keys []string) {
 	t.Helper()
-	w.specs[0].Accounts, w.specs[0].Settle = []string{canaryMember}, 0
+	w.specs[0].Accounts, w.specs[0].ReadinessTimeout = []string{canaryMember}, 0
 	var commands []command
 	for _, manifest := range manifests {
 		commands, keys = append(commands, applyCommand(manifest)), append(keys, fromJSON(manifest).Ref().Key())

@@ -141,7 +141,7 @@ func TestAutoRollback_KeepsResourceWhoseDiscoveryFailed(t *testing.T) {
 
 func TestAutoRollback_SkipsToleratedFailure(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.specs[0].AutoRollback, w.specs[0].MaximumFailures = true, 1
+		w.specs[0].AutoRollback, w.specs[0].MaxFailures = true, 1
 		w.mustRollOut(t, deployVersion("1"))
 		w.failInSecondWave()
 		w.mustRollOut(t, deployVersion("2"))
@@ -364,7 +364,7 @@ func TestRollout_RequiresPreviousStateOnlyWithAutoRollback(t *testing.T) {
 			}
 			return nil, "", nil
 		}
-		w.specs[0].AutoRollback, w.specs[0].Settle = true, 0
+		w.specs[0].AutoRollback, w.specs[0].ReadinessTimeout = true, 0
 		create := command{"create -o json -f -", `{"apiVersion":"v1","kind":"Service","metadata":{"name":"web"}}`}
 		expectText(t, w.rollOut(t, deployStage(create)), "nothing was changed", "shop-02: cannot store the previous state")
 		w.specs[0].AutoRollback = false

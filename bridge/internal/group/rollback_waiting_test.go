@@ -237,7 +237,7 @@ func TestAutoRollback_UndoesLateChange(t *testing.T) {
 			}
 			s := deployStage(applyWeb(crashingImage))
 			ended := w.start(t, s)
-			time.Sleep(w.specs[0].Settle + 10*time.Second)
+			time.Sleep(w.specs[0].ReadinessTimeout + 10*time.Second)
 			w.expect(t, webKey, "1 1 1", imageField)
 			expectText(t, <-ended, "shop-00 will be restored automatically")
 			w.setOutage("shop-00", noOutage)

@@ -205,7 +205,7 @@ func TestChange_EnforcesMemberRestrictions(t *testing.T) {
 func TestChange_EnforcesRestrictionsOfSkippedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(3)
-		w.specs[0].SkipAbsent = true
+		w.specs[0].SkipDisconnected = true
 		w.restrict(1, &linkv1.Account{Namespaces: []string{"shop"}})
 		w.intercept = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if member == "shop-01" {

@@ -72,7 +72,7 @@ func TestJournal_StoresNoClusterMessageForSecrets(t *testing.T) {
 func TestJournal_ResumedSecretChangeCountsRedactedFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(30)
-		w.specs[0].MaximumFailures = 1
+		w.specs[0].MaxFailures = 1
 		b, ctx := w.newCrashableBridge(t)
 		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			switch {

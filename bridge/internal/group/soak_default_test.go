@@ -77,7 +77,7 @@ func TestDefaultSoak_FollowsUnprovenTemplate(t *testing.T) {
 		}
 	})
 	runWithDefaults(t, "rerun after a tolerated failure", func(t *testing.T, w *fixture) {
-		w.specs[0].MaximumFailures, w.specs[0].Waves = 1, nil
+		w.specs[0].MaxFailures, w.specs[0].Waves = 1, nil
 		for range 2 {
 			w.setBehavior("shop-00", "")
 			w.crashAfter(50*time.Second, "shop-00")
@@ -139,7 +139,7 @@ func TestDefaultSoak_YieldsToSettings(t *testing.T) {
 	for name, change := range map[string]func(*groupspec.Spec){
 		"soak: 0s":   func(s *groupspec.Spec) { s.Waves[0].SkipSoak = true },
 		"soak: 5s":   func(s *groupspec.Spec) { s.Waves[0].Soak = 5 * time.Second },
-		"settle: 0s": func(s *groupspec.Spec) { s.Settle, s.LastWaveSettle = 0, 0 },
+		"settle: 0s": func(s *groupspec.Spec) { s.ReadinessTimeout, s.LastWaveReadinessTimeout = 0, 0 },
 	} {
 		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
 			change(&w.specs[0])

@@ -209,7 +209,7 @@ func TestSyncOnConnect_DoesNotRepeatFailure(t *testing.T) {
 		w.expectAuditCount(t, 2)
 	})
 	runWithFixture(t, "of the deploy", func(t *testing.T, w *fixture) {
-		w.specs[0].MaximumFailures = 1
+		w.specs[0].MaxFailures = 1
 		w.setBehavior("shop-02", crashingImage)
 		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.syncAutomatically(t, time.Hour)

@@ -32,7 +32,7 @@ func (b *fakeBridge) MutatingOperations(ctx context.Context, f store.OperationFi
 // deployWithout deploys while a member is disconnected.
 func (w *fixture) deployWithout(t *testing.T, absent string, commands ...command) {
 	t.Helper()
-	w.specs[0].SkipAbsent = true
+	w.specs[0].SkipDisconnected = true
 	w.setConnected(absent, false)
 	w.mustRollOut(t, deployStage(commands...))
 	w.setConnected(absent, true)

@@ -18,7 +18,7 @@ import (
 func (w *fixture) rollOutToOtherGroup(t *testing.T, s *stage, accounts ...string) {
 	t.Helper()
 	w.specs = append(w.specs[:1],
-		groupspec.Spec{Name: "other", Accounts: accounts, SkipAbsent: true, SyncOnConnect: true})
+		groupspec.Spec{Name: "other", Accounts: accounts, SkipDisconnected: true, SyncOnConnect: true})
 	s.group = "other"
 	w.mustRollOut(t, s)
 }

@@ -53,7 +53,7 @@ func TestSync_RestoresDesiredState(t *testing.T) {
 		w.deployWithout(t, "shop-00", applyCommand(configMap("b", "2")))
 		w.kubectl("shop-01", inNamespace("delete deployment/web"))
 		w.setConnected("shop-02", false)
-		w.changed, w.specs[0].SkipAbsent = nil, true
+		w.changed, w.specs[0].SkipDisconnected = nil, true
 		want := syncer.Result{ObjectCount: 3, OutdatedKeys: []string{"configmap/n/d"}, Accounts: []syncer.AccountResult{
 			{Account: "shop-00", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: "configmap/n/b", Differs: true}}},
 			{Account: "shop-01", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: webKey, Missing: true}}},

@@ -34,7 +34,7 @@ func (w *fixture) failJobsIn(failing string) {
 
 func TestSync_KeepsFailedVerificationUntilOnePasses(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.specs[0].MaximumFailures = 1
+		w.specs[0].MaxFailures = 1
 		s := w.failVerificationIn("shop-02")
 		w.mustRollOut(t, s)
 		for range 2 {
@@ -53,7 +53,7 @@ func TestSync_KeepsFailedVerificationUntilOnePasses(t *testing.T) {
 
 func TestBehind_KeepsFailedVerificationAfterDeployOfOtherGroup(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.specs[0].MaximumFailures = 1
+		w.specs[0].MaxFailures = 1
 		w.mustRollOut(t, w.failVerificationIn("shop-02"))
 		w.rollOutToOtherGroup(t, deployStage(applyWeb("2")), "shop-02")
 		w.expectBehind(t, "- - VerificationFailed")
@@ -77,7 +77,7 @@ func TestSync_RunsJobsOfSameNameForEachWorkload(t *testing.T) {
 
 func TestSync_KeepsFailedVerificationOfOlderRelease(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.specs[0].MaximumFailures = 1
+		w.specs[0].MaxFailures = 1
 		w.mustRollOut(t, w.failVerificationIn("shop-02"))
 		w.dropReleases(t)
 		for range 2 {

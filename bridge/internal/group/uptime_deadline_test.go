@@ -85,7 +85,7 @@ func TestUptimeWait_ShortenedWaitStopsBadCanary(t *testing.T) {
 
 func TestUptimeWait_FitsIntoReadinessTimeout(t *testing.T) {
 	runWithDefaults(t, "five seconds", func(t *testing.T, w *fixture) {
-		w.specs[0].Settle = 5 * time.Second
+		w.specs[0].ReadinessTimeout = 5 * time.Second
 		w.startWithoutProbe(0, 0)
 		_, problem := runOn(t.Context(), w.groups(), applyWeb("1").op(), true)
 		expectText(t, problem, "")

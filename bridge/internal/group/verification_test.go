@@ -106,7 +106,7 @@ func TestVerification_WaitsForHealthAndSoak(t *testing.T) {
 		w.expectJobWrites(t, verifiedWrites)
 	})
 	runWithFixture(t, "health checks are off", func(t *testing.T, w *fixture) {
-		w.specs[0].Settle = 0
+		w.specs[0].ReadinessTimeout = 0
 		w.setBehavior("shop-02", crashingImage)
 		ended := w.start(t, verifiedStage("1"))
 		w.expectJobWrites(t, verifiedWrites, verifiedWrites, "create "+webKey)
@@ -247,7 +247,7 @@ func TestVerification_WorksInOtherRollouts(t *testing.T) {
 		w.expectJobWrites(t, verifiedWrites)
 	})
 	runWithFixture(t, "a tolerated failure", func(t *testing.T, w *fixture) {
-		w.specs[0].MaximumFailures = 1
+		w.specs[0].MaxFailures = 1
 		w.setValues("1", failingImage)
 		s := verifiedStage(tagPlaceholder)
 		s.planFor = func(string) ([]command, error) { return s.commands, nil }

@@ -81,21 +81,21 @@ func TestRollout_RejectsInvalidSelectors(t *testing.T) {
 
 func TestRollout_DoesNotBypassChosenCanary(t *testing.T) {
 	runWithFixture(t, "disconnected", func(t *testing.T, w *fixture) {
-		w.specs[0].Waves, w.specs[0].SkipAbsent = []groupspec.Wave{chosenWave("shop-02")}, true
+		w.specs[0].Waves, w.specs[0].SkipDisconnected = []groupspec.Wave{chosenWave("shop-02")}, true
 		w.setConnected("shop-02", false)
 		expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "no member of waves[0] (accounts shop-02) is available",
 			"its agent is not connected", "nothing was changed")
 		w.expectChanged(t, "")
 	})
 	runWithFixture(t, "failed within maximumFailures", func(t *testing.T, w *fixture) {
-		w.specs[0].Waves, w.specs[0].MaximumFailures = []groupspec.Wave{{Accounts: 1}, chosenWave("shop-02")}, 2
+		w.specs[0].Waves, w.specs[0].MaxFailures = []groupspec.Wave{{Accounts: 1}, chosenWave("shop-02")}, 2
 		w.setBehavior("shop-02", crashingImage)
 		expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "all members that were chosen for wave 2 failed",
 			"shop-02: not healthy")
 		w.expectChanged(t, "shop-00 shop-02")
 	})
 	runWithFixture(t, "excluded by an earlier stage", func(t *testing.T, w *fixture) {
-		w.specs[0].SkipAbsent = true
+		w.specs[0].SkipDisconnected = true
 		w.setConnected("shop-02", false)
 		w.mustRollOut(t, deployStage(applyWeb("1")).inPipeline("p:1:1"))
 		w.setConnected("shop-02", true)
@@ -112,7 +112,7 @@ func TestRollout_SkipsDisconnectedMemberOfChosenWave(t *testing.T) {
 		"no wave follows":             {{Share: 1}, chosenWave("shop-02")},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			w.specs[0].Waves, w.specs[0].SkipAbsent = waves, true
+			w.specs[0].Waves, w.specs[0].SkipDisconnected = waves, true
 			w.setConnected("shop-02", false)
 			w.mustRollOut(t, deployStage(applyWeb("1")))
 			w.expect(t, webKey, "1 1 -", imageField)
@@ -123,7 +123,7 @@ func TestRollout_SkipsDisconnectedMemberOfChosenWave(t *testing.T) {
 func TestUndo_ContinuesWithoutChosenCanary(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.kubectl("*", applyWeb("1"), applyWeb("2"))
-		w.specs[0].Waves, w.specs[0].SkipAbsent = []groupspec.Wave{chosenWave("shop-02")}, true
+		w.specs[0].Waves, w.specs[0].SkipDisconnected = []groupspec.Wave{chosenWave("shop-02")}, true
 		w.setConnected("shop-02", false)
 		s := newStage("UndoRollout", undoWeb())
 		w.mustRollOut(t, s)
@@ -179,7 +179,7 @@ func TestRollout_LimitsUnhealthyMembers(t *testing.T) {
 
 func TestRollout_ToleratedFailureFreesItsSlot(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.specs[0].Waves, w.specs[0].MaximumFailures = []groupspec.Wave{{Share: 1, MaxConcurrent: 1}}, 1
+		w.specs[0].Waves, w.specs[0].MaxFailures = []groupspec.Wave{{Share: 1, MaxConcurrent: 1}}, 1
 		w.setBehavior("shop-00", crashingImage)
 		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.expectChanged(t, "shop-00 shop-01 shop-02")
@@ -193,7 +193,7 @@ func TestResume_KeepsSettingsOfEditedGroup(t *testing.T) {
 		crash := w.startCrashable(t, s)
 		time.Sleep(10 * time.Second)
 		crash()
-		w.specs[0].MaxConcurrent, w.specs[0].MaximumFailures, w.specs[0].Settle = 0, 5, 0
+		w.specs[0].MaxConcurrent, w.specs[0].MaxFailures, w.specs[0].ReadinessTimeout = 0, 5, 0
 		w.specs[0].Waves = []groupspec.Wave{regionWave("mars")}
 		expectText(t, w.rollOut(t, s), "(2 of 5 clusters changed, 3 not started)", "not healthy after 1m0s")
 		w.expect(t, webKey, "1 1 - - -", imageField)

@@ -103,9 +103,9 @@ func (f *setFlags) registerFile(c *cobra.Command) {
 func (f *setFlags) register(c *cobra.Command) {
 	flags, d := c.Flags(), &f.definition
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show the members and waves that the group would have, without saving it")
-	cmdutil.AccountPatternsVar(flags, &d.AccountPatterns, "accounts", nil,
+	cmdutil.AccountPatternsVar(flags, &d.Accounts, "accounts", nil,
 		"include accounts whose names match these patterns")
-	cmdutil.AccountPatternsVar(flags, &d.ExcludePatterns, "except", nil,
+	cmdutil.AccountPatternsVar(flags, &d.Except, "except", nil,
 		"exclude accounts whose names match these patterns")
 	flags.StringSliceVar(&d.Zones, "zones", nil,
 		"include only accounts served by agents in zones that match these patterns")
@@ -117,9 +117,9 @@ func (f *setFlags) register(c *cobra.Command) {
 	flags.Uint32Var(&f.maxConcurrent, "max-concurrent", 0,
 		"maximum number of clusters that are changed but not yet healthy (default no limit)")
 	flags.BoolVar(&d.SkipDisconnected, "skip-disconnected", false, "skip clusters whose agent is disconnected")
-	flags.StringVar(&d.ReconnectTimeout, "wait-for-disconnected", "",
+	flags.StringVar(&d.WaitForDisconnected, "wait-for-disconnected", "",
 		"how long to wait for disconnected agents, such as 5m")
-	flags.StringVar(&d.HealthTimeout, "readiness-timeout", "",
+	flags.StringVar(&d.ReadinessTimeout, "readiness-timeout", "",
 		"how long to wait for a cluster to become healthy (default 30m for the last wave, 3m for other waves)")
 	flags.BoolVar(&d.AutoRollback, "auto-rollback", false, "restore the changed clusters when a rollout stops")
 	flags.BoolVar(&d.SyncOnConnect, "sync-on-connect", false, "sync a cluster once when it joins or reconnects")
@@ -145,13 +145,14 @@ func (f *setFlags) buildDefinition(c *cobra.Command, base groupspec.Definition) 
 	d, name := base, base.Name
 	fromFlags := f.definition
 	fromFlags.Waves = groupspec.WavesOfSizes(f.waveSizes...)
-	fromFlags.MaximumFailures = groupspec.FormatCount(int(f.maxFailures))
+	fromFlags.MaxFailures = groupspec.FormatCount(int(f.maxFailures))
 	fromFlags.MaxConcurrent = groupspec.FormatCount(int(f.maxConcurrent))
-	fromFlags.HealthTimeout, err = cmdutil.ConvertDaysToHours("readiness-timeout", fromFlags.HealthTimeout)
+	fromFlags.ReadinessTimeout, err = cmdutil.ConvertDaysToHours("readiness-timeout", fromFlags.ReadinessTimeout)
 	if err != nil {
 		return d, err
 	}
-	fromFlags.ReconnectTimeout, err = cmdutil.ConvertDaysToHours("wait-for-disconnected", fromFlags.ReconnectTimeout)
+	fromFlags.WaitForDisconnected, err = cmdutil.ConvertDaysToHours("wait-for-disconnected",
+		fromFlags.WaitForDisconnected)
 	if err != nil {
 		return d, err
 	}

@@ -6,7 +6,6 @@ package reload
 
 import (
 	"reflect"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -57,7 +56,7 @@ func newPolicySet(c *config.Config) *policySet {
 	return &policySet{
 		cache:                 config.Cache{Policies: c.Cache.Policies},
 		accounts:              c.Accounts.Policies,
-		groups:                slices.Clone(c.Accounts.Groups),
+		groups:                c.Accounts.Groups.Specs(),
 		circuitBreakerPercent: c.Accounts.GroupBrake,
 		failAfter:             c.Health.FailAfter,
 		healthRules:           readiness.NewRules(c.Health.Rules...),

@@ -171,7 +171,7 @@ func (c *coordinator) selectMembers(ctx context.Context,
 			idle++
 			continue
 		}
-		if p.Problem.ReasonCode != reasoncode.Disconnected || !c.Spec.SkipAbsent {
+		if p.Problem.ReasonCode != reasoncode.Disconnected || !c.Spec.SkipDisconnected {
 			active++
 		}
 		account := rollout.Member{Name: name, Phase: rollout.Pending}
@@ -258,20 +258,21 @@ func (c *coordinator) resume(ctx context.Context, r *journal.Record) (executionR
 
 func (c *coordinator) machineConfig(ctx context.Context) rollout.Config {
 	cfg := rollout.Config{
-		MaxFailures:   max(0, c.Spec.MaximumFailures-c.earlierStages.FailedMemberCount),
-		MaxConcurrent: member.MaxConcurrent, HealthTimeout: c.Spec.Settle,
-		LastWaveHealthTimeout: max(c.Spec.Settle, c.Spec.LastWaveSettle), ReplanEachWave: c.ReplanEachWave,
-		PlannedWave: c.plannedWave, AutoRollback: c.tracker.rollsBackAutomatically(),
+		MaxFailures:   max(0, c.Spec.MaxFailures-c.earlierStages.FailedMemberCount),
+		MaxConcurrent: member.MaxConcurrent, ReadinessTimeout: c.Spec.ReadinessTimeout,
+		LastWaveReadinessTimeout: max(c.Spec.ReadinessTimeout, c.Spec.LastWaveReadinessTimeout),
+		ReplanEachWave:           c.ReplanEachWave, PlannedWave: c.plannedWave,
+		AutoRollback: c.tracker.rollsBackAutomatically(),
 	}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 		cfg.Deadline = deadline.Add(-rollout.DeadlineMargin)
 	}
 	if c.skipLastWaveHealthCheck && !cfg.AutoRollback { // A failure that only Orca sees would not be rolled back.
-		cfg.LastWaveHealthTimeout = 0
+		cfg.LastWaveReadinessTimeout = 0
 	}
 	if cfg.Verifies = c.HasVerification(); cfg.Verifies {
-		cfg.HealthTimeout = cmp.Or(cfg.HealthTimeout, verificationHealthTimeout)
-		cfg.LastWaveHealthTimeout = max(cfg.LastWaveHealthTimeout, cfg.HealthTimeout)
+		cfg.ReadinessTimeout = cmp.Or(cfg.ReadinessTimeout, verificationReadinessTimeout)
+		cfg.LastWaveReadinessTimeout = max(cfg.LastWaveReadinessTimeout, cfg.ReadinessTimeout)
 	}
 	return cfg
 }

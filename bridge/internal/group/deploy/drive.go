@@ -221,7 +221,7 @@ func (d *actionDriver) newChecker(account string) *check.Checker {
 	return &check.Checker{Client: d.client, MemberName: account, Policy: d.HealthPolicy, Plan: d.Plans[account],
 		Detail: d.tracker.memberDetail(account), IsNewRevision: d.tracker.isNewRevision,
 		OnEarlyFailure: d.Checker.CountRolloutFailure, OnSoakFailure: d.soakFailures.Inc,
-		ProgressResetsTimeout: d.Spec.LastWaveSettle > 0} // A timeout that a user has set limits the total time.
+		ProgressResetsTimeout: d.Spec.LastWaveReadinessTimeout > 0} // A user's timeout limits the total time.
 }
 
 // goMemberAction starts a dry run or an apply, and counts it toward the load of the bridge while it runs.

@@ -171,7 +171,7 @@ func (pf *preflight) stepFailure(account string, step plan.Step, a member.Result
 // skipIfDisconnected turns the failure of a disconnected member into a skip if the group allows that.
 func (pf *preflight) skipIfDisconnected(r rollout.Result) rollout.Result {
 	switch disconnected := r.ReasonCode == reasoncode.Disconnected; {
-	case disconnected && pf.Spec.SkipAbsent:
+	case disconnected && pf.Spec.SkipDisconnected:
 		r.Code = rollout.Skip
 	case disconnected:
 		pf.tracker.anyMemberDisconnected.Store(true)

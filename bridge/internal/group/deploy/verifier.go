@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// verificationHealthTimeout applies if the group has no health checks. A Job that ran before the workloads are
+	// verificationReadinessTimeout applies if the group has no health checks. A Job that ran before the workloads are
 	// healthy would verify the previous release.
-	verificationHealthTimeout = 10 * time.Minute
+	verificationReadinessTimeout = 10 * time.Minute
 	// maxRollbackDelay is how long a rollback waits for the deletion of the Jobs. It would keep a ConfigMap that a Job
 	// still uses, but a disconnected member must not delay the others.
 	maxRollbackDelay = 2 * time.Second

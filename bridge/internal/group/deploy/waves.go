@@ -45,7 +45,7 @@ func (c *coordinator) newMachine(ctx context.Context, members []rollout.Member) 
 		planner.timeout = time.Until(deadline)
 	}
 	planner.soaks = !planner.isUndo && c.action() != history.Disable && c.HasStep(c.preflight.revisions.needsSoak)
-	if planner.soaks && c.Spec.Settle > 0 {
+	if planner.soaks && c.Spec.ReadinessTimeout > 0 {
 		c.preflight.revisions.loadProofs(ctx, c.Journal)
 	}
 	if !planner.soaks && c.Spec.TotalSoak() > 0 {

@@ -188,7 +188,7 @@ func (c Client) admissionRequest(ctx context.Context, queue shareQueue, member s
 
 // AgentDeadline returns the time until which an operation that starts now waits for disconnected agents.
 func (p *Pool) AgentDeadline(r *groupspec.Spec) time.Time {
-	return time.Now().Add(max(r.AwaitAbsent, time.Until(*p.agentsDueAt.Load())))
+	return time.Now().Add(max(r.WaitForDisconnected, time.Until(*p.agentsDueAt.Load())))
 }
 
 // ReconnectDeadline returns the time until which a step of a running rollout waits for a disconnected agent.

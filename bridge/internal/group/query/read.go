@@ -130,7 +130,7 @@ func (q *Reader) readMembers(ctx context.Context, client member.Client, r *group
 		case a.IsNotFound():
 			missing = append(missing, a)
 		case a.IsDisconnected() && (call.CallerOf(ctx).IsDeck && op.GetLogs() == nil ||
-			r.SkipAbsent && journalErr == nil && !pipeline.NotYetHealthy[a.Member]):
+			r.SkipDisconnected && journalErr == nil && !pipeline.NotYetHealthy[a.Member]):
 			disconnected = append(disconnected, a.Member)
 		default:
 			problems = append(problems, a.Member+": "+a.ErrorMessage(nil))

@@ -142,13 +142,13 @@ func (r *memberRestorer) retryAfterWebhookFailures(ctx context.Context) (retried
 
 // completeMember waits for the restored workloads, and then removes the objects that the rollout created. The pods of
 // the rollout's version may need these objects until they are replaced.
-func (r *memberRestorer) completeMember(ctx context.Context, startedAt time.Time, healthTimeout time.Duration) {
+func (r *memberRestorer) completeMember(ctx context.Context, startedAt time.Time, readinessTimeout time.Duration) {
 	r.changes = r.loadChangesWithRetry(ctx)
 	unhealthy := ""
 	if r.DryRun {
 		r.predictBlockingPods(ctx)
-	} else if unhealthy = r.awaitHealthy(ctx, startedAt, healthTimeout); r.retryAfterWebhookFailures(ctx) {
-		unhealthy = r.awaitHealthy(ctx, time.Now(), healthTimeout)
+	} else if unhealthy = r.awaitHealthy(ctx, startedAt, readinessTimeout); r.retryAfterWebhookFailures(ctx) {
+		unhealthy = r.awaitHealthy(ctx, time.Now(), readinessTimeout)
 	}
 	for _, c := range r.changes {
 		if c.IsRemovedLast() && r.isActive(ctx) {

@@ -29,8 +29,8 @@ const (
 	// abandonedRollbackTimeout is how long a rollback may go without a heartbeat before another bridge takes it over.
 	// It is shorter than for a rollout, because a late write of the previous owner fails its preconditions.
 	abandonedRollbackTimeout = rollout.LeaseTTL + 2*time.Second
-	// maxRollbackHealthTimeout limits how long a rollback waits for restored workloads.
-	maxRollbackHealthTimeout = 10 * time.Minute
+	// maxRollbackReadinessTimeout limits how long a rollback waits for restored workloads.
+	maxRollbackReadinessTimeout = 10 * time.Minute
 	// maxReportBytes limits a report in the journal. A larger report is stored without the results of its objects.
 	maxReportBytes = 4 << 20
 )
@@ -208,7 +208,7 @@ func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
 func (r *rollbackRun) restoreMembers(ctx context.Context) {
 	var timeout time.Duration
 	if spec := r.Directory.FindSpec(r.target.Row.Group); spec != nil {
-		timeout = min(spec.Settle, maxRollbackHealthTimeout)
+		timeout = min(spec.ReadinessTimeout, maxRollbackReadinessTimeout)
 	}
 	var completions sync.WaitGroup
 	defer completions.Wait()

@@ -97,7 +97,7 @@ func (sy *Syncer) sync(ctx context.Context, visible registry.Visibility, r Reque
 	}
 	req := deploy.SyncRequest{Set: planset.New(spec, nil), ID: rand.Text(), RequestedAt: time.Now(), DryRun: r.DryRun}
 	if r.claim != nil { // One agent that disconnects again must not block the other members.
-		req.ID, spec.SkipAbsent, spec.AwaitAbsent = r.claim.rolloutID, true, 0
+		req.ID, spec.SkipDisconnected, spec.WaitForDisconnected = r.claim.rolloutID, true, 0
 		spec.MaxConcurrent = cmp.Or(spec.MaxConcurrent, maxAutoSyncMembers)
 	}
 	req.OnRecorded = func() { onStarted(req.ID) }

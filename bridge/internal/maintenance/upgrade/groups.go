@@ -17,7 +17,8 @@ import (
 const defaultSoakMigration = "00043_agent_upgrade.sql"
 
 // checkGroups reports the stored groups that this version cannot read, and the groups that get the default soak.
-func checkGroups(groups []config.Group, stored []store.Group, pendingMigrations []string) (findings []doctor.Finding) {
+func checkGroups(groups []groupspec.Spec, stored []store.Group,
+	pendingMigrations []string) (findings []doctor.Finding) {
 	for _, row := range stored {
 		g, err := config.ParseGroup(row.Definition)
 		if err != nil {
@@ -26,7 +27,7 @@ func checkGroups(groups []config.Group, stored []store.Group, pendingMigrations 
 				Text: fmt.Sprintf("this version cannot use the stored group %s: %s", row.Name, err),
 				Fix:  `correct the group with "fairlead group edit" before you upgrade`,
 			})
-		} else if !slices.ContainsFunc(groups, func(other config.Group) bool { return other.Name == g.Name }) {
+		} else if !slices.ContainsFunc(groups, func(other groupspec.Spec) bool { return other.Name == g.Name }) {
 			groups = append(groups, g)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -27,7 +28,7 @@ func TestCheckGroups_ListsGroupsWithDefaultSoak(t *testing.T) {
 	configured, err := config.ParseGroup(`{"name":"configured","accounts":["a"]}`)
 	must.NoError(t, err)
 	for pending, isWarning := range map[string]bool{defaultSoakMigration: true, "00099_later.sql": false} {
-		findings := checkGroups([]config.Group{configured}, stored, []string{pending})
+		findings := checkGroups([]groupspec.Spec{configured}, stored, []string{pending})
 		if len(findings) != 1 || (findings[0].Level == doctor.Warning) != isWarning ||
 			!strings.HasSuffix(findings[0].Text, "these groups: configured, default, later-soak, one-wave") {
 			t.Errorf("with the pending migration %s, got %+v", pending, findings)

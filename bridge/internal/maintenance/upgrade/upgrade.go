@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -46,7 +47,7 @@ func Check(ctx context.Context, file string) ([]doctor.Finding, error) {
 }
 
 // checkConfig also returns the groups of a valid configuration.
-func checkConfig(file string) (doctor.Finding, []config.Group) {
+func checkConfig(file string) (doctor.Finding, []groupspec.Spec) {
 	cfg, err := config.Load(file, os.LookupEnv)
 	if err != nil {
 		return doctor.Finding{
@@ -63,16 +64,17 @@ func checkConfig(file string) (doctor.Finding, []config.Group) {
 			Level: doctor.Warning,
 			Code:  reasoncode.Outdated,
 			Text:  "the configuration is valid for this version, with warnings: " + strings.Join(cfg.Notes, "; "),
-		}, cfg.Accounts.Groups
+		}, cfg.Accounts.Groups.Specs()
 	}
 	return doctor.Finding{
 		Check: "configuration",
 		Level: doctor.OK,
 		Text:  "the configuration is valid for this version",
-	}, cfg.Accounts.Groups
+	}, cfg.Accounts.Groups.Specs()
 }
 
-func checkDatabase(ctx context.Context, s *store.Store, groups []config.Group) (findings []doctor.Finding, err error) {
+func checkDatabase(ctx context.Context, s *store.Store,
+	groups []groupspec.Spec) (findings []doctor.Finding, err error) {
 	pending, newer, err := s.PendingMigrations(ctx)
 	if err != nil {
 		return nil, err

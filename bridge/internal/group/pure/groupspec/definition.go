@@ -14,22 +14,22 @@ import (
 
 // Definition is a group as a user wrote it, without defaults or validation. Spec documents the field for each key.
 type Definition struct {
-	Name             string            `json:"name"`
-	AccountPatterns  []string          `json:"accounts"`
-	ExcludePatterns  []string          `json:"except,omitempty"`
-	Zones            []string          `json:"zones,omitempty"`
-	Labels           map[string]string `json:"labels,omitempty"`
-	Waves            []WaveDefinition  `json:"waves,omitempty"`
-	MaximumFailures  json.Number       `json:"maximumFailures,omitempty"`
-	SkipDisconnected bool              `json:"skipAbsent,omitempty"`
-	ReconnectTimeout string            `json:"awaitAbsent,omitempty"`
-	HealthTimeout    string            `json:"settle,omitempty"`
-	MaxConcurrent    json.Number       `json:"maxConcurrent,omitempty"`
-	AutoRollback     bool              `json:"autoRollback,omitempty"`
-	SyncOnConnect    bool              `json:"syncOnConnect,omitempty"`
-	Substitute       bool              `json:"substitute,omitempty"`
-	Values           Values            `json:"values,omitempty"`
-	Overrides        []Override        `json:"overrides,omitempty"`
+	Name                string            `json:"name"`
+	Accounts            []string          `json:"accounts"`
+	Except              []string          `json:"except,omitempty"`
+	Zones               []string          `json:"zones,omitempty"`
+	Labels              map[string]string `json:"labels,omitempty"`
+	Waves               []WaveDefinition  `json:"waves,omitempty"`
+	MaxFailures         json.Number       `json:"maximumFailures,omitempty"`
+	SkipDisconnected    bool              `json:"skipAbsent,omitempty"`
+	WaitForDisconnected string            `json:"awaitAbsent,omitempty"`
+	ReadinessTimeout    string            `json:"settle,omitempty"`
+	MaxConcurrent       json.Number       `json:"maxConcurrent,omitempty"`
+	AutoRollback        bool              `json:"autoRollback,omitempty"`
+	SyncOnConnect       bool              `json:"syncOnConnect,omitempty"`
+	Substitute          bool              `json:"substitute,omitempty"`
+	Values              Values            `json:"values,omitempty"`
+	Overrides           []Override        `json:"overrides,omitempty"`
 }
 
 // Fields returns a pointer to each field, by key.
@@ -38,16 +38,16 @@ func (d *Definition) Fields() map[string]any { return fieldsByTag(d, "json") }
 // Definition returns a definition that parses to the spec. It omits the settings that have their default value.
 func (s *Spec) Definition() Definition {
 	d := Definition{
-		Name: s.Name, AccountPatterns: s.Accounts, ExcludePatterns: s.Except, Zones: s.Zones, Labels: s.Labels,
-		MaximumFailures: FormatCount(s.MaximumFailures), SkipDisconnected: s.SkipAbsent,
+		Name: s.Name, Accounts: s.Accounts, Except: s.Except, Zones: s.Zones, Labels: s.Labels,
+		MaxFailures: FormatCount(s.MaxFailures), SkipDisconnected: s.SkipDisconnected,
 		MaxConcurrent: FormatCount(s.MaxConcurrent), AutoRollback: s.AutoRollback, SyncOnConnect: s.SyncOnConnect,
 		Substitute: s.Substitute, Values: s.Values, Overrides: s.Overrides,
 	}
-	if s.AwaitAbsent > 0 {
-		d.ReconnectTimeout = formatDuration(s.AwaitAbsent)
+	if s.WaitForDisconnected > 0 {
+		d.WaitForDisconnected = formatDuration(s.WaitForDisconnected)
 	}
-	if s.LastWaveSettle == 0 {
-		d.HealthTimeout = formatDuration(s.Settle)
+	if s.LastWaveReadinessTimeout == 0 {
+		d.ReadinessTimeout = formatDuration(s.ReadinessTimeout)
 	}
 	switch {
 	case len(s.Waves) == 0:

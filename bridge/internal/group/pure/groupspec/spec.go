@@ -46,17 +46,17 @@ type Spec struct {
 	// MaxConcurrent limits the members that are changed but not yet healthy, in the waves that set no limit. Zero means
 	// no limit.
 	MaxConcurrent int `key:"maxConcurrent"`
-	// MaximumFailures is how many members outside the canary may fail without stopping the rollout.
-	MaximumFailures int `key:"maximumFailures"`
-	// SkipAbsent skips members whose agent is disconnected. Otherwise, such a member blocks the whole change.
-	SkipAbsent bool `key:"skipAbsent"`
-	// AwaitAbsent is how long a change first waits for disconnected agents.
-	AwaitAbsent time.Duration `key:"awaitAbsent"`
-	// Settle is the readiness timeout: how long the workloads of a wave may take to become ready.
-	Settle time.Duration `key:"settle"`
-	// LastWaveSettle is the longer readiness timeout of the last wave. Users cannot set it. It is zero if the user sets
-	// the "settle" key, so that Settle applies to all waves.
-	LastWaveSettle time.Duration
+	// MaxFailures is how many members outside the canary may fail without stopping the rollout.
+	MaxFailures int `key:"maximumFailures"`
+	// SkipDisconnected skips members whose agent is disconnected. Otherwise, such a member blocks the whole change.
+	SkipDisconnected bool `key:"skipAbsent"`
+	// WaitForDisconnected is how long a change first waits for disconnected agents.
+	WaitForDisconnected time.Duration `key:"awaitAbsent"`
+	// ReadinessTimeout is how long the workloads of a wave may take to become ready.
+	ReadinessTimeout time.Duration `key:"settle"`
+	// LastWaveReadinessTimeout is the longer readiness timeout of the last wave. Users cannot set it. It is zero if
+	// the user sets ReadinessTimeout, which then applies to all waves.
+	LastWaveReadinessTimeout time.Duration
 	// CanarySoak is the soak time of the first wave that runs a new pod template, unless that wave sets its own. Users
 	// cannot set it.
 	CanarySoak time.Duration
@@ -99,10 +99,10 @@ func FileKeys() map[string]string {
 // Default returns the spec of a group that sets no keys.
 func Default() Spec {
 	return Spec{
-		Waves:          []Wave{{Accounts: 1}, {Share: 0.1}},
-		Settle:         defaultReadinessTimeout,
-		LastWaveSettle: defaultLastWaveTimeout,
-		CanarySoak:     defaultCanarySoakPeriod,
+		Waves:                    []Wave{{Accounts: 1}, {Share: 0.1}},
+		ReadinessTimeout:         defaultReadinessTimeout,
+		LastWaveReadinessTimeout: defaultLastWaveTimeout,
+		CanarySoak:               defaultCanarySoakPeriod,
 	}
 }
 
@@ -110,7 +110,7 @@ func Default() Spec {
 // calls MarkSet for each key that it reads.
 func (s *Spec) MarkSet(key string) {
 	if key == "settle" {
-		s.LastWaveSettle = 0
+		s.LastWaveReadinessTimeout = 0
 	}
 }
 

@@ -94,7 +94,7 @@ func (w Wave) SetsSoak() bool { return w.Soak > 0 || w.SkipSoak }
 // DefaultSoak returns the soak time that a wave gets in addition to its settings if it is the canary. It gets
 // only the time that those settings leave of maxTotalSoak.
 func (s *Spec) DefaultSoak(w Wave) time.Duration {
-	if w.SetsSoak() || s.Settle == 0 {
+	if w.SetsSoak() || s.ReadinessTimeout == 0 {
 		return 0
 	}
 	return max(0, min(s.CanarySoak, maxTotalSoak-s.TotalSoak()))
@@ -115,7 +115,7 @@ func (s *Spec) validateWaves() (problems []*FieldError) {
 			"because Orca waits only one hour for a rollout; for a longer wait, use two groups with a Wait stage "+
 			"between them", formatDuration(total), formatDuration(maxTotalSoak)))
 	}
-	if i := slices.IndexFunc(s.Waves, func(w Wave) bool { return w.Soak > 0 }); i >= 0 && s.Settle == 0 {
+	if i := slices.IndexFunc(s.Waves, func(w Wave) bool { return w.Soak > 0 }); i >= 0 && s.ReadinessTimeout == 0 {
 		problems = append(problems, newFieldError(fmt.Sprintf("waves[%d].soak", i), "a soak of %s needs health "+
 			"checks, which readinessTimeout: 0s disables; remove one of the settings",
 			formatDuration(s.Waves[i].Soak)))

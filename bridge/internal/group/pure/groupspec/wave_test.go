@@ -74,7 +74,7 @@ func TestValidate_RejectsImpossibleSoak(t *testing.T) {
 		{longest, longest, time.Minute, "but the limit is 55m"},
 		{0, time.Minute, 0, "waves[1].soak: a soak of 1m needs health checks"},
 	} {
-		s := Spec{Name: "shops", Settle: c.settle, Waves: []Wave{{Accounts: 1, Soak: c.first},
+		s := Spec{Name: "shops", ReadinessTimeout: c.settle, Waves: []Wave{{Accounts: 1, Soak: c.first},
 			{Share: 1, Soak: c.second}}}
 		if got := fmt.Sprint(s.Validate(nil)); !strings.Contains(got, c.want) {
 			t.Errorf("got %s, want %s", got, c.want)

@@ -44,7 +44,7 @@ func (m *Machine) budget(startedAt time.Time) Budget {
 // healthBudget returns the budget of a member's health check. Half of its timeout is kept for the pods to start.
 func (m *Machine) healthBudget(i int) Budget {
 	b := m.budget(m.memberRuntimes[i].applyStartedAt)
-	b.maxWait = m.healthTimeout(i) / 2
+	b.maxWait = m.readinessTimeout(i) / 2
 	return b
 }
 

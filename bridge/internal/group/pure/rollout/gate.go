@@ -226,14 +226,14 @@ func (m *Machine) recheckMembers(wave int, since time.Time) (actions []Action, v
 	verified = true
 	for i, member := range m.state.Members {
 		w := &m.memberRuntimes[i]
-		if member.Wave >= wave || member.Phase != Healthy || m.cfg.HealthTimeout == 0 ||
+		if member.Wave >= wave || member.Phase != Healthy || m.cfg.ReadinessTimeout == 0 ||
 			!w.actionInFlight && w.healthyAt.After(since) {
 			continue
 		}
 		verified = false
 		if !w.actionInFlight {
 			w.actionInFlight = true
-			actions = append(actions, HealthCheck{Member: member.Name, Timeout: m.cfg.HealthTimeout,
+			actions = append(actions, HealthCheck{Member: member.Name, Timeout: m.cfg.ReadinessTimeout,
 				VerifyAllObjects: true})
 		}
 	}

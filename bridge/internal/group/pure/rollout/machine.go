@@ -15,9 +15,9 @@ type Config struct {
 	MaxFailures int
 	// MaxConcurrent limits the number of members in which a dry run or an apply runs at the same time.
 	MaxConcurrent int
-	// HealthTimeout is how long a member may take to become healthy. LastWaveHealthTimeout applies instead in the last
-	// wave. Zero disables the health check.
-	HealthTimeout, LastWaveHealthTimeout time.Duration
+	// ReadinessTimeout is how long a member may take to become healthy. LastWaveReadinessTimeout applies instead in
+	// the last wave. Zero disables the health check.
+	ReadinessTimeout, LastWaveReadinessTimeout time.Duration
 	// Deadline is when the caller stops the rollout, or zero. Default waits are shortened to fit.
 	Deadline time.Time
 	// ReplanEachWave is true if each wave needs new plans, because the plans depend on the current state of the
@@ -75,8 +75,8 @@ func New(now time.Time, cfg Config, members []Member) *Machine {
 // Resume returns a machine that continues from the state in the journal. The stored policy overrides cfg.
 func Resume(now time.Time, cfg Config, state State) *Machine {
 	if p := state.Policy; p != nil {
-		cfg.MaxFailures, cfg.HealthTimeout = p.MaxFailures, p.HealthTimeout
-		cfg.LastWaveHealthTimeout, cfg.Verifies = p.LastWaveHealthTimeout, cfg.Verifies || p.Verifies
+		cfg.MaxFailures, cfg.ReadinessTimeout = p.MaxFailures, p.ReadinessTimeout
+		cfg.LastWaveReadinessTimeout, cfg.Verifies = p.LastWaveReadinessTimeout, cfg.Verifies || p.Verifies
 	}
 	m := newMachine(now, cfg, state)
 	m.dryRunPassed, m.journal.resumed = true, true
@@ -178,7 +178,7 @@ func (m *Machine) RecordApplyResult(member string, r Result) {
 	case r.Code != Success:
 		m.state.Members[i].Changed = !r.NothingChanged || m.memberRuntimes[i].resumed
 		m.failMember(i, r)
-	case m.healthTimeout(i) == 0:
+	case m.readinessTimeout(i) == 0:
 		m.setPhase(i, Applied, Problem{})
 	default:
 		m.state.Members[i].Changed = !r.NothingChanged
@@ -218,11 +218,11 @@ func (m *Machine) setPhase(i int, phase Phase, problem Problem) {
 	}
 }
 
-func (m *Machine) healthTimeout(i int) time.Duration {
+func (m *Machine) readinessTimeout(i int) time.Duration {
 	if m.state.Members[i].Wave == m.gate.totalWaves(m.state) {
-		return m.cfg.LastWaveHealthTimeout
+		return m.cfg.LastWaveReadinessTimeout
 	}
-	return m.cfg.HealthTimeout
+	return m.cfg.ReadinessTimeout
 }
 
 // countInFlight returns the number of members in a phase that have an action in flight.
@@ -308,10 +308,10 @@ func (m *Machine) runWave(now time.Time) (actions []Action) {
 			w.actionInFlight, w.applyStartedAt = true, now
 			free--
 			actions = append(actions, Apply{Member: member.Name, Resumed: w.resumed})
-		case member.Phase == Progressing && m.healthTimeout(i) == 0:
+		case member.Phase == Progressing && m.readinessTimeout(i) == 0:
 			m.setPhase(i, Applied, Problem{})
 		case member.Phase == Progressing:
-			actions = append(actions, HealthCheck{Member: member.Name, Timeout: m.healthTimeout(i),
+			actions = append(actions, HealthCheck{Member: member.Name, Timeout: m.readinessTimeout(i),
 				VerifyAllObjects: !w.justApplied, Budget: m.healthBudget(i)})
 			w.actionInFlight, w.justApplied = true, false
 		}

@@ -21,7 +21,7 @@ type script struct {
 func scriptConfig() Config {
 	return Config{
 		PlanWaves:     canaryThen(2),
-		MaxConcurrent: 1, HealthTimeout: time.Minute, LastWaveHealthTimeout: time.Minute,
+		MaxConcurrent: 1, ReadinessTimeout: time.Minute, LastWaveReadinessTimeout: time.Minute,
 	}
 }
 
@@ -151,7 +151,7 @@ func TestResume_StopWaitsForChangesOfPreviousOwner(t *testing.T) {
 
 func TestResume_PartialSuccessWaitsForChangesOfPreviousOwner(t *testing.T) {
 	cfg := scriptConfig()
-	cfg.MaxFailures, cfg.HealthTimeout = 1, 0
+	cfg.MaxFailures, cfg.ReadinessTimeout = 1, 0
 	s := resumedScript(t, cfg, Applying)
 	s.expect(time.Second, Apply{Member: "b", Resumed: true})
 	s.m.RecordApplyResult("b", untouchedResult(Failure, "disconnected"))
@@ -179,7 +179,7 @@ func TestResume_FailedMemberDelaysReplanButNotNewPlans(t *testing.T) {
 		{Name: "a", Wave: 2, Phase: Failed, Changed: true}, {Name: "b", Wave: 3, Phase: Pending},
 	}}
 	cfg := scriptConfig()
-	cfg.MaxFailures, cfg.LastWaveHealthTimeout, cfg.ReplanEachWave, cfg.PlannedWave = 1, 0, true, 2
+	cfg.MaxFailures, cfg.LastWaveReadinessTimeout, cfg.ReplanEachWave, cfg.PlannedWave = 1, 0, true, 2
 	s := &script{t: t, now: time.Unix(1000, 0)}
 	s.m = Resume(s.now, cfg, state)
 	s.expect(OwnerHeartbeatTimeout - time.Second)

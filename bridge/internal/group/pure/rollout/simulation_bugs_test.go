@@ -24,7 +24,7 @@ func TestSimulation_FindsPlantedBugs(t *testing.T) {
 				}
 			}
 		}},
-		{"does not wait for health", ruleWaves, func(o *owner) { o.m.cfg.HealthTimeout = 0 }},
+		{"does not wait for health", ruleWaves, func(o *owner) { o.m.cfg.ReadinessTimeout = 0 }},
 		{"does not check earlier waves again", ruleWaves, func(o *owner) {
 			for i := range o.m.memberRuntimes {
 				o.m.memberRuntimes[i].healthyAt = o.w.clock()

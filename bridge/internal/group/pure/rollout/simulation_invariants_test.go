@@ -57,7 +57,7 @@ func (o *owner) checkApply(a Apply) {
 		case member.Wave == 0 || member.Wave >= wave || o.failed[member.Name]:
 		case !t.applied:
 			w.violate(ruleWaves, "%s applies to %s before %s has the change", o, a.Member, t.name)
-		case w.cfg.HealthTimeout > 0 && w.now-t.healthyAt > maxHealthAge:
+		case w.cfg.ReadinessTimeout > 0 && w.now-t.healthyAt > maxHealthAge:
 			w.violate(ruleWaves, "%s applies to %s, but %s was not seen healthy for %s", o, a.Member, t.name,
 				w.now-max(t.healthyAt, episodeStart))
 		}
@@ -145,9 +145,9 @@ func (o *owner) checkSuccess(s State) {
 	o.checkCanary(s)
 	w, succeeded := o.w, 0
 	for _, member := range s.Members {
-		timeout := w.cfg.HealthTimeout
+		timeout := w.cfg.ReadinessTimeout
 		if member.Wave == s.WaveCount() {
-			timeout = w.cfg.LastWaveHealthTimeout
+			timeout = w.cfg.LastWaveReadinessTimeout
 		}
 		switch t := o.r.targets[member.Name]; {
 		case o.failed[member.Name] || t.skipped && member.Phase == Skipped:

@@ -22,7 +22,7 @@ type verificationJob struct {
 }
 
 func (w *world) chooseVerification() {
-	w.cfg.Verifies = w.cfg.HealthTimeout > 0 && w.cfg.LastWaveHealthTimeout > 0 && w.chance(50)
+	w.cfg.Verifies = w.cfg.ReadinessTimeout > 0 && w.cfg.LastWaveReadinessTimeout > 0 && w.chance(50)
 }
 
 // storedMember returns a member's state in the journal.

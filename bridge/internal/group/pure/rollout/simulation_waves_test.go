@@ -14,7 +14,7 @@ func (w *world) chooseWaveSettings() {
 	}
 	for wave := range 3 {
 		settings := WaveSettings{MaxConcurrent: oneOf(w, 0, 1, 2), Required: wave == 1 && w.chance(50)}
-		if w.cfg.HealthTimeout > 0 {
+		if w.cfg.ReadinessTimeout > 0 {
 			settings.Soak = oneOf(w, 0, 2*time.Second, 12*time.Second)
 		}
 		w.waveSettings = append(w.waveSettings, settings)
@@ -95,9 +95,9 @@ func (o *owner) checkSoakStart(a SoakCheck) {
 func (o *owner) checkWaveSettings(a Apply) {
 	w, s, target := o.w, o.m.state, o.r.targets[a.Member]
 	wave := s.Members[o.m.indexByName[a.Member]].Wave
-	checksHealth := w.cfg.HealthTimeout > 0
+	checksHealth := w.cfg.ReadinessTimeout > 0
 	if wave == s.WaveCount() {
-		checksHealth = checksHealth || w.cfg.LastWaveHealthTimeout > 0
+		checksHealth = checksHealth || w.cfg.LastWaveReadinessTimeout > 0
 	}
 	target.started = true
 	started, active := 0, 0

@@ -139,9 +139,9 @@ func newWorld(seed uint64) *world {
 	waveSize := 1 + w.rng.IntN(4)
 	w.cfg = Config{
 		MaxFailures: oneOf(w, 0, 0, 1, 2), MaxConcurrent: oneOf(w, 1, 2, 64), ReplanEachWave: w.chance(30),
-		HealthTimeout: oneOf(w, 0, time.Minute, time.Minute, time.Minute),
+		ReadinessTimeout: oneOf(w, 0, time.Minute, time.Minute, time.Minute),
 	}
-	w.cfg.LastWaveHealthTimeout = oneOf(w, 0, time.Minute, time.Minute)
+	w.cfg.LastWaveReadinessTimeout = oneOf(w, 0, time.Minute, time.Minute)
 	for i := range 2 + w.rng.IntN(5) {
 		w.clusters = append(w.clusters, &cluster{name: fmt.Sprint("c", i+1), process: 1})
 	}

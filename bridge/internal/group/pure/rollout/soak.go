@@ -132,7 +132,7 @@ func (m *Machine) RecordSoakResult(now time.Time, member string, r Result) {
 		// The member needs another successful check, even if it has no time left.
 		w.soak.left = max(w.soak.left, minSoakCheckDuration)
 		w.soak.unknownFor += now.Sub(w.soak.checkStartedAt)
-		if timeout := m.healthTimeout(i); w.soak.unknownFor > timeout {
+		if timeout := m.readinessTimeout(i); w.soak.unknownFor > timeout {
 			m.failMember(i, Result{Problem: r.WithPrefix("health was unknown for " + timeout.String() +
 				" during the soak: ")})
 		} else {

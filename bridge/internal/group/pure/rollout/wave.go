@@ -51,10 +51,10 @@ type PlannedWave struct {
 
 // Policy has the parts of Config that a rollout keeps until it ends, even if its group is edited.
 type Policy struct {
-	MaxFailures           int           `json:"maxFailures,omitempty"`
-	HealthTimeout         time.Duration `json:"healthTimeout,omitempty"`
-	LastWaveHealthTimeout time.Duration `json:"lastWaveHealthTimeout,omitempty"`
-	Verifies              bool          `json:"verifies,omitempty"`
+	MaxFailures              int           `json:"maxFailures,omitempty"`
+	ReadinessTimeout         time.Duration `json:"healthTimeout,omitempty"`
+	LastWaveReadinessTimeout time.Duration `json:"lastWaveHealthTimeout,omitempty"`
+	Verifies                 bool          `json:"verifies,omitempty"`
 }
 
 // Wave returns the wave with the given number, starting at 1. A rollout that an older bridge started has no stored
@@ -79,13 +79,13 @@ func (m *Machine) assignWaves() {
 		}
 		m.state.Waves = append(m.state.Waves, Wave{WaveSettings: wave.WaveSettings, SoakLeft: wave.Soak})
 	}
-	if last := m.state.Wave(len(plan.Waves)); m.cfg.LastWaveHealthTimeout == 0 &&
+	if last := m.state.Wave(len(plan.Waves)); m.cfg.LastWaveReadinessTimeout == 0 &&
 		(last.Soak > 0 || last.MaxConcurrent > 0) {
 		// The caller would check the last wave itself, but these settings need the health of each member.
-		m.cfg.LastWaveHealthTimeout = m.cfg.HealthTimeout
+		m.cfg.LastWaveReadinessTimeout = m.cfg.ReadinessTimeout
 	}
-	m.state.Policy = &Policy{MaxFailures: m.cfg.MaxFailures, HealthTimeout: m.cfg.HealthTimeout,
-		LastWaveHealthTimeout: m.cfg.LastWaveHealthTimeout, Verifies: m.cfg.Verifies}
+	m.state.Policy = &Policy{MaxFailures: m.cfg.MaxFailures, ReadinessTimeout: m.cfg.ReadinessTimeout,
+		LastWaveReadinessTimeout: m.cfg.LastWaveReadinessTimeout, Verifies: m.cfg.Verifies}
 	m.state.LastCanaryWave, m.state.WaveWarnings, m.dryRunPassed = plan.LastCanaryWave, plan.Warnings, true
 }
 
