@@ -51,7 +51,7 @@ func (r *fakeRegistry) set(complete bool, declared ...*linkv1.Account) {
 	defer synctest.Wait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.all, r.complete = nil, complete
+	r.all, r.complete = make([]accounts.Account, 0, len(declared)), complete
 	for _, d := range declared {
 		r.all = append(r.all, accounts.Account{Declaration: d})
 	}

@@ -1,18 +1,18 @@
 package fiat
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // snapshot holds what Fiat reads about each account, by name.
 type snapshot map[string]accountAccess
 
 type accountAccess struct {
-	// roles is a comparable form of the account's permissions and required groups.
-	roles string
+	// declaration is shared with the registry, which replaces a declaration instead of modifying it.
+	declaration *linkv1.Account
 	// isReplacement is true if Fiat may know the name with the permissions of a built-in account.
 	isReplacement bool
 }
@@ -22,13 +22,8 @@ func (s *Syncer) takeSnapshot() (current snapshot, complete bool) {
 	all, _, complete := s.opts.Accounts.List()
 	current = make(snapshot, len(all))
 	for _, a := range all {
-		var roles strings.Builder
-		name, permissions := a.Declaration.GetName(), a.Declaration.GetPermissions()
-		for _, authorization := range slices.Sorted(maps.Keys(permissions)) {
-			_, _ = fmt.Fprintf(&roles, "%s=%q ", authorization, permissions[authorization].GetRoles())
-		}
-		_, _ = fmt.Fprintf(&roles, "%q", a.Declaration.GetRequiredGroupMembership())
-		current[name] = accountAccess{roles: roles.String(), isReplacement: s.opts.MayReplaceBuiltIn(name)}
+		name := a.Declaration.GetName()
+		current[name] = accountAccess{declaration: a.Declaration, isReplacement: s.opts.MayReplaceBuiltIn(name)}
 	}
 	return current, complete
 }
@@ -36,7 +31,7 @@ func (s *Syncer) takeSnapshot() (current snapshot, complete bool) {
 // mayRevokeAccess reports whether s differs from previous by more than accounts that are new to Fiat.
 func (s snapshot) mayRevokeAccess(previous snapshot) bool {
 	for name, before := range previous {
-		if now, exists := s[name]; !exists || now.roles != before.roles {
+		if now, exists := s[name]; !exists || !hasSameRoles(now.declaration, before.declaration) {
 			return true
 		}
 	}
@@ -46,4 +41,12 @@ func (s snapshot) mayRevokeAccess(previous snapshot) bool {
 		}
 	}
 	return false
+}
+
+// hasSameRoles reports whether two accounts have the same permissions and required groups.
+func hasSameRoles(a, b *linkv1.Account) bool {
+	return a == b || slices.Equal(a.GetRequiredGroupMembership(), b.GetRequiredGroupMembership()) &&
+		maps.EqualFunc(a.GetPermissions(), b.GetPermissions(), func(a, b *linkv1.Roles) bool {
+			return slices.Equal(a.GetRoles(), b.GetRoles())
+		})
 }
