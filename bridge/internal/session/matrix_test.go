@@ -32,10 +32,34 @@ func TestAuthorization_ConfinesAgentToOwnAccounts(t *testing.T) {
 	for _, method := range authMethods {
 		t.Run(method.name, func(t *testing.T) {
 			t.Parallel()
+			d := server.NewDatabase(t)
 			for _, c := range rejectionCases {
-				t.Run(c.name, func(t *testing.T) { runRejectionCase(t, server.NewDatabase(t), c, method) })
+				t.Run(c.name, func(t *testing.T) {
+					resetDatabase(t, d)
+					runRejectionCase(t, d, c, method)
+				})
 			}
 		})
+	}
+}
+
+// resetDatabase removes all data and cache tables, which is much faster than migrating a new database.
+func resetDatabase(t *testing.T, d *storetest.DB) {
+	t.Helper()
+	// The server may still be running a statement that the previous bridge has canceled.
+	d.SQL.SetMaxIdleConns(1)
+	must.Eventually(t, waitTimeout, "the previous bridge has disconnected", func() bool {
+		return d.CountRows(t, d.Pick("information_schema.processlist", "pg_stat_activity"),
+			d.Pick("db = ?", "datname = ? AND backend_type = 'client backend'"), d.Name) == 1
+	})
+	for _, table := range d.QueryStrings(t, "SELECT table_name FROM information_schema.tables WHERE table_schema = "+
+		d.Pick("DATABASE()", "current_schema()")) {
+		switch {
+		case strings.HasPrefix(table, "fairlead_") && table != "fairlead_schema":
+			d.Exec(t, "DELETE FROM "+table)
+		case strings.HasPrefix(table, "cats_") && !strings.HasSuffix(table, "_template"):
+			d.Exec(t, "DROP TABLE "+table)
+		}
 	}
 }
 
