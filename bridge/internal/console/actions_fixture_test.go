@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"os"
 	"regexp"
 	"strings"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
-	"github.com/fairlead/fairlead/testenv"
 )
 
 // This file has the helpers that the tests of the group forms, freezes and administration pages share.
@@ -126,16 +124,7 @@ func (b *browser) waitForNextPage() {
 // inspect checks the accessibility of the current page and its width on a phone, and saves screenshots.
 func (b *browser) inspect(name string) {
 	b.t.Helper()
-	rules, err := os.ReadFile(testenv.Axe(b.t))
-	must.NoError(b.t, err)
-	b.do(chromedp.Evaluate[chromedp.Void](string(rules) + "; void 0"))
-	violations, err := chromedp.Run(b, chromedp.Evaluate[[]string](`axe.run({resultTypes: ["violations"]}).then(
-		(r) => r.violations.map((v) => v.id + ": " + v.nodes[0].html.slice(0, 200) + " " + v.nodes[0].failureSummary))`,
-		chromedp.EvalAwaitPromise))
-	must.NoError(b.t, err)
-	for _, violation := range violations {
-		b.t.Errorf("%s: %s", name, violation)
-	}
+	b.checkAccessibility("light")
 	b.do(chromedp.EmulateViewport(390, 860))
 	if width := evaluate[int](b, `document.documentElement.scrollWidth`); width > 390 {
 		b.t.Errorf("%s is %d pixels wide on a screen of 390", name, width)

@@ -3,16 +3,13 @@ package console_test
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/testing/workloads"
-	"github.com/fairlead/fairlead/testenv"
 )
 
 func storefront(version string, pods int) workloads.Deployment {
@@ -120,17 +117,10 @@ func TestInventoryPages(t *testing.T) {
 			t.Error("an image name is not shown as text")
 		}
 	})
-	step("the pages are accessible", func(t *testing.T) {
-		rules, err := os.ReadFile(testenv.Axe(t))
-		must.NoError(t, err)
+	step("the pages are accessible", func(*testing.T) {
 		for _, path := range []string{"/console/applications/storefront", "/console/search?q=shop", podPath} {
 			b.open(path)
-			b.do(chromedp.Evaluate[chromedp.Void](string(rules) + "; void 0"))
-			violations, err := chromedp.Run(b, chromedp.Evaluate[[]string](`axe.run().then((r) => r.violations.flatMap(
-				(v) => v.nodes.map((n) => v.id + ": " + n.html.slice(0, 200))))`, chromedp.EvalAwaitPromise))
-			if err != nil || len(violations) > 0 {
-				t.Errorf("%s: %v %q", path, err, violations)
-			}
+			b.checkAccessibility("light")
 		}
 	})
 	step("each role sees its accounts", func(t *testing.T) {

@@ -23,6 +23,7 @@ import (
 func newFleetFixture(t *testing.T) *fixture {
 	f := newFixture(t)
 	regions := []string{"eu-west", "eu-north", "us-east", "us-west", "ap-south", "sa-east"}
+	var agents []*bridgetest.Agent
 	for i, region := range regions {
 		var accounts []string
 		for n := range 40 {
@@ -36,12 +37,14 @@ func newFleetFixture(t *testing.T) *fixture {
 			problems["prod-eu-north-21"] = `pods is forbidden: User "system:serviceaccount:fairlead:fairlead-agent" cannot list resource "pods"`
 			version = "v0.0.9"
 		}
-		a := f.connectAgent("fairlead-agent-"+region, version, problems, accounts...)
-		for n := range 3 { // Report cache lag samples.
+		agents = append(agents, f.connectAgent("fairlead-agent-"+region, version, problems, accounts...))
+	}
+	for n := range 3 { // Report cache lag samples.
+		for _, a := range agents {
 			a.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Metrics{Metrics: &linkv1.Metrics{Text: commitMetrics(
 				100 * n)}}})
-			time.Sleep(550 * time.Millisecond)
 		}
+		time.Sleep(550 * time.Millisecond) // The bridge drops more frequent reports from one agent.
 	}
 	f.addDisconnectedAccount("edge-harbour", time.Hour)
 	f.addOperations()

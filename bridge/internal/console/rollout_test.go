@@ -28,24 +28,6 @@ func (b *browser) follow(selector, heading string) {
 	b.do(chromedp.WaitVisible(fmt.Sprintf(`//h1[contains(., %q)]`, heading)))
 }
 
-// checkRolloutAccessibility runs axe on the open page in both color schemes.
-func (b *browser) checkRolloutAccessibility() {
-	b.t.Helper()
-	rules, err := os.ReadFile(testenv.Axe(b.t))
-	must.NoError(b.t, err)
-	b.do(chromedp.Evaluate[chromedp.Void](string(rules) + "; void 0"))
-	for _, scheme := range []string{"dark", "light"} {
-		b.setColorScheme(scheme)
-		violations, err := chromedp.Run(b, chromedp.Evaluate[[]string](`axe.run().then((r) => r.violations.flatMap(
-			(v) => v.nodes.map((n) => v.id + ": " + n.html.slice(0, 200) + " " + n.failureSummary)))`,
-			chromedp.EvalAwaitPromise))
-		must.NoError(b.t, err)
-		for _, violation := range violations {
-			b.t.Errorf("%s: %s", scheme, violation)
-		}
-	}
-}
-
 // This test runs the real bridge, agents and CLI with five embedded clusters.
 func TestRolloutPage_ExplainsAndRollsBackCrashingCanary(t *testing.T) {
 	options := testenv.Options{
@@ -85,7 +67,7 @@ func TestRolloutPage_ExplainsAndRollsBackCrashingCanary(t *testing.T) {
 	b.awaitText("#earlier", "Complete")
 	clickLive(b, chromedp.CSS("#wave-1 .ro-cells a"))
 	b.awaitText("#wave-1 #cluster", scenario.FleetCanary, "crash loop", "Account")
-	b.checkRolloutAccessibility()
+	b.checkAccessibility("dark", "light")
 	b.saveScreenshots("rollout-stopped")
 
 	b.follow(`.actions a[href$="/rollback"]`, "Roll back this rollout?")
@@ -150,7 +132,7 @@ func TestRolloutPage_FollowsAbortsAndRollsBackPipeline(t *testing.T) {
 	if !evaluate[bool](b, `document.activeElement.title.startsWith("shop-us-02")`) {
 		t.Error("a refresh moved the focus")
 	}
-	b.checkRolloutAccessibility()
+	b.checkAccessibility("dark", "light")
 	b.saveScreenshots("rollout-soaking")
 
 	viewer := f.logIn(f.createToken("viewer", ""))
