@@ -223,6 +223,15 @@ func TestSyncer_SyncsVisibleChangesTwice(t *testing.T) {
 		f.expectSyncs("a 5s", "a 1m0s")
 		f.set(true, newAccount("initial"), newAccount("added", "ops"))
 		f.expectSyncs("a 5s", "a 1m0s")
+		restricted := newAccount("initial")
+		restricted.RequiredGroupMembership = []string{"ops"}
+		for _, changed := range []*linkv1.Account{
+			restricted, newAccount("initial"), newAccount("initial", "dev"), newAccount("initial", "ops"),
+			newAccount("initial"),
+		} {
+			f.set(true, changed, newAccount("added", "ops"))
+			f.expectSyncs("a 5s", "a 1m0s")
+		}
 		invisible := newAccount("initial")
 		invisible.Kinds = []string{"pod"}
 		f.set(true, invisible, newAccount("added", "ops"))
