@@ -17,9 +17,16 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/testenv"
 	"go.uber.org/goleak"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
 )
 
 // kubectlPath returns the path of a real kubectl that has the same version as the libraries in use.
@@ -70,19 +77,39 @@ func newTestEnv(t *testing.T) *testEnv {
 	}
 	env.cluster = c
 	env.executor = New(c, Options{})
-	for _, ns := range []string{env.kubectlNS, env.agentNS} {
-		if out := env.kubectl("", "", "create", "namespace", ns); out.exitCode != 0 {
-			t.Fatal(out.stderr)
-		}
-	}
-	env.await("what controllers put into each namespace", func(env *testEnv, ns string) bool {
-		return env.kubectl(ns, "", "get", "serviceaccount/default", "configmap/kube-root-ca.crt").exitCode == 0
-	})
-	t.Cleanup(func() {
-		env.kubectl("", "", "delete", "namespace", "--wait=false", env.kubectlNS, env.agentNS)
-		c.Close()
-	})
+	t.Cleanup(c.Close)
+	env.createNamespaces()
 	return env
+}
+
+// createNamespaces creates both namespaces, and waits for the resources that controllers add to them. It uses
+// client-go, because kubectl would need at least five processes for each test.
+func (env *testEnv) createNamespaces() {
+	t := env.t
+	t.Helper()
+	restConfig, err := clientcmd.BuildConfigFromFlags("", env.kubeconfig)
+	must.NoError(t, err)
+	restConfig.QPS, restConfig.Timeout = -1, time.Minute
+	// With HTTP/1.1, a connection is idle as soon as its response has been read, so none outlives the test.
+	restConfig.NextProtos = []string{"http/1.1"}
+	httpClient, err := rest.HTTPClientFor(restConfig)
+	must.NoError(t, err)
+	t.Cleanup(func() { utilnet.CloseIdleConnectionsFor(httpClient.Transport) })
+	client, err := corev1client.NewForConfigAndClient(restConfig, httpClient)
+	must.NoError(t, err)
+	ctx := context.WithoutCancel(t.Context())
+	for _, ns := range []string{env.kubectlNS, env.agentNS} {
+		_, err := client.Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}},
+			metav1.CreateOptions{})
+		must.NoError(t, err)
+		// The test may have deleted the namespace already.
+		t.Cleanup(func() { _ = client.Namespaces().Delete(ctx, ns, metav1.DeleteOptions{}) })
+	}
+	env.await("what controllers put into each namespace", func(_ *testEnv, ns string) bool {
+		_, accountErr := client.ServiceAccounts(ns).Get(ctx, "default", metav1.GetOptions{})
+		_, configMapErr := client.ConfigMaps(ns).Get(ctx, "kube-root-ca.crt", metav1.GetOptions{})
+		return accountErr == nil && configMapErr == nil
+	})
 }
 
 // commandResult holds a command's output and exit code.
