@@ -1,0 +1,22 @@
+package kubectl
+
+import (
+	"strings"
+	"testing"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+func TestRBACFix_DependsOnTheScope(t *testing.T) {
+	const denial = `x is forbidden: User "system:serviceaccount:fairlead:a" cannot get resource "x" in API group "" `
+	for scope, want := range map[string]string{
+		`in the namespace "shop"`:     "rbac.extraRules, rbac.namespaces or rbac.level",
+		`in the namespace "fairlead"`: "set metadata.namespace",
+		"at the cluster scope":        "and no rbac.namespaces",
+	} {
+		got := RBACFix(&linkv1.Outcome{Failures: []*linkv1.Failure{{Reason: "Forbidden", Message: denial + scope}}})
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", scope, got, want)
+		}
+	}
+}
