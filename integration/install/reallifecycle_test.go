@@ -38,6 +38,7 @@ func testReinstall(s *site) {
 		s.deployment("spin-clouddriver").Spec.Template.Spec.SecurityContext)
 
 	extras := filepath.Join(writeFiles(s.t, map[string]string{"extras.yml": bridgeExtras}), "extras.yml")
+	s.shell("kubectl create secret generic agents-ca --from-literal=ca.crt=")
 	s.install("fairlead", "--apply", "--bridge-extras", extras)
 	s.expectExtras()
 	s.expectSimulated("spin-clouddriver")

@@ -52,20 +52,55 @@ func (r *Result) Apply(ctx context.Context, cli string, log io.Writer) error {
 	if err := a.checkHalyardCluster(ctx); err != nil {
 		return fmt.Errorf("nothing was applied: %w; select Halyard's cluster with --context, or check it and follow the next steps", err)
 	}
-	for _, step := range []func(context.Context) error{a.applyResources, a.issueCertificate, a.deployWithHalyard,
-		a.waitForClouddriver} {
-		if err := step(ctx); err != nil {
-			return fmt.Errorf("the installation is incomplete: %w; fix the cause, and follow the next steps", err)
+	err := a.deploy(ctx)
+	if err == nil {
+		a.removeAutomaticSteps()
+		if err = a.waitForClouddriver(ctx); err == nil {
+			return nil
 		}
 	}
-	r.Steps = slices.DeleteFunc(r.Steps, func(s report.Step) bool { return s.IsAutomatic })
-	return nil
+	a.addWaitStep()
+	return fmt.Errorf("the installation is incomplete: %w; fix the cause, and follow the next steps", err)
 }
 
 type applier struct {
 	*Result
 	cli string
 	log io.Writer
+}
+
+// deploy makes all changes, and returns when Clouddriver's Deployments have them.
+func (a applier) deploy(ctx context.Context) error {
+	for _, step := range []func(context.Context) error{a.applyResources, a.issueCertificate, a.deployWithHalyard} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	if a.plan.InstallMethod != spinnaker.Kustomize {
+		for _, deployment := range a.clouddriverDeployments() {
+			if err := a.waitForPlugin(ctx, deployment); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// removeAutomaticSteps removes what deploy has done from the report, and keeps the rule that those steps state.
+func (a applier) removeAutomaticSteps() {
+	a.Steps = slices.DeleteFunc(a.Steps, func(s report.Step) bool { return s.IsAutomatic })
+	if a.plan.InstallMethod != spinnaker.Halyard {
+		a.Steps = slices.Insert(a.Steps, len(a.Steps)-1, report.Step{Description: render.LaterApplyRule(*a.plan)})
+	}
+}
+
+// addWaitStep precedes the last step, which would otherwise check the old pods.
+func (a applier) addWaitStep() {
+	wait := report.Step{Description: "Wait until Clouddriver's new pods are ready", IsAutomatic: true}
+	for _, deployment := range a.clouddriverDeployments() {
+		wait.Commands = append(wait.Commands, a.plan.KubectlCommand(true)+" rollout status "+deployment)
+	}
+	a.Steps = slices.Insert(a.Steps, len(a.Steps)-1, wait)
 }
 
 func (a applier) checkTools() error {
@@ -211,14 +246,19 @@ func (a applier) deployWithHalyard(ctx context.Context) (err error) {
 	return a.run(ctx, nil, "hal", "deploy", "apply", "--quiet")
 }
 
-func (a applier) waitForClouddriver(ctx context.Context) error {
+func (a applier) clouddriverDeployments() (deployments []string) {
 	for i, service := range a.plan.Clouddriver.Services {
-		deployment := "deployment/spin-" + service
+		name := "spin-" + service
 		if a.plan.InstallMethod == spinnaker.Kustomize {
-			deployment = "deployment/" + a.plan.Spinnaker.Clouddrivers[i].Name
-		} else if err := a.waitForPlugin(ctx, deployment); err != nil {
-			return err
+			name = a.plan.Spinnaker.Clouddrivers[i].Name
 		}
+		deployments = append(deployments, "deployment/"+name)
+	}
+	return deployments
+}
+
+func (a applier) waitForClouddriver(ctx context.Context) error {
+	for _, deployment := range a.clouddriverDeployments() {
 		if err := a.run(ctx, nil, a.kubectl("rollout", "status", deployment)...); err != nil {
 			return err
 		}

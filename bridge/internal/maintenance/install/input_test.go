@@ -40,3 +40,18 @@ func TestInstall_WarnsAboutDoubtfulInput(t *testing.T) {
 		"kubernetes: {podAnnotations: {"+detect.IstioInboundAnnotation+`: "8008"}}`)})
 	expectEqual(t, "warns about merged ports", strings.Contains(fmt.Sprint(merged.Warnings), "replaces"), false)
 }
+
+func TestExtras_NameMissingSecretsAndConfigMaps(t *testing.T) {
+	base := overlayBase(t, "secretGenerator: [{name: agents-ca, namespace: spinnaker, literals: [ca.crt=a]}]")
+	options := run(t, detect.Options{BasePath: base}).upgradeOptions()
+	options.BridgeExtrasFile = tempFile(t, testExtras+"envFrom: [{secretRef: {name: none, optional: true}}]")
+	run(t, options).expectNoReview()
+
+	options.BridgeExtrasFile = tempFile(t, `env: [{name: A, valueFrom: {secretKeyRef: {name: a, key: k}}}]
+envFrom: [{configMapRef: {name: b}}]
+volumeMounts: [{name: c, mountPath: /c}]
+volumes: [{name: c, secret: {secretName: c}}]`)
+	out := run(t, options)
+	expectContains(t, fmt.Sprint(out.Warnings), "Secret a ", "ConfigMap b ", "Secret c ")
+	expectEqual(t, "needs a review", out.NeedsReview, true)
+}

@@ -168,3 +168,18 @@ func TestApply_RejectsAnotherClusterThanHalyards(t *testing.T) {
 	fakeCommands(t, map[string]string{"hal": "", "kubectl": "printf another-uid"})
 	expectContains(t, fmt.Sprint(out.Apply(t.Context(), "", io.Discard)), `not the cluster of Halyard's account "prod"`)
 }
+
+func TestApply_LeavesOnlyTheRemainingSteps(t *testing.T) {
+	for kubectl, want := range map[string][3]bool{
+		`case "$*" in *apply*) exit 1; esac`:   {true, true, true},
+		`case "$*" in *rollout*) exit 1; esac`: {false, true, true},
+		"":                                     {false, false, true},
+	} {
+		out := run(t, detect.Options{BasePath: releasedBase})
+		fakeCommands(t, map[string]string{"kubectl": kubectl})
+		expectEqual(t, "succeeded", out.Apply(t.Context(), "", io.Discard) == nil, kubectl == "")
+		for i, text := range []string{"apply -k", "rollout status deployment/clouddriver", "earlier output"} {
+			expectEqual(t, kubectl+": "+text, strings.Contains(fmt.Sprint(out.Steps), text), want[i])
+		}
+	}
+}

@@ -36,6 +36,9 @@ func (b *BridgeSettings) resolveExtras(s *sources, services []string) error {
 		if err := b.readExtras(s, services); err != nil {
 			return report.InvalidOptionf("--bridge-extras: %v", err)
 		}
+		if err := s.checkReferences(b.Extras); err != nil {
+			return err
+		}
 		source = "--bridge-extras"
 		isKept := func(name string) bool { return slices.Contains(b.Extras.Names(), name) }
 		if removed := slices.DeleteFunc(installed, isKept); len(removed) > 0 {

@@ -14,6 +14,12 @@ func (r *renderer) outputPath(name string) string {
 	return shell.Quote(filepath.Join(r.OutputDir, filepath.FromSlash(name)))
 }
 
+// LaterApplyRule returns the sentence that tells users of kustomize or an operator which directory is current.
+func LaterApplyRule(p detect.Plan) string {
+	return fmt.Sprintf("From now on, apply %s instead of %s or an earlier output", shell.Quote(p.OutputDir),
+		shell.Quote(p.BasePath))
+}
+
 // addNextSteps adds the steps that the user must take to finish the installation.
 func (r *renderer) addNextSteps() {
 	add := r.AddStep
@@ -34,8 +40,8 @@ func (r *renderer) addNextSteps() {
 			"Or list " + r.outputPath(componentDir) + " under components in a new kustomization that has yours under " +
 			"resources, and apply that")
 	default:
-		add("Review and apply the changes, which restart Spinnaker's services. From now on, apply this directory "+
-			"instead of "+shell.Quote(r.BasePath), kubectl+" diff -k "+r.outputPath(""), apply)
+		add("Review and apply the changes, which restart Spinnaker's services. "+LaterApplyRule(r.Plan),
+			kubectl+" diff -k "+r.outputPath(""), apply)
 	}
 	if r.Standalone && !r.PreviousBridge.IsStandalone() {
 		add("Issue the plugin's certificate. Clouddriver's new pods wait for it",
