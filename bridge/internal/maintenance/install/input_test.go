@@ -11,7 +11,7 @@ import (
 func TestInstall_RejectsAConfigurationThatStopsTheBridge(t *testing.T) {
 	forEachMethod(t, func(t *testing.T, options detect.Options) {
 		options.BridgeConfigFile = tempFile(t, "agents: {advertize: x}")
-		expectContains(t, runError(t, options), "would not start", "advertize", "--bridge-config")
+		expectContains(t, runError(t, options), "would not start", "advertize", options.BridgeConfigFile+":1")
 	})
 }
 

@@ -23,7 +23,9 @@ const (
 // BridgeSettings holds the bridge's configuration file, and the settings that need only one variable.
 type BridgeSettings struct {
 	// Config is the content of the configuration file to install. It is nil if the default configuration is installed.
-	Config              []byte
+	Config []byte
+	// ConfigFile is the value of --bridge-config.
+	ConfigFile          string
 	FiatURL, PullSecret string
 	// InheritedPullSecrets are those of Clouddriver's ServiceAccounts. Kubernetes adds them only to a pod that has no
 	// pull Secret, so Clouddriver's pod must list them next to PullSecret.
@@ -73,7 +75,7 @@ func (b *BridgeSettings) resolveFiatURL(s *sources) error {
 
 func (b *BridgeSettings) readConfig(s *sources) (err error) {
 	const setting = "Bridge configuration"
-	if s.BridgeConfigFile != "" {
+	if b.ConfigFile = s.BridgeConfigFile; b.ConfigFile != "" {
 		if b.Config, err = os.ReadFile(s.BridgeConfigFile); err == nil {
 			_, err = yamledit.ParseUserFile(s.BridgeConfigFile, b.Config)
 		}

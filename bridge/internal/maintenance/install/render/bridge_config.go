@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"errors"
 	"path"
 	"slices"
@@ -20,8 +21,8 @@ import (
 // checkBridgeConfig validates the configuration with the container's variables, as the bridge does when it starts. A
 // sidecar that cannot start also keeps Clouddriver's pod from becoming ready.
 func (r *renderer) checkBridgeConfig(bridge *corev1.Container) error {
-	isCertain := len(bridge.EnvFrom) == 0
-	result := config.CheckContent(detect.BridgeConfigFile, r.Bridge.Config, func(name string) (string, bool) {
+	file, isCertain := cmp.Or(r.Bridge.ConfigFile, detect.BridgeConfigFile), len(bridge.EnvFrom) == 0
+	result := config.CheckContent(file, r.Bridge.Config, func(name string) (string, bool) {
 		i := slices.IndexFunc(bridge.Env, func(v corev1.EnvVar) bool { return v.Name == name })
 		if i < 0 {
 			return "", false
