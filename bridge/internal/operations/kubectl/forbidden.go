@@ -28,7 +28,8 @@ var namespacesPattern = regexp.MustCompile(`User "system:serviceaccount:([^:]+):
 func fixForDenial(message string) string {
 	const grant, how = "grant that user the permission; for an agent's service account, set ",
 		` with "fairlead agent join --values" or Helm`
-	if strings.Contains(message, "at the cluster scope") {
+	// The API server describes a request for a Namespace as being in that namespace.
+	if strings.Contains(message, "at the cluster scope") || strings.Contains(message, `resource "namespaces"`) {
 		return grant + "rbac.extraRules or rbac.level, and no rbac.namespaces," + how
 	}
 	fix := grant + "rbac.extraRules, rbac.namespaces or rbac.level" + how
