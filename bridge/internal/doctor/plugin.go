@@ -103,6 +103,10 @@ func describeMissingPlugin(env *checkInput) Finding {
 		Fix: "check that Clouddriver is running and that its startup log shows Fairlead.Bridge as loaded; " +
 			"spinnaker.extensibility.plugins.Fairlead.Bridge.enabled must be true, the jar must be in " +
 			"plugins-root-path, and the plugin and the bridge must use the same address and secretFile"}
+	if absence <= pluginConnectTimeout {
+		f.Fix = fmt.Sprintf("Clouddriver may still be starting, which can take %g minutes; "+
+			"if the plugin does not connect, %s", pluginConnectTimeout.Minutes(), f.Fix)
+	}
 	if env.isPolling() {
 		f.Fix += "; plugins of 0.2.0 and earlier stay inactive if Clouddriver keeps its cache in Redis"
 	}

@@ -28,6 +28,38 @@ func TestPluginLoaded_ShowsRecentDisconnect(t *testing.T) {
 	}
 }
 
+func TestPluginLoaded_AdvisesWaitingOnlyDuringNormalStart(t *testing.T) {
+	now := time.Now()
+	ago := func(seconds time.Duration) time.Time { return now.Add(-seconds * time.Second) }
+	for name, test := range map[string]struct {
+		plugin     PluginStatus
+		level      Level
+		isStarting bool
+	}{
+		"first start":     {PluginStatus{ListeningSince: ago(21)}, Warning, true},
+		"at the timeout":  {PluginStatus{ListeningSince: ago(180)}, Warning, true},
+		"overdue start":   {PluginStatus{ListeningSince: ago(181)}, Fault, false},
+		"restart":         {PluginStatus{ListeningSince: ago(3600), LastCallAt: ago(60)}, Warning, true},
+		"overdue restart": {PluginStatus{ListeningSince: ago(3600), LastCallAt: ago(181)}, Fault, false},
+		"remote start":    {PluginStatus{ListeningSince: ago(21), IsRemote: true}, Warning, true},
+		"overdue remote":  {PluginStatus{ListeningSince: ago(181), IsRemote: true}, Warning, false},
+	} {
+		target := &Target{Now: now, Plugin: &test.plugin}
+		results := map[string][]Finding{"doctor": Run(t.Context(), target), "status": Problems(target)}
+		for command, findings := range results {
+			f := findings[slices.IndexFunc(findings, func(f Finding) bool { return f.Check == CheckPlugin })]
+			want := "check that Clouddriver is running"
+			if test.isStarting {
+				want = "Clouddriver may still be starting"
+			}
+			if f.Level != test.level || !strings.HasPrefix(f.Fix, want) || !strings.Contains(f.Fix, "plugins-root-path") {
+				t.Errorf("%s, %s: got %s with the fix %q, want %s with %q and then the settings",
+					name, command, f.Level, f.Fix, test.level, want)
+			}
+		}
+	}
+}
+
 func TestAccountsWork_ReportsFailedListAndFailingPolls(t *testing.T) {
 	for want, test := range map[Level]struct {
 		target Target
