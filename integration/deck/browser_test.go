@@ -25,6 +25,12 @@ addEventListener("error", (e) => recordError(e.error));
 addEventListener("unhandledrejection", (e) => recordError(e.reason));
 addEventListener("securitypolicyviolation", (e) => pageErrors.push("blocked " + e.blockedURI));
 window.findVisible = (selector) => [...document.querySelectorAll(selector)].filter((e) => e.checkVisibility());
+window.findBounds = (selector) => {
+	const boxes = findVisible(selector).map((e) => e.getBoundingClientRect());
+	const edge = (pick, side) => Math.round(pick(...boxes.map((box) => box[side])));
+	const x = edge(Math.min, "left") - 8, y = edge(Math.min, "top") - 8;
+	return {x, y, width: edge(Math.max, "right") + 8 - x, height: edge(Math.max, "bottom") + 8 - y, scale: 1};
+};
 window.clickFirst = (selector, text) => {
 	const target = findVisible(selector).find((e) => !e.disabled && e.textContent.includes(text));
 	if (!target) throw new Error("cannot click " + selector + " " + text);
@@ -157,6 +163,19 @@ func (b *browser) inspect(name string) {
 		b.t.Errorf("%s: page errors: %q, %v", name, failures, err)
 	}
 	b.saveScreenshot(name)
+}
+
+// saveCropped saves a picture of the area around the elements that match selector.
+func (b *browser) saveCropped(name, selector string) {
+	b.t.Helper()
+	if *screenshotDir == "" {
+		return
+	}
+	bounds, err := run(b, chromedp.Evaluate[page.Viewport](fmt.Sprintf(`findBounds(%q)`, selector)))
+	must.NoError(b.t, err)
+	image, err := chromedp.Call(b.tab, page.CaptureScreenshot, page.CaptureScreenshotParams{Clip: &bounds})
+	must.NoError(b.t, err)
+	must.NoError(b.t, os.WriteFile(filepath.Join(*screenshotDir, name+".png"), image.Data, 0o644))
 }
 
 func (b *browser) saveScreenshot(name string) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/fairlead/fairlead/integration/internal/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -42,30 +43,43 @@ func scaleStage(account string) object {
 		"location": namespace, "mode": "static", "manifestName": "deployment web", "replicas": 3}
 }
 
+func (f *fixture) deletePipeline() {
+	f.t.Helper()
+	err := f.Front50.REST(testenv.AdminUser).Do(f.t.Context(), http.MethodDelete,
+		"/pipelines/"+application+"/"+url.PathEscape(pipelineName), nil, nil)
+	if !hasStatus(err, http.StatusNotFound) {
+		must.NoError(f.t, err)
+	}
+	f.awaitPipelines()
+}
+
 // savePipeline replaces the application's pipeline with one that has a single stage, and returns its ID.
 func (f *fixture) savePipeline(stage object) string {
 	f.t.Helper()
 	id, ctx, front50 := rand.Text(), f.t.Context(), f.Front50.REST(testenv.AdminUser)
-	err := front50.Do(ctx, http.MethodDelete, "/pipelines/"+application+"/"+url.PathEscape(pipelineName), nil, nil)
-	if !hasStatus(err, http.StatusNotFound) {
-		must.NoError(f.t, err)
-	}
+	f.deletePipeline()
 	stage["refId"], stage["cloudProvider"], stage["requisiteStageRefIds"] = "0", "kubernetes", []string{}
 	must.NoError(f.t, front50.Do(ctx, http.MethodPost, "/pipelines", object{"id": id, "application": application,
 		"name": pipelineName, "stages": []object{stage}, "triggers": []object{}}, nil))
-	// Each service caches the user's applications, and Front50 caches the pipelines.
+	f.awaitPipelines(id)
+	return id
+}
+
+// awaitPipelines waits until DeveloperUser sees exactly the pipelines with ids. Each service caches the user's
+// applications, and Front50 caches the pipelines.
+func (f *fixture) awaitPipelines(ids ...string) {
+	f.t.Helper()
 	f.wait(func(ctx context.Context) error {
 		var saved []struct{ ID string }
 		gate := f.Gate.REST(testenv.DeveloperUser)
 		if err := gate.Get(ctx, "/applications/"+application+"/pipelineConfigs", &saved); err != nil {
 			return err
 		}
-		if len(saved) != 1 || saved[0].ID != id {
-			return fmt.Errorf("got the pipelines %v, want %s", saved, id)
+		if !slices.EqualFunc(saved, ids, func(p struct{ ID string }, id string) bool { return p.ID == id }) {
+			return fmt.Errorf("got the pipelines %v, want %s", saved, ids)
 		}
 		return gate.Get(ctx, "/applications/"+application+"/pipelines", nil)
 	})
-	return id
 }
 
 // start runs a stage with Deck's Start button, and opens the stage. It returns the execution's ID.
