@@ -169,13 +169,15 @@ func nodeFleetStep() Step {
 	return step
 }
 
-// These patterns match the tests that run Spinnaker on a node. Each needs the machine to itself.
+// These patterns match the tests that build a release or run Spinnaker on a node. Each runs alone.
 const (
 	quickstartTestPattern = "^TestNewSpinnaker_"
 	halyardTestPattern    = "^TestRealHalyard$"
 	operatorTestPattern   = "^TestRealOperator$"
+	guideTestPattern      = "^Test(Quickstart_|Join_OnNode$)"
 
-	separateInstallTestsPattern = quickstartTestPattern + "|" + halyardTestPattern + "|" + operatorTestPattern
+	separateInstallTestsPattern = quickstartTestPattern + "|" + halyardTestPattern + "|" + operatorTestPattern + "|" +
+		guideTestPattern
 )
 
 // installStep runs the tests of the install suite that match pattern.

@@ -85,7 +85,7 @@ func fullTier(unit []string) Plan {
 				suiteStep("permissions"), suiteStep("deck"), suiteStep("fastreads"), suiteStep("problems"),
 				withSkipPattern(suiteStep("node"), fleetTestPattern), nodeFleetStep(),
 				installStep("quickstart", quickstartTestPattern), installStep("halyard", halyardTestPattern),
-				installStep("operator", operatorTestPattern),
+				installStep("operator", operatorTestPattern), installStep("install-guide", guideTestPattern),
 			}, postgresSteps()...)},
 			Stage{Jobs: jobs(), Steps: postgresReleaseSteps()},
 			Stage{Steps: fullClusterSteps()},

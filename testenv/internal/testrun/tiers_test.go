@@ -35,7 +35,8 @@ func runsAllTests(plan Plan, pkg string) bool {
 	return hasStep(plan, pkg, "", "") ||
 		hasStep(plan, pkg, fleetTestPattern, "") && hasStep(plan, pkg, "", fleetTestPattern) ||
 		hasStep(plan, pkg, quickstartTestPattern, "") && hasStep(plan, pkg, halyardTestPattern, "") &&
-			hasStep(plan, pkg, operatorTestPattern, "") && hasStep(plan, pkg, "", separateInstallTestsPattern)
+			hasStep(plan, pkg, operatorTestPattern, "") && hasStep(plan, pkg, guideTestPattern, "") &&
+			hasStep(plan, pkg, "", separateInstallTestsPattern)
 }
 
 // hasStep reports whether plan tests pkg in the default configuration, with the given -run and -skip patterns.
