@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -82,10 +83,16 @@ func (a *Result) ErrorMessage(op *linkv1.Operation) string {
 	return kubectl.ErrorMessage(op, a.Outcome, a.Err)
 }
 
+// quotedPatchPattern matches the patch that the API server or kubectl prints before the cause of a failed apply. It has
+// the whole manifest, so the cause would not fit into a stored reason.
+var quotedPatchPattern = regexp.MustCompile(`patch: Invalid value: "(map\[|\{)(\\.|[^"\\])*": |` +
+	`error when applying patch:\n.*\nto:\n`)
+
 // ToProblem converts the failure to a rollout.Problem. If secret is true, the stored reason omits the cluster's
 // message, which may quote a Secret.
 func (a *Result) ToProblem(op *linkv1.Operation, secret bool) rollout.Problem {
-	p := rollout.Problem{ReasonCode: a.ReasonCode(), Detail: a.ErrorMessage(op)}
+	detail := quotedPatchPattern.ReplaceAllString(a.ErrorMessage(op), "")
+	p := rollout.Problem{ReasonCode: a.ReasonCode(), Detail: detail}
 	if fix := kubectl.RBACFix(a.Outcome); fix != "" {
 		p.Detail += " (" + fix + ")"
 	}
