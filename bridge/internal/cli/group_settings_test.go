@@ -32,6 +32,13 @@ func TestGroupSettings_AreShownUnderTheirFileKeys(t *testing.T) {
 	if hasWarning(out) {
 		t.Errorf("got %q, want no warning about settings that flags turn off", out)
 	}
+	expectOutput(t, "group edit eu --auto-rollback", 0)
+	file := filepath.Join(t.TempDir(), "eu.yaml")
+	must.NoError(t, os.WriteFile(file, []byte("{accounts: [shop-1], readinessTimeout: 1m}"), 0o600))
+	expectOutput(t, "group set eu -f "+file, 0, "removes the settings {autoRollback: true}")
+	if out := expectOutput(t, "group set eu -f "+file, 0); hasWarning(out) {
+		t.Errorf("got %q, want no warning for an unchanged file", out)
+	}
 	expectOutput(t, "group edit eu --max-failure 1", cmdutil.ExitUsage, "(did you mean --max-failures?)")
 }
 

@@ -77,10 +77,7 @@ func (f *setFlags) replaceGroup(o *cmdutil.Options, c *cobra.Command, name strin
 	if err != nil {
 		return err
 	}
-	var previous *adminv1.Group
-	if !c.Flags().Changed("file") { // A file is meant to be the whole definition.
-		previous = o.TryGetGroup(c.Context(), name)
-	}
+	previous := o.TryGetGroup(c.Context(), name)
 	if f.dryRun {
 		err = previewGroup(o, c, request)
 	} else {
