@@ -36,7 +36,6 @@ func TestFleetCancel(t *testing.T) {
 		"restart":            (*cancelCase).restartStage,
 		"other_branch_fails": (*cancelCase).failOtherBranch,
 		"pause":              (*cancelCase).pauseAndResume,
-		"long_backoff":       (*cancelCase).pollRarely,
 	} {
 		cases.Go(func() {
 			t.Run(name, func(t *testing.T) {
@@ -205,8 +204,10 @@ func (c *cancelCase) pauseAndResume() {
 	c.expectRelease()
 }
 
-// The soak outlasts Orca's first poll, and the rollout must complete without a second poll.
-func (c *cancelCase) pollRarely() {
+// The soak outlasts Orca's first poll, and the rollout must complete without a second poll. The test needs
+// backoffPeriodMs, which Orca ignores in Spinnaker 1.28.
+func TestFleet_CompletesDuringLongBackoff(t *testing.T) {
+	c := newCancelCase(newSuite(t).newCase(t, defaultGroup, canary, second, third))
 	must.NoError(c.t, c.setOwnGroup(object{"autoRollback": true, "waves": []object{{"size": 1, "soak": "20s"}}}))
 	c.id = c.startBlocked(c.release.with(object{"backoffPeriodMs": time.Hour.Milliseconds()}), badImage)
 	c.openGate(canary)
