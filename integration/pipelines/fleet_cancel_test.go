@@ -204,10 +204,13 @@ func (c *cancelCase) pauseAndResume() {
 	c.expectRelease()
 }
 
-// The soak outlasts Orca's first poll, and the rollout must complete without a second poll. The test needs
-// backoffPeriodMs, which Orca ignores in Spinnaker 1.28.
+// This test needs backoffPeriodMs, which Orca ignores in Spinnaker 1.28.
 func TestFleet_CompletesDuringLongBackoff(t *testing.T) {
-	c := newCancelCase(newSuite(t).newCase(t, defaultGroup, canary, second, third))
+	newCancelCase(newSuite(t).newCase(t, defaultGroup, canary, second, third)).pollRarely()
+}
+
+// The soak outlasts Orca's first poll, and the rollout must complete without a second poll.
+func (c *cancelCase) pollRarely() {
 	must.NoError(c.t, c.setOwnGroup(object{"autoRollback": true, "waves": []object{{"size": 1, "soak": "20s"}}}))
 	c.id = c.startBlocked(c.release.with(object{"backoffPeriodMs": time.Hour.Milliseconds()}), badImage)
 	c.openGate(canary)

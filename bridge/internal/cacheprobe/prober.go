@@ -141,7 +141,7 @@ func (p *Prober) Run(ctx context.Context) error {
 			p.opts.Log.Debug("cannot choose a cache row for Clouddriver to look up", "error", err)
 		}
 		if backoff.Sleep(ctx, probeInterval) != nil {
-			return nil
+			return nil //nolint:nilerr // Cancellation is the normal way to stop.
 		}
 	}
 }

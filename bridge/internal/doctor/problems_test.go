@@ -52,7 +52,8 @@ func TestPluginLoaded_AdvisesWaitingOnlyDuringNormalStart(t *testing.T) {
 			if test.isStarting {
 				want = "Clouddriver may still be starting"
 			}
-			if f.Level != test.level || !strings.HasPrefix(f.Fix, want) || !strings.Contains(f.Fix, "plugins-root-path") {
+			if f.Level != test.level || !strings.HasPrefix(f.Fix, want) ||
+				!strings.Contains(f.Fix, "plugins-root-path") {
 				t.Errorf("%s, %s: got %s with the fix %q, want %s with %q and then the settings",
 					name, command, f.Level, f.Fix, test.level, want)
 			}

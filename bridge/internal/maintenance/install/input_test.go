@@ -28,7 +28,7 @@ func TestInstall_WarnsAboutDoubtfulInput(t *testing.T) {
 	}
 	for want, options := range map[string]detect.Options{
 		"did you mean FAIRLEAD_LOG_LEVEL": {BasePath: releasedBase,
-			BridgeExtrasFile: tempFile(t, "env: [{name: FAIRLEAD_LOG_LEVLE, value: debug}]")},
+			BridgeExtrasFile: tempFile(t, "env: [{name: FAIRLEAD_LOGS_LEVEL, value: debug}]")},
 		"pass --fail-after 5m": {BasePath: releasedBase, UseExistingKey: true},
 		"has several lines":    {BasePath: releasedBase, DatabasePasswordFile: tempFile(t, "a: b\nc: d\n")},
 		"expands the YAML aliases in profiles/spinnaker-local.yml": {
