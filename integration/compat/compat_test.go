@@ -205,13 +205,16 @@ func (i *install) awaitAgents() {
 }
 
 // restartUnderLoad restarts a component with its new binary while operations run. No operation may be applied twice,
-// and no row may be written.
+// and no row may be written, except by the backfill.
 func (i *install) restartUnderLoad(run, component string, n int) {
 	i.t.Helper()
 	ctx, cancel := context.WithTimeout(i.t.Context(), 3*time.Minute)
 	defer cancel()
 	must.NoError(i.t, testenv.Wait(ctx, i.checkRolledOut))
-	before, err := i.WaitForIdleCache(ctx)
+	_, err := i.WaitForIdleCache(ctx)
+	must.NoError(i.t, err)
+	index := i.readClusterIndex(ctx)
+	before, err := i.CacheRowsChanged(ctx)
 	must.NoError(i.t, err)
 	load, stopLoad := context.WithCancel(ctx)
 	results := make(chan map[string]bool, 1)
@@ -223,8 +226,9 @@ func (i *install) restartUnderLoad(run, component string, n int) {
 	i.expectAtMostOnce(ctx, run, succeeded)
 	after, err := i.CacheRowsChanged(ctx)
 	must.NoError(i.t, err)
+	backfilled := map[string]int64{clustersTable: i.readClusterIndex(ctx).backfilledSince(index)}
 	for table, count := range after {
-		if count != before[table] {
+		if count != before[table] && count != before[table]+backfilled[table] {
 			i.t.Errorf("%d rows of %s were written though nothing that is cached had changed", count-before[table],
 				table)
 		}
