@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"connectrpc.com/connect"
 
@@ -53,22 +51,10 @@ func (i authzInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			i.audit.Record(ctx, &start, nil)
 		}
 		response, err := next(ctx, r)
-		if created, ok := response.(*connect.Response[adminv1.CreateTokenResponse]); ok && err == nil {
-			c.Detail = "id=" + created.Msg.GetId() + " " + c.Detail
-		}
-		if created, ok := response.(*connect.Response[adminv1.IssuePluginCertificateResponse]); ok && err == nil {
-			c.Target = created.Msg.GetId()
-		}
 		outcome := err
-		if put, ok := response.(*connect.Response[adminv1.PutDynamicAccountsResponse]); ok && err == nil {
-			outcome = joinResultErrors(put.Msg.GetResults())
-		}
-		if result, ok := response.(*connect.Response[adminv1.RollBackRolloutResponse]); ok && err == nil {
-			outcome = incompleteRollbackError(r.Any(), result.Msg.GetRollout().GetRollback())
-		}
-		if result, ok := response.(*connect.Response[adminv1.UpgradeAgentResponse]); ok && err == nil &&
-			result.Msg.GetAgent().GetReasonCode() != "" {
-			outcome = errors.New(result.Msg.GetAgent().GetMessage())
+		if c != nil && err == nil {
+			c.addResult(r, response.Any())
+			outcome = c.resultError(response.Any())
 		}
 		i.audit.Record(ctx, c, outcome)
 		return response, err
@@ -87,26 +73,6 @@ func (i authzInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc
 		}
 		return next(ctx, conn)
 	}
-}
-
-// incompleteRollbackError returns an error if request waited for a rollback that did not restore everything.
-func incompleteRollbackError(request any, report *adminv1.Rollback) error {
-	m, _ := request.(*adminv1.RollBackRolloutRequest)
-	if m.GetDryRun() || m.GetNoWait() || report.GetState() != "incomplete" {
-		return nil
-	}
-	return errors.New(report.GetSummary())
-}
-
-// joinResultErrors returns an error that lists the accounts that were not stored, or nil if all were stored.
-func joinResultErrors(results []*adminv1.DynamicResult) error {
-	var problems []error
-	for _, r := range results {
-		if r.GetReason() != "" {
-			problems = append(problems, fmt.Errorf("%s: %s: %s", r.GetName(), r.GetCode(), r.GetReason()))
-		}
-	}
-	return errors.Join(problems...)
 }
 
 // WrapStreamingClient implements connect.Interceptor.
