@@ -13,7 +13,8 @@ import (
 )
 
 func TestKubectl_ShowsWavesAndClustersOnlyInATerminal(t *testing.T) {
-	newGroupFixture(t).connect("shop-1", "shop-2")
+	f := newGroupFixture(t)
+	f.connect("shop-1", "shop-2")
 	expectOutput(t, "group set quick --accounts shop-* --waves 1 --readiness-timeout 0s", 0)
 	file := filepath.Join(t.TempDir(), "web.yaml")
 	must.NoError(t, os.WriteFile(file, []byte("apiVersion: v1\nkind: Service\nmetadata: {name: web}\n"), 0o600))
@@ -31,15 +32,25 @@ func TestKubectl_ShowsWavesAndClustersOnlyInATerminal(t *testing.T) {
 		{"apply -f " + file, false, `(?s)^\{.*\}\s*$`},
 		{"get service web", false, `(?s)^\{.*\}\s*$`},
 	} {
-		var out strings.Builder
-		c := newRootCommand(&cmdutil.Options{ProgressDelay: time.Hour,
-			IsTerminal: func(any) bool { return test.isTerminal }})
-		c.SetOut(&out)
-		c.SetErr(&out)
-		c.SetArgs(strings.Fields("kubectl quick -- -n shop " + test.line))
-		err := c.ExecuteContext(t.Context())
-		if err != nil || !regexp.MustCompile(test.want).MatchString(out.String()) {
-			t.Errorf("%s: got %q, %v; want %s", test.line, &out, err, test.want)
-		}
+		expectMatch(t, "kubectl quick -- -n shop "+test.line, test.isTerminal, test.want)
+	}
+	for isTerminal, want := range map[bool]string{
+		true: `(?s)Rollout \w+: sync by .*wave 1 of 1: 1 of 1 cluster done\nACCOUNT`, false: `^ACCOUNT`,
+	} {
+		f.applied.Delete("shop-2")
+		expectMatch(t, "group sync quick --overwrite", isTerminal, want)
+	}
+}
+
+// expectMatch runs a command that must succeed, and matches its combined output with a regular expression.
+func expectMatch(t *testing.T, line string, isTerminal bool, want string) {
+	t.Helper()
+	var out strings.Builder
+	c := newRootCommand(&cmdutil.Options{ProgressDelay: time.Hour, IsTerminal: func(any) bool { return isTerminal }})
+	c.SetOut(&out)
+	c.SetErr(&out)
+	c.SetArgs(strings.Fields(line))
+	if err := c.ExecuteContext(t.Context()); err != nil || !regexp.MustCompile(want).MatchString(out.String()) {
+		t.Errorf("%s: got %q, %v; want %s", line, &out, err, want)
 	}
 }

@@ -28,6 +28,9 @@ func fitToTerminal(out io.Writer, table string) string {
 	return table
 }
 
+// ClearLine removes a progress message from a terminal.
+const ClearLine = "\r\x1b[K"
+
 // StartProgress shows message and the elapsed time until the caller calls done. The message appears only after
 // ProgressDelay, and only if w is a terminal.
 func (o *Options) StartProgress(w io.Writer, message string) (done func()) {
@@ -45,12 +48,12 @@ func (o *Options) StartProgress(w io.Writer, message string) (done func()) {
 			select {
 			case <-stop:
 				if printed {
-					fmt.Fprint(w, "\r\x1b[K")
+					fmt.Fprint(w, ClearLine)
 				}
 				return
 			case <-timer.C:
 				printed = true
-				fmt.Fprintf(w, "\r\x1b[K%s… %s", message, time.Since(start).Round(time.Second))
+				fmt.Fprintf(w, ClearLine+"%s… %s", message, time.Since(start).Round(time.Second))
 				timer.Reset(time.Second)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/internal/backoff"
@@ -22,13 +23,50 @@ import (
 func FollowRollout(ctx context.Context, o *cmdutil.Options, w io.Writer, group, id string) (stop func()) {
 	fmt.Fprintln(w, output.OneLine(fmt.Sprintf("Started rollout %s of group %s", id, group)))
 	var printed []string
-	poll := func(ctx context.Context) {
+	return startPolling(ctx, func(ctx context.Context) {
 		response, err := cmdutil.CallWithShortTimeout(ctx, o, cmdutil.AdminClient.ListRollouts,
 			&adminv1.ListRolloutsRequest{Group: group, Id: id})
 		if err == nil && len(response.GetRollouts()) > 0 {
 			printed = printProgress(w, "", response.GetRollouts()[0], printed)
 		}
+	})
+}
+
+// followSyncs prints the progress of a group's new syncs to a terminal. A request for a sync does not return the ID of
+// its rollout, so each sync is named with its user.
+func followSyncs(ctx context.Context, o *cmdutil.Options, terminal io.Writer, group string) (stop func()) {
+	list := func(ctx context.Context) ([]*adminv1.Rollout, error) {
+		response, err := cmdutil.CallWithShortTimeout(ctx, o, cmdutil.AdminClient.ListRollouts,
+			&adminv1.ListRolloutsRequest{Group: group, Limit: 3})
+		return response.GetRollouts(), err
 	}
+	earlier, err := list(ctx)
+	if err != nil {
+		return func() {}
+	}
+	printed := map[string][]string{}
+	return startPolling(ctx, func(ctx context.Context) {
+		rollouts, _ := list(ctx) // The request for the sync reports errors.
+		var text strings.Builder
+		for _, r := range rollouts {
+			id := r.GetId()
+			if r.GetVerb() != history.SyncVerb ||
+				slices.ContainsFunc(earlier, func(e *adminv1.Rollout) bool { return e.GetId() == id }) {
+				continue
+			}
+			if _, found := printed[id]; !found {
+				fmt.Fprintln(&text, output.OneLine(fmt.Sprintf("Rollout %s: sync by %s", id, r.GetUser())))
+			}
+			printed[id] = printProgress(&text, "", r, printed[id])
+		}
+		if text.Len() > 0 {
+			fmt.Fprint(terminal, cmdutil.ClearLine+text.String())
+		}
+	})
+}
+
+// startPolling calls poll periodically, and once more in stop.
+func startPolling(ctx context.Context, poll func(context.Context)) (stop func()) {
 	pollCtx, cancel := context.WithCancel(ctx)
 	var poller sync.WaitGroup
 	poller.Go(func() {

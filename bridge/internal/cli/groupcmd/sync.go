@@ -28,8 +28,8 @@ were skipped or that joined the group after a deployment. See docs/deploy/sync.m
 A sync runs as a rollout and can take several minutes. The rollout starts with a dry run on every
 cluster that is out of sync. It then updates those clusters in waves, and waits for the workloads in
 each wave to become healthy and to pass the verification Jobs of their deploy. If the command is
-interrupted or loses its connection, the rollout stops, and is not rolled back. To follow the
-progress, run "fairlead group status GROUP --watch" in another terminal.
+interrupted or loses its connection, the rollout stops, and is not rolled back. A terminal shows the
+progress of each wave.
 
 A sync creates missing resources and updates those that are older than the group's last deploy. It
 skips manual edits, deploys that are or may be newer, and a release that no other member runs
@@ -46,8 +46,13 @@ After an undo, a resource is in sync if it is the same in all of them.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			request.Group = args[0]
 			o.ProgressMessage = "syncing group " + args[0]
+			stopProgress := func() {}
+			if o.IsTerminal(c.ErrOrStderr()) && !request.GetDryRun() {
+				stopProgress = followSyncs(c.Context(), o, c.ErrOrStderr(), args[0])
+			}
 			// The call has no deadline, because a deadline would stop the rollout.
 			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.SyncGroup, request)
+			stopProgress()
 			if err != nil {
 				return err
 			}

@@ -9,8 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -18,16 +16,12 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/groupcmd"
-	"github.com/fairlead/fairlead/bridge/internal/cli/manifestfile"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/shell"
-	"github.com/fairlead/fairlead/internal/textfile"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
-
-// maxStdinBytes is the maximum size of the standard input that the bridge accepts.
-const maxStdinBytes = 16 << 20
 
 // NewCommand returns the "kubectl" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
@@ -40,8 +34,8 @@ flags that Clouddriver uses are supported: get, apply, create, replace, delete, 
 top and rollout.
 
 In a terminal, "get" prints tables. Elsewhere, resources are printed as JSON. To choose the format,
-use -o json, yaml, name, table or wide. For apply, create and replace, -f takes a file, a directory,
-or "-" for standard input.
+use -o json, yaml, name, table or wide. -f takes a file, a directory, or "-" for standard input.
+"delete -f" deletes the resources one at a time, in reverse order, and stops at the first failure.
 
 If ACCOUNT is a group, a change rolls out to all its member clusters in waves. A terminal shows the
 progress of each wave, and tables have a row for each cluster.
@@ -80,22 +74,31 @@ func run(o *cmdutil.Options, c *cobra.Command, account string, command kubectl.C
 	if err != nil {
 		return err
 	}
+	lines, err := expandCommand(c.InOrStdin(), command)
+	if err != nil {
+		return err
+	}
 	if err := o.PrintSelectedBridgeOnce(c.Context()); err != nil {
 		if o.KubeFlags.StandardFlags.Namespace != "" && o.ExitCode(err) != cmdutil.ExitInterrupted {
 			return fmt.Errorf("%w\nTo pass --namespace to kubectl, put it after \"--\"", err)
 		}
 		return err
 	}
-	op, isMutation, _ := kubectl.Parse(command.Arguments, manifests) // The bridge reports invalid commands.
+	op, isMutation, _ := kubectl.Parse(lines[0], manifests) // The bridge reports invalid commands.
 	// Only a terminal gets progress, so that scripts get the same output as from kubectl.
 	isRollout := isMutation && o.IsTerminal(c.ErrOrStderr()) && o.TryGetGroup(c.Context(), account) != nil
-	request := &adminv1.ExecuteRequest{Account: account, Arguments: command.Arguments, Stdin: manifests,
-		TimeoutMs: uint64(max(timeout, 0).Milliseconds()), Table: p != nil && p.isTable(), SendRolloutId: isRollout}
-	if p == nil {
-		err = Execute(c.Context(), o, client, request, c.OutOrStdout(), c.ErrOrStderr())
-	} else {
-		var resources bytes.Buffer
-		err = Execute(c.Context(), o, client, request, &resources, c.ErrOrStderr())
+	var resources bytes.Buffer
+	stdout := c.OutOrStdout()
+	if p != nil {
+		stdout = &resources
+	}
+	err = runEach(lines, isMutation, c.ErrOrStderr(), func(arguments []string) error {
+		return Execute(c.Context(), o, client, &adminv1.ExecuteRequest{
+			Account: account, Arguments: arguments, Stdin: manifests, TimeoutMs: uint64(max(timeout, 0).Milliseconds()),
+			Table: p != nil && p.isTable(), SendRolloutId: isRollout,
+		}, stdout, c.ErrOrStderr())
+	})
+	if p != nil {
 		text, note, printErr := p.format(resources.Bytes(), op.GetList())
 		_, writeErr := io.WriteString(c.OutOrStdout(), text)
 		if err = cmp.Or(err, printErr, writeErr); err == nil && note != "" {
@@ -109,28 +112,21 @@ func run(o *cmdutil.Options, c *cobra.Command, account string, command kubectl.C
 	return o.ExplainErrorIfGroup(c.Context(), account, err)
 }
 
-// readManifests reads standard input only if the command requests it, so that an open pipe cannot block other
-// commands. Standard input alone is not parsed, so that its errors are kubectl's.
-func readManifests(stdin io.Reader, command kubectl.ClientCommand) ([]byte, error) {
-	if !command.PrintsResources || command.Verb == "get" {
-		return nil, nil
-	}
-	if !slices.Equal(command.Filenames, []string{"-"}) {
-		return manifestfile.Read(command.Filenames, command.IsRecursive, stdin)
-	}
-	if file, isFile := stdin.(*os.File); isFile {
-		if info, err := file.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
-			return nil, errors.New("cannot read standard input from a terminal; redirect a file or use a pipe")
+// runEach runs command lines in order. Only a read continues after kubectl has failed, so that a change that a canary
+// rejects goes no further.
+func runEach(lines [][]string, isMutation bool, stderr io.Writer, execute func([]string) error) (result error) {
+	for i, line := range lines {
+		err := execute(line)
+		if err != nil && (isMutation || !errors.As(err, new(cmdutil.SilentExitError))) {
+			if remaining := len(lines) - i - 1; isMutation && remaining > 0 {
+				fmt.Fprintf(stderr, "Skipped %s. To continue, run the command again with --ignore-not-found.\n",
+					english.Pluralize(remaining, "more resource"))
+			}
+			return err
 		}
+		result = cmp.Or(result, err)
 	}
-	content, err := io.ReadAll(io.LimitReader(stdin, maxStdinBytes+1))
-	if err == nil && len(content) > maxStdinBytes {
-		err = fmt.Errorf("standard input exceeds the limit of %d bytes", maxStdinBytes)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return textfile.DecodeFile("standard input", content)
+	return result
 }
 
 // Execute runs a kubectl command on the bridge and streams its output. A nonzero exit code is returned as a SilentExit.

@@ -3,6 +3,7 @@ package kubectlcmd
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -26,8 +27,9 @@ func newPrinter(command kubectl.ClientCommand, isTerminal bool, terminalFormat s
 	if isTerminal {
 		format = cmp.Or(command.OutputFormat, terminalFormat)
 	}
+	mergesResponses := command.Verb == "get" && len(command.Filenames) > 0
 	switch {
-	case !command.PrintsResources, format == "json" && !isTerminal:
+	case !command.PrintsResources, format == "json" && !isTerminal && !mergesResponses:
 		return nil, nil
 	case !slices.Contains([]string{"json", "yaml", "name", "table", "wide"}, format):
 		return nil, fmt.Errorf("%s: -o %q is not supported; use json, yaml, name, table or wide", command.Verb, format)
@@ -47,6 +49,7 @@ func (p *printer) format(content []byte, list *linkv1.List) (text, note string, 
 	if len(bytes.TrimSpace(content)) == 0 {
 		return "", "", nil
 	}
+	content = joinResources(content)
 	object, _, err := unstructured.UnstructuredJSONScheme.Decode(content, nil, nil)
 	if err != nil { // The error can quote a Secret.
 		return "", "", errInvalidOutput
@@ -64,4 +67,20 @@ func (p *printer) format(content []byte, list *linkv1.List) (text, note string, 
 	operation := map[string]string{"apply": "applied", "create": "created", "replace": "replaced"}[p.verb]
 	err = (&printers.NamePrinter{ShortOutput: p.outputFormat == "name", Operation: operation}).PrintObj(object, &out)
 	return output.Sanitize(out.String()), "", err
+}
+
+// joinResources returns a stream of several resources as a List. It returns other content unchanged.
+func joinResources(content []byte) []byte {
+	var items [][]byte
+	for decoder := json.NewDecoder(bytes.NewReader(content)); decoder.More(); {
+		var item json.RawMessage
+		if decoder.Decode(&item) != nil {
+			return content
+		}
+		items = append(items, item)
+	}
+	if len(items) < 2 {
+		return content
+	}
+	return fmt.Appendf(nil, `{"apiVersion":"v1","kind":"List","items":[%s]}`, bytes.Join(items, []byte(",")))
 }

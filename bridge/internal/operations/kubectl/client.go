@@ -10,11 +10,13 @@ type ClientCommand struct {
 	Verb string
 	// Arguments is the command line for the bridge, which prints only JSON and reads only standard input.
 	Arguments []string
-	// PrintsResources is true if the verb has an output format. Otherwise, the other fields are empty.
+	// PrintsResources is true if the verb has an output format.
 	PrintsResources bool
-	OutputFormat    string
-	Filenames       []string
-	IsRecursive     bool
+	// SendsManifests is true if the bridge needs the content of the files. For get and delete, they only name resources.
+	SendsManifests bool
+	OutputFormat   string
+	Filenames      []string
+	IsRecursive    bool
 }
 
 // SplitClientFlags separates the output format and the files from a command line. It keeps the order of the flags,
@@ -24,8 +26,8 @@ func SplitClientFlags(arguments []string) ClientCommand {
 	if i := findVerb(arguments); i >= 0 {
 		c.Verb = arguments[i]
 	}
-	readsFiles := slices.Contains([]string{"apply", "create", "replace"}, c.Verb)
-	if c.PrintsResources = readsFiles || c.Verb == "get"; !c.PrintsResources {
+	c.SendsManifests = slices.Contains([]string{"apply", "create", "replace"}, c.Verb)
+	if c.PrintsResources = c.SendsManifests || c.Verb == "get"; !c.PrintsResources && c.Verb != "delete" {
 		return c
 	}
 	all := newFlags("")
@@ -38,19 +40,19 @@ func SplitClientFlags(arguments []string) ClientCommand {
 		arguments = arguments[len(flag):]
 		format, files := flagValue(flag, "-o", "--output="), flagValue(flag, "-f", "--filename=")
 		switch {
-		case format != "":
+		case c.PrintsResources && format != "":
 			c.OutputFormat, flag = format, []string{"-o", "json"}
-		case readsFiles && files != "":
-			if flag = nil; c.Filenames == nil {
+		case files != "":
+			if flag = nil; c.SendsManifests && c.Filenames == nil {
 				flag = []string{"-f", "-"}
 			}
 			c.Filenames = append(c.Filenames, strings.Split(files, ",")...)
-		case readsFiles && (flag[0] == "-R" || flag[0] == "--recursive"):
+		case flag[0] == "-R" || flag[0] == "--recursive":
 			c.IsRecursive, flag = true, nil
 		}
 		c.Arguments = append(c.Arguments, flag...)
 	}
-	if c.OutputFormat == "" {
+	if c.PrintsResources && c.OutputFormat == "" {
 		c.Arguments = append([]string{"-o", "json"}, c.Arguments...)
 	}
 	return c

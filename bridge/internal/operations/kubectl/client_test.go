@@ -15,6 +15,7 @@ func TestSplitClientFlags_LeavesJSONAndStandardInputForTheBridge(t *testing.T) {
 		"apply -R -f=a,b --filename c -n -f":   "[-o json apply -f - -n -f]  [a b c] true",
 		"create --force-conflicts -f- -o=name": "[create --force-conflicts -f - -o json] name [-] false",
 		"apply -f":                             "[-o json apply -f]  [] false",
+		"delete -f a --wait=false":             "[delete --wait=false]  [a] false",
 		"logs -f web":                          "[logs -f web]  [] false",
 		"drain node":                           "[drain node]  [] false",
 	} {

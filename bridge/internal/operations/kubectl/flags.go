@@ -173,11 +173,14 @@ func (f *flags) parse(arguments []string) ([]string, error) {
 		if errors.As(err, &unknown) && slices.Contains(credentialFlags, unknown.GetSpecifiedName()) {
 			return nil, usageErrorf("--%s is not allowed: the account's agent determines the cluster and the credentials", unknown.GetSpecifiedName())
 		}
+		if errors.As(err, &unknown) && unknown.GetSpecifiedName() == "dry-run" {
+			return nil, usageErrorf(`%v; to preview a deploy, run "fairlead diff ACCOUNT -f FILE"`, err)
+		}
 		if errors.As(err, &unknown) {
 			return nil, usageErrorf("%v (%s supports %s)", err, f.flagSet.Name(), f.formatFlagNames())
 		}
 		if errors.Is(err, pflag.ErrHelp) {
-			return nil, usageErrorf("help is not supported on this account")
+			return nil, usageErrorf("help is not supported (%s supports %s)", f.flagSet.Name(), f.formatFlagNames())
 		}
 		return nil, usageErrorf("%v", err)
 	}

@@ -160,6 +160,7 @@ func TestParse_RejectsUnsupportedInput(t *testing.T) {
 		{"patch deployment --patch {}", "", "a name is required"},
 		{"patch deployment web --patch-file /etc/passwd", "", "unknown flag: --patch-file"},
 		{"rollout", "", "a subcommand is required (history, undo, pause, resume, or restart)"},
+		{"apply -f - --dry-run=server", "", "fairlead diff"},
 		{"rollout status deployment/web", "", "rollout status is not supported"},
 		{"rollout undo deployment/web --revision=1", "", "unknown flag: --revision (for rollout undo)"},
 		{"rollout restart deployment/web --to-revision=1", "", "unknown flag: --to-revision (for rollout restart)"},

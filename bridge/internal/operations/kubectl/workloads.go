@@ -176,6 +176,8 @@ func parseRollout(f *flags, arguments []string, _ []byte) (*linkv1.Operation, er
 		return &linkv1.Operation{Operation: &linkv1.Operation_RolloutResume{RolloutResume: rollout}}, nil
 	case "restart":
 		return &linkv1.Operation{Operation: &linkv1.Operation_RolloutRestart{RolloutRestart: rollout}}, nil
+	case "status":
+		return nil, usageErrorf(`rollout status is not supported; use "get", or "fairlead group status GROUP --watch"`)
 	default:
 		return nil, usageErrorf("rollout %s is not supported on this account; supported subcommands: history, undo, pause, resume, restart", action)
 	}

@@ -1,0 +1,91 @@
+package kubectlcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/manifestfile"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/internal/textfile"
+)
+
+// maxStdinBytes is the maximum size of the standard input that the bridge accepts.
+const maxStdinBytes = 16 << 20
+
+// readManifests reads standard input only if the command requests it, so that an open pipe cannot block other
+// commands. Standard input alone is not parsed, so that its errors are kubectl's.
+func readManifests(stdin io.Reader, command kubectl.ClientCommand) ([]byte, error) {
+	if !command.SendsManifests {
+		return nil, nil
+	}
+	if !slices.Equal(command.Filenames, []string{"-"}) {
+		return manifestfile.Read(command.Filenames, command.IsRecursive, stdin)
+	}
+	if file, isFile := stdin.(*os.File); isFile {
+		if info, err := file.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
+			return nil, errors.New("cannot read standard input from a terminal; redirect a file or use a pipe")
+		}
+	}
+	content, err := io.ReadAll(io.LimitReader(stdin, maxStdinBytes+1))
+	if err == nil && len(content) > maxStdinBytes {
+		err = fmt.Errorf("standard input exceeds the limit of %d bytes", maxStdinBytes)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return textfile.DecodeFile("standard input", content)
+}
+
+// expandCommand returns the command lines to run. The bridge gets or deletes one resource at a time, so there is a line
+// for each resource in the files. All of them are validated before the first one runs.
+func expandCommand(stdin io.Reader, command kubectl.ClientCommand) (lines [][]string, err error) {
+	if command.SendsManifests || len(command.Filenames) == 0 {
+		return [][]string{command.Arguments}, nil
+	}
+	content, err := manifestfile.Read(command.Filenames, command.IsRecursive, stdin)
+	if err != nil {
+		return nil, err
+	}
+	manifests, err := plan.DecodeManifests(content)
+	if err != nil {
+		return nil, err
+	}
+	for i, manifest := range manifests {
+		line, err := argumentsFor(command.Arguments, manifest)
+		if err != nil {
+			return nil, fmt.Errorf("%s: manifest %d: %w", command.Verb, i+1, err)
+		}
+		lines = append(lines, line)
+	}
+	if command.Verb == "delete" { // Deleting a Namespace or a CRD also deletes the resources that follow it.
+		slices.Reverse(lines)
+	}
+	return lines, nil
+}
+
+// argumentsFor adds the name and the namespace of a manifest to a get or a delete.
+func argumentsFor(arguments []string, manifest plan.Object) ([]string, error) {
+	ref := manifest.Ref()
+	if manifest.StringField("apiVersion") == "" || manifest.StringField("kind") == "" || ref.Name == "" {
+		return nil, errors.New("apiVersion, kind and metadata.name are required")
+	}
+	target := []string{"--", ref.Kind + "/" + ref.Name}
+	op, _, err := kubectl.Parse(slices.Concat(arguments, target), nil)
+	switch namespace := cmp.Or(op.GetGet().GetNamespace(), op.GetDelete().GetNamespace()); {
+	case err != nil:
+		return nil, err
+	case op.GetList() != nil:
+		return nil, errors.New("specify either -f or the names of resources")
+	case ref.Namespace == "":
+		return slices.Concat(arguments, target), nil
+	case namespace != "" && namespace != ref.Namespace:
+		return nil, fmt.Errorf("metadata.namespace is %q, but --namespace is %q; omit --namespace", ref.Namespace,
+			namespace)
+	}
+	return slices.Concat(arguments, []string{"--namespace=" + ref.Namespace}, target), nil
+}
