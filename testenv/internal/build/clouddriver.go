@@ -67,7 +67,7 @@ func (c *Cache) clouddriverSources() []clouddriverSource {
 				return c.repositoryCandidates(local, local)
 			}})
 	}
-	if value := os.Getenv(homeVariable); value != "" {
+	for _, value := range filepath.SplitList(os.Getenv(homeVariable)) {
 		all = append(all, clouddriverSource{homeVariable + "=" + value, func(context.Context, string) ([]candidate,
 			error) {
 			return homeCandidates(value)

@@ -219,3 +219,13 @@ func TestCheckRelease_RejectsInvalidAndOldReleases(t *testing.T) {
 		}
 	}
 }
+
+func TestClouddriver_FindsEachOfSeveralDistributions(t *testing.T) {
+	cache := newIsolatedCache(t)
+	t.Setenv(homeVariable, fakeDistribution(t, "2026.2.3", "3.5.16")+":"+fakeDistribution(t, "5.95.0", "2.7.18"))
+	for release, want := range map[string]Generation{"": Jakarta, "2026.2": Jakarta, "1.38": Javax} {
+		if found, err := cache.Clouddriver(t.Context(), release); err != nil || found.Generation != want {
+			t.Errorf("release %q: got %+v, %v", release, found, err)
+		}
+	}
+}
