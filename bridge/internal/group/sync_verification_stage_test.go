@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -194,6 +195,31 @@ func TestSyncOnConnect_SkipsReleaseThatFailedVerificationInOtherGroup(t *testing
 		w.syncAutomatically(t, time.Hour)
 		w.expect(t, webKey, "2 2 2", imageField)
 	})
+}
+
+func TestSyncOnConnect_MatchesFailureWithoutApplicationByNamespace(t *testing.T) {
+	applyIn := func(namespace, manifest string) *stage {
+		return deployStage(applyCommand(strings.Replace(manifest, `"namespace":"n"`, `"namespace":"`+namespace+`"`, 1)))
+	}
+	for name, c := range map[string]struct{ workload, job, want string }{
+		"unrelated":       {"m", "m", "-"},
+		"tested workload": {"n", "m", "FailedInOtherGroup"},
+		"Job":             {"m", "n", "FailedInOtherGroup"},
+		"unknown release": {"", "m", "FailedInOtherGroup"},
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.deployWithout(t, "shop-02", applyWeb("1"))
+			w.rollOutToOtherGroup(t, applyIn(c.job, verificationJob("smoke", "1")), "shop-00")
+			if c.workload != "" {
+				w.rollOutToOtherGroup(t, applyIn(c.workload, workload("Deployment", "api", "1")), "shop-00")
+			}
+			s := applyIn(c.job, verificationJob("smoke", failingImage))
+			s.group = "other"
+			expectText(t, w.rollOut(t, s), "verification job smoke-")
+			w.syncAutomatically(t, time.Hour)
+			w.expectBehind(t, "- - "+c.want)
+		})
+	}
 }
 
 func TestVerificationStage_TestsEveryWorkloadOfLastPipeline(t *testing.T) {

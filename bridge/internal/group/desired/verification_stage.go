@@ -46,11 +46,14 @@ func (u *Update) RecordVerificationStage(ctx context.Context) error {
 		return err
 	}
 	v := delivery.Verification{Rollout: c.delivery, Jobs: added.Name, Succeeded: !hasFailed}
+	if application == "" && len(tested) > 0 {
+		v.Namespaces = c.namespacesOf(tested)
+	}
 	keys := slices.Sorted(maps.Keys(tested))
 	return u.State.update(ctx, u.Spec.Name, keys, func(tx transaction) (err error) {
 		tx.record.RecordStageResult(v, application, cmp.Or(keys...), time.Now())
 		for _, key := range keys {
-			if r := tx.releaseOf(key); r.manifest() != nil && tx.Objects[key].AppliedAt == tested[key] {
+			if r := tx.releaseOf(key); r.manifest() != nil && tx.Objects[key].AppliedAt == tested[key].appliedAt {
 				r.Later = append(slices.DeleteFunc(r.Later, func(s stage) bool { return s.Name == added.Name }), added)
 				r.Later = r.Later[max(0, len(r.Later)-maxVerificationStages):]
 				err = cmp.Or(err, tx.putRelease(tx.Objects[key], r))
@@ -83,24 +86,41 @@ func (c commit) keepFailedStages(tx transaction, step plan.Step) (kept []stage, 
 	return kept, failures
 }
 
-// findTestedObjects returns the deploy times of the objects that a stage tests, by key. They are the workloads of the
-// application's last pipeline or command that deployed any, and its last deploy if that had no workload. A stage with
-// manifests is a release of its own, and the result is nil, unless it continues the pipeline of those workloads.
-func (c commit) findTestedObjects(ctx context.Context, application string) (map[string]int64, error) {
+type testedObject struct {
+	appliedAt int64
+	namespace string
+}
+
+// namespacesOf returns the namespaces of the stage's Jobs and of the objects that it tests.
+func (c commit) namespacesOf(tested map[string]testedObject) (namespaces []string) {
+	for _, job := range c.jobs {
+		namespaces = append(namespaces, job.VerificationRef().Namespace)
+	}
+	for _, o := range tested {
+		namespaces = append(namespaces, o.namespace)
+	}
+	slices.Sort(namespaces)
+	return slices.Compact(namespaces)
+}
+
+// findTestedObjects returns the objects that a stage tests, by key. They are the workloads of the application's last
+// pipeline or command that deployed any, and its last deploy if that had no workload. A stage with manifests is a
+// release of its own, and the result is nil, unless it continues the pipeline of those workloads.
+func (c commit) findTestedObjects(ctx context.Context, application string) (map[string]testedObject, error) {
 	rows, err := c.State.GroupObjects(ctx, c.Spec.Name, store.MaxGroupObjects)
-	tested, last := map[string]int64{}, map[string]int64{}
+	tested, last := map[string]testedObject{}, map[string]testedObject{}
 	executionID, lastID, lastHasWorkload := "", "", false
 	for _, row := range slices.Backward(rows) {
 		o, _ := c.State.Decode(ctx, c.Spec, row) // A sync reports a row that cannot be decoded.
 		if o == nil || o.Step.Ref.IsJobOrPod() || o.Application() != application {
 			continue
 		}
-		isWorkload := o.Step.Ref.IsController()
+		isWorkload, object := o.Step.Ref.IsController(), testedObject{row.AppliedAt, o.Step.Ref.Namespace}
 		if isWorkload && (len(tested) == 0 || o.release.executionID() == executionID) {
-			tested[o.Key], executionID = row.AppliedAt, o.release.executionID()
+			tested[o.Key], executionID = object, o.release.executionID()
 		}
 		if len(last) == 0 || o.RolloutID() == lastID {
-			last[o.Key], lastID, lastHasWorkload = row.AppliedAt, o.RolloutID(), lastHasWorkload || isWorkload
+			last[o.Key], lastID, lastHasWorkload = object, o.RolloutID(), lastHasWorkload || isWorkload
 		}
 	}
 	switch hasManifests := len(c.deployedSteps()) > 0; {

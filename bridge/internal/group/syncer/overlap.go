@@ -91,7 +91,7 @@ func (c *peerCheck) hasSameManifest(ctx context.Context, account string, o *comp
 // findFailuresOfOtherGroups returns the missed objects whose application has since failed a verification stage in a
 // group with a common member.
 func (c *peerCheck) findFailuresOfOtherGroups(ctx context.Context) (map[*compare.DeployedObject]bool, error) {
-	members, failedAt := c.Directory.Members(c.spec), map[string]int64{}
+	members, hasFailed := c.Directory.Members(c.spec), map[*compare.DeployedObject]bool{}
 	for _, other := range c.Directory.Specs() {
 		if other.Name == c.spec.Name ||
 			!slices.ContainsFunc(members, func(m call.Account) bool { return registry.IsMember(&other, &m) }) {
@@ -102,19 +102,17 @@ func (c *peerCheck) findFailuresOfOtherGroups(ctx context.Context) (map[*compare
 			return nil, err
 		}
 		for _, s := range record.FailedStages {
-			failedAt[s.Application] = max(failedAt[s.Application], s.FailedAt)
+			mayTest := func(o *compare.DeployedObject) bool { return s.MayTest(o.Application(), o.Step.Ref.Namespace) }
+			// A new release replaces the workloads, but can keep other objects.
+			hasNewRelease := slices.ContainsFunc(c.objects, func(o *compare.DeployedObject) bool {
+				return o.Version().DeployedAt >= s.FailedAt && mayTest(o) && o.Step.Ref.IsController()
+			})
+			for _, o := range c.missedAnywhere {
+				if o.Version().DeployedAt < s.FailedAt && mayTest(o) && (o.Step.Ref.IsController() || !hasNewRelease) {
+					hasFailed[o] = true
+				}
+			}
 		}
-	}
-	isTested := func(o *compare.DeployedObject) bool { return failedAt[o.Application()] > o.Version().DeployedAt }
-	// A new release replaces the workloads, but can keep other objects.
-	hasNewRelease, hasFailed := map[string]bool{}, map[*compare.DeployedObject]bool{}
-	for _, o := range c.objects {
-		if o.Step.Ref.IsController() && !isTested(o) {
-			hasNewRelease[o.Application()] = true
-		}
-	}
-	for _, o := range c.missedAnywhere {
-		hasFailed[o] = isTested(o) && (o.Step.Ref.IsController() || !hasNewRelease[o.Application()])
 	}
 	return hasFailed, nil
 }

@@ -17,6 +17,8 @@ type Verification struct {
 	// Jobs identifies the stage's Jobs.
 	Jobs      string
 	Succeeded bool
+	// Namespaces has the value of FailedStage.Namespaces.
+	Namespaces []string
 }
 
 // IsFailedVerification reports whether a code means that a verification Job ran and did not pass.
@@ -86,6 +88,15 @@ type FailedStage struct {
 	// Key and DeployedAt identify one stored object that the stage has tested, if any.
 	Key        string `json:"key,omitempty"`
 	DeployedAt int64  `json:"deployedAt,omitempty"`
+	// Namespaces limits a stage without an application to the namespaces of its Jobs and of the objects that it has
+	// tested. It is empty if the stage has no such limit.
+	Namespaces []string `json:"namespaces,omitempty"`
+}
+
+// MayTest reports whether the stage may concern an object of another group. An empty namespace can be any namespace.
+func (s FailedStage) MayTest(application, namespace string) bool {
+	return s.Application == application && (len(s.Namespaces) == 0 || namespace == "" ||
+		slices.Contains(s.Namespaces, "") || slices.Contains(s.Namespaces, namespace))
 }
 
 // RecordStageResult replaces the earlier result of the same Jobs.
@@ -96,7 +107,7 @@ func (r *Record) RecordStageResult(v Verification, application, key string, now 
 	if !v.Succeeded {
 		r.FailedStages = append(r.FailedStages[max(0, len(r.FailedStages)+1-maxFailedStages):],
 			FailedStage{Application: application, Jobs: v.Jobs, RolloutID: v.ID, FailedAt: now.UnixMilli(),
-				Key: key, DeployedAt: r.objects[key].DeployedAt})
+				Key: key, DeployedAt: r.objects[key].DeployedAt, Namespaces: v.Namespaces})
 	}
 }
 
