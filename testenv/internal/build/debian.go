@@ -106,14 +106,15 @@ func Redis() Tool {
 }
 
 // Chromium returns the browser for console tests. Its packages include the font of the README's screenshot.
+// It prefers the headless shell, which starts no user interface.
 func Chromium() Tool {
 	return Tool{
-		Part: "chromium", Name: "Chromium", Packages: []string{"chromium", "fonts-inter"},
+		Part: "chromium", Name: "Chromium", Packages: []string{"chromium-headless-shell", "fonts-inter"},
 		Find: func() (string, error) {
 			if path := os.Getenv("CHROMIUM"); path != "" {
 				return exec.LookPath(path)
 			}
-			for _, name := range []string{"chromium-browser", "google-chrome"} {
+			for _, name := range []string{"chromium-headless-shell", "chromium-browser", "google-chrome"} {
 				if path, err := exec.LookPath(name); err == nil {
 					return path, nil
 				}
