@@ -3,6 +3,7 @@ package operations
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -185,9 +186,15 @@ func (c *fixture) retryKubectlStep(t *testing.T, s step, namespaces [2]string) {
 	}))
 }
 
+// rbacFixPattern matches the line that Fairlead adds to kubectl's message about a missing permission.
+var rbacFixPattern = regexp.MustCompile(`Fix: grant that user the permission; .*\n$`)
+
 // diffResults describes how the second result differs from the first. It returns "" if they match.
 func diffResults(s step, out [2]commandResult, namespaces [2]string) string {
 	var all strings.Builder
+	if strings.Contains(out[0].stderr, `is forbidden: User "`) {
+		out[1].stderr = rbacFixPattern.ReplaceAllString(out[1].stderr, "")
+	}
 	if out[0].exit != out[1].exit {
 		fmt.Fprintf(&all, "exit code %d, kubectl's is %d\n", out[1].exit, out[0].exit)
 	}
