@@ -31,3 +31,28 @@ func TestAbort_ReportsWhetherItStopsTheRollback(t *testing.T) {
 		expectText(t, <-ended, "aborted by ada")
 	})
 }
+
+func TestAbort_EndsCommandOfKilledBridge(t *testing.T) {
+	for _, delay := range []time.Duration{0, rollout.OwnerHeartbeatTimeout + time.Second} {
+		runWithFixture(t, delay.String(), func(t *testing.T, w *fixture) {
+			id, s := w.crashDuring(t, applyWeb("1").op(), "shop-00"), w.groups().Supervisor
+			expectState := func(want string) {
+				t.Helper()
+				if got := w.journal[id].State; got != want {
+					t.Fatalf("the rollout is %s, want %s", got, want)
+				}
+			}
+			time.Sleep(delay)
+			must.NoError(t, s.CleanUpJournal(t.Context()))
+			expectState("running")
+			_, err := s.Abort(t.Context(), "shops", "", "ada")
+			must.NoError(t, err)
+			if delay == 0 { // The bridge could still be running.
+				expectState("running")
+				time.Sleep(rollout.OwnerHeartbeatTimeout + time.Second)
+				must.NoError(t, s.CleanUpJournal(t.Context()))
+			}
+			expectState("interrupted")
+		})
+	}
+}

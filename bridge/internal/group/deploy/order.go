@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/shell"
 )
 
 // This file orders rollouts that change the same object in the same member. No lock is needed. Each rollout first
@@ -100,7 +101,11 @@ func blocksSync(row store.Rollout) bool {
 }
 
 func syncConflictProblem(row store.Rollout) rollout.Problem {
-	return rollout.Problemf(reasoncode.Superseded, "%s changes the same resources", journal.Describe(row))
+	advice := ""
+	if row.State == string(rollout.Running) && row.StopReason == "" {
+		advice = fmt.Sprintf(` (wait for it, or see "fairlead group status %s" and abort it)`, shell.Quote(row.Group))
+	}
+	return rollout.Problemf(reasoncode.Superseded, "%s changes the same resources%s", journal.Describe(row), advice)
 }
 
 // findConflict reports whether another rollout conflicts with this rollout in any of its members. If so, it also

@@ -62,6 +62,8 @@ func (s *Supervisor) Abort(ctx context.Context, group, id, actor string) (AbortR
 		record, err := s.Journal.FindRecord(ctx, id)
 		if record != nil && record.IsAwaitedByStage() { // No bridge runs the rollout, so none would see the request.
 			err = s.EndAbandonedRollout(ctx, record)
+		} else if record != nil && isStoppedWithoutOwner(record.Row) {
+			err = s.markInterrupted(ctx, record.Row)
 		}
 		switch {
 		case err != nil:

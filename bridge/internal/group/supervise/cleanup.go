@@ -60,12 +60,15 @@ func isBetweenBatches(row store.Rollout) bool {
 
 // CleanUpJournal runs one round of RunCleanup.
 func (s *Supervisor) CleanUpJournal(ctx context.Context) error {
-	abandoned, err := s.Journal.AbandonedRollouts(ctx, AbandonedRolloutTimeout)
+	abandoned, err := s.Journal.AbandonedRollouts(ctx, rollout.OwnerHeartbeatTimeout)
 	if err != nil {
 		return err
 	}
 	for _, c := range abandoned {
 		if c.Verb == store.RollbackVerb { // Run resumes it.
+			continue
+		}
+		if c.HeartbeatAge <= AbandonedRolloutTimeout && !isStoppedWithoutOwner(c) {
 			continue
 		}
 		if r, err := s.Journal.DecodeRecord(ctx, c); err == nil && r.IsAwaitedByStage() {
@@ -80,18 +83,8 @@ func (s *Supervisor) CleanUpJournal(ctx context.Context) error {
 		case waits:
 			continue
 		}
-		if err := s.TaskLeases.EnsureLease(ctx, c); err != nil {
+		if err := s.markInterrupted(ctx, c); err != nil {
 			return err
-		}
-		switch err := s.Journal.NewLease(c).TakeOver(ctx, c.Owner, journal.StateInterrupted); {
-		case errors.Is(err, journal.ErrTakenOver): // Another bridge has found the same rollout, and reports it.
-		case err != nil:
-			return err
-		default:
-			s.RecordOutcome(rollout.Stopped)
-			s.Log.Warn("rollout interrupted: its bridge, Clouddriver or Fiat stopped, and nothing resumed it",
-				"group", c.Group, "rollout", c.ID, "change", c.Verb+" "+c.Target, "bridge", c.Bridge,
-				"wavesStarted", c.StartedWaveCount, "user", c.User)
 		}
 	}
 	var activeGroups []string
@@ -106,6 +99,30 @@ func (s *Supervisor) CleanUpJournal(ctx context.Context) error {
 	}
 	return errors.Join(s.TaskLeases.Prune(ctx),
 		s.Journal.PrunePreviousStates(ctx, journal.MinPreviousStateTTL, journal.TTL, journal.MaxPreviousStateBytes))
+}
+
+// isStoppedWithoutOwner reports whether a command or a sync has a stop request that no bridge is left to see.
+func isStoppedWithoutOwner(row store.Rollout) bool {
+	return row.State == string(rollout.Running) && row.StopReason != "" && row.TaskID == "" &&
+		row.HeartbeatAge > rollout.OwnerHeartbeatTimeout
+}
+
+// markInterrupted records that no bridge runs a rollout. The rollout can still be resumed.
+func (s *Supervisor) markInterrupted(ctx context.Context, row store.Rollout) error {
+	if err := s.TaskLeases.EnsureLease(ctx, row); err != nil {
+		return err
+	}
+	switch err := s.Journal.NewLease(row).TakeOver(ctx, row.Owner, journal.StateInterrupted); {
+	case errors.Is(err, journal.ErrTakenOver): // Another bridge has found the same rollout, and reports it.
+	case err != nil:
+		return err
+	default:
+		s.RecordOutcome(rollout.Stopped)
+		s.Log.Warn("rollout interrupted: its bridge, Clouddriver or Fiat stopped, and nothing resumed it",
+			"group", row.Group, "rollout", row.ID, "change", row.Verb+" "+row.Target, "bridge", row.Bridge,
+			"wavesStarted", row.StartedWaveCount, "user", row.User)
+	}
+	return nil
 }
 
 // EndAbandonedRollout marks a rollout without an owner as stopped, so that it cannot be resumed after its rollback.
