@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -97,4 +98,26 @@ func TestKubectl_InterruptedReadReportsNoChanges(t *testing.T) {
 	if o.ExitCode(err) != cmdutil.ExitInterrupted || strings.Contains(err.Error(), "may have changed") {
 		t.Errorf("got %v, want a plain interruption", err)
 	}
+}
+
+func TestKubectl_IsRecordedWhenTheBridgeShutsDown(t *testing.T) {
+	f := newGroupFixture(t)
+	agent := f.bridge.ConnectAgent(bridgetest.NewHello("agent", "shop-1"))
+	agent.HandleOperations(f.handle)
+	f.await("account show shop-1", "CONNECTION     Connected")
+	file := writeTempFile(t, "web.json", `{"apiVersion":"v1","kind":"Service","metadata":{"name":"web"}}
+{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","generation":1},"spec":{"replicas":1}}`)
+	var command sync.WaitGroup
+	defer command.Wait()
+	command.Go(func() {
+		expectOutput(t, "kubectl shops -- apply -f "+file, cmdutil.ExitUnreachable, "fairlead group status")
+	})
+	f.await("group status shops", "progressing")
+	agent.Disconnect() // The fake would not leave a draining bridge.
+	must.NoError(t, f.bridge.Stop())
+	command.Wait()
+
+	bridgetest.Run(t, f.bridge.Config).WaitForReady()
+	expectOutput(t, "audit list", 0, "account.execute")
+	expectOutput(t, "group show shops", 0, "stopped", "Deployment web and 1 more")
 }

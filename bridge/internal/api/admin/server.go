@@ -19,6 +19,7 @@ import (
 	"net/http"
 	"net/http/pprof"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -27,12 +28,15 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
 	"github.com/fairlead/fairlead/internal/httplimits"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
 const (
 	maxRequestBytes = limits.RequestBytes // large enough for a manifest on kubectl's standard input
 	shutdownTimeout = 5 * time.Second
+	// canceledRequestTimeout is how long the requests that a shutdown has canceled may take to return.
+	canceledRequestTimeout = 3 * time.Second
 	// maxConnections limits the connections to one port. Each running CLI command uses one connection, and scripts keep
 	// their connections open.
 	maxConnections = limits.AdminConnections
@@ -139,8 +143,14 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler, log
 	protocols := &http.Protocols{}
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true)
+	var running atomic.Int64
+	defer awaitHandlers(ctx, &running)
 	server := &http.Server{
-		Handler:           handler,
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			running.Add(1)
+			defer running.Add(-1)
+			handler.ServeHTTP(w, r)
+		}),
 		Protocols:         protocols,
 		ConnContext:       withConn,
 		ReadHeaderTimeout: 10 * time.Second,
@@ -152,4 +162,15 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler, log
 		return fmt.Errorf("cannot serve %s: %w", listener.Addr(), err)
 	}
 	return nil
+}
+
+// awaitHandlers lets canceled requests stop their rollouts and write the audit log before the database is closed.
+func awaitHandlers(ctx context.Context, running *atomic.Int64) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), canceledRequestTimeout)
+	defer cancel()
+	for range wake.NowAndEvery(ctx, 10*time.Millisecond) {
+		if running.Load() == 0 {
+			return
+		}
+	}
 }

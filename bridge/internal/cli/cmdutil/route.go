@@ -222,7 +222,8 @@ func explainDiscoveryError(err *discovery.Error) error {
 // ExplainWriteError is like ExplainError, but for a request that may change something. If the connection was lost, the
 // message warns that the outcome of the request is unknown.
 func (o *Options) ExplainWriteError(err error) error {
-	const advice = `; the outcome is unknown, and the request was not resent. Check "fairlead audit list" before you retry`
+	const advice = `; the outcome is unknown, and the request was not resent. Check its effect before you retry; ` +
+		`for a rollout, run "fairlead group status GROUP"`
 	if lost := (*discovery.Error)(nil); errors.As(err, &lost) && lost.Reason == discovery.ConnectionLost {
 		return NewError(ExitUnreachable, lost.Message+advice)
 	}

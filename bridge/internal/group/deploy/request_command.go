@@ -60,7 +60,10 @@ func (d *Deployer) RunCommand(ctx context.Context, r *groupspec.Spec, members []
 		return member.FailedOutcome(fmt.Sprintf("group %s: %s; nothing was changed", r.Name, err)), nil
 	}
 	if !p.IsEmpty() {
-		_, req.targetKey = describePlan(ctx, p)
+		var target string
+		if target, req.targetKey = describePlan(ctx, p); len(p.Steps) > 1 {
+			req.target = target
+		}
 	}
 	if op.GetRolloutUndo() == nil && (existing == nil || existing.IsUnfinished()) {
 		switch req.earlierStages, err = d.Journal.LoadPipelineState(ctx, r.Name, req.id); {
