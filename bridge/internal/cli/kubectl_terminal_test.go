@@ -25,7 +25,7 @@ func TestKubectl_ShowsWavesAndClustersOnlyInATerminal(t *testing.T) {
 		isTerminal bool
 		want       string
 	}{
-		{"get service web", true, `lack the resource:\s+shop-2\n`},
+		{"get service web", true, `lack shop/service web:\s+shop-2\n`},
 		{"apply -f " + file, true, `(?s)Started rollout \w+ of group quick\n.*wave 1 of 2: 1 of 1 cluster done\n` +
 			`.*wave 2 of 2: 1 of 1 cluster done\nservice/web applied\n$`},
 		{"get service web", true, `CLUSTER +NAME +AGE\nshop-1 +web .*\nshop-2 +web `},

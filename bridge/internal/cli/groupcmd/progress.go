@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/english"
+	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -131,4 +132,13 @@ func progressLines(r *adminv1.Rollout) (lines []string) {
 		lines = append(lines, r.GetRollback().GetSummary())
 	}
 	return lines
+}
+
+// ExplainInterruption adds the next step to err if the user has interrupted a rollout.
+func ExplainInterruption(o *cmdutil.Options, group string, err error) error {
+	if err == nil || o.ExitCode(err) != cmdutil.ExitInterrupted {
+		return err
+	}
+	return cmdutil.NewError(cmdutil.ExitInterrupted, fmt.Sprintf(
+		`interrupted; clusters may have changed. Check with "fairlead group status %s"`, shell.Quote(group)))
 }

@@ -53,6 +53,9 @@ After an undo, a resource is in sync if it is the same in all of them.`,
 			// The call has no deadline, because a deadline would stop the rollout.
 			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.SyncGroup, request)
 			stopProgress()
+			if !request.GetDryRun() {
+				err = ExplainInterruption(o, args[0], err)
+			}
 			if err != nil {
 				return err
 			}

@@ -41,11 +41,23 @@ func readManifests(stdin io.Reader, command kubectl.ClientCommand) ([]byte, erro
 	return textfile.DecodeFile("standard input", content)
 }
 
+// hasSeveral reports whether content has more than one manifest.
+func hasSeveral(content []byte) bool {
+	manifests, err := plan.DecodeManifests(content)
+	return err == nil && len(manifests) > 1
+}
+
 // expandCommand returns the command lines to run. The bridge gets or deletes one resource at a time, so there is a line
 // for each resource in the files. All of them are validated before the first one runs.
 func expandCommand(stdin io.Reader, command kubectl.ClientCommand) (lines [][]string, err error) {
 	if command.SendsManifests || len(command.Filenames) == 0 {
 		return [][]string{command.Arguments}, nil
+	}
+	if len(command.Positional) > 1 {
+		return nil, fmt.Errorf("unexpected argument %q; repeat -f for each file", command.Positional[1])
+	}
+	if _, _, err := kubectl.Parse(slices.Concat(command.Arguments, []string{"--", "kind/name"}), nil); err != nil {
+		return nil, err // An invalid flag is not the fault of a manifest.
 	}
 	content, err := manifestfile.Read(command.Filenames, command.IsRecursive, stdin)
 	if err != nil {
@@ -79,8 +91,6 @@ func argumentsFor(arguments []string, manifest plan.Object) ([]string, error) {
 	switch namespace := cmp.Or(op.GetGet().GetNamespace(), op.GetDelete().GetNamespace()); {
 	case err != nil:
 		return nil, err
-	case op.GetList() != nil:
-		return nil, errors.New("specify either -f or the names of resources")
 	case ref.Namespace == "":
 		return slices.Concat(arguments, target), nil
 	case namespace != "" && namespace != ref.Namespace:

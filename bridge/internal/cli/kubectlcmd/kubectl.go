@@ -16,9 +16,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/groupcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
-	"github.com/fairlead/fairlead/internal/english"
-	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
@@ -87,6 +86,10 @@ func run(o *cmdutil.Options, c *cobra.Command, account string, command kubectl.C
 	op, isMutation, _ := kubectl.Parse(lines[0], manifests) // The bridge reports invalid commands.
 	// Only a terminal gets progress, so that scripts get the same output as from kubectl.
 	isRollout := isMutation && o.IsTerminal(c.ErrOrStderr()) && o.TryGetGroup(c.Context(), account) != nil
+	if isMutation && len(lines) > 1 && o.TryGetGroup(c.Context(), account) != nil {
+		fmt.Fprintln(c.ErrOrStderr(), "Note: each resource is a separate rollout, so a rollback restores only one. "+
+			"To restore all of them, apply the files again.")
+	}
 	var resources bytes.Buffer
 	stdout := c.OutOrStdout()
 	if p != nil {
@@ -105,9 +108,11 @@ func run(o *cmdutil.Options, c *cobra.Command, account string, command kubectl.C
 			fmt.Fprintln(c.ErrOrStderr(), note)
 		}
 	}
-	if err != nil && o.ExitCode(err) == cmdutil.ExitInterrupted && isRollout {
-		return cmdutil.NewError(cmdutil.ExitInterrupted, fmt.Sprintf(`interrupted; clusters may have changed. `+
-			`Check with "fairlead group status %s"`, shell.Quote(account)))
+	if isRollout {
+		err = groupcmd.ExplainInterruption(o, account, err)
+	} else if errors.As(err, new(cmdutil.SilentExitError)) && o.IsTerminal(c.ErrOrStderr()) && hasSeveral(manifests) {
+		fmt.Fprintln(c.ErrOrStderr(), `Note: if the cluster rejects a manifest, it still gets the others. `+
+			`"fairlead diff" shows what is left.`)
 	}
 	return o.ExplainErrorIfGroup(c.Context(), account, err)
 }
@@ -116,12 +121,16 @@ func run(o *cmdutil.Options, c *cobra.Command, account string, command kubectl.C
 // rejects goes no further.
 func runEach(lines [][]string, isMutation bool, stderr io.Writer, execute func([]string) error) (result error) {
 	for i, line := range lines {
+		if isMutation && len(lines) > 1 {
+			fmt.Fprintf(stderr, "Deleting %s (%d of %d)\n", output.OneLine(line[len(line)-1]), i+1, len(lines))
+		}
 		err := execute(line)
-		if err != nil && (isMutation || !errors.As(err, new(cmdutil.SilentExitError))) {
-			if remaining := len(lines) - i - 1; isMutation && remaining > 0 {
-				fmt.Fprintf(stderr, "Skipped %s. To continue, run the command again with --ignore-not-found.\n",
-					english.Pluralize(remaining, "more resource"))
-			}
+		hasExitCode := errors.As(err, new(cmdutil.SilentExitError))
+		switch {
+		case hasExitCode && isMutation && len(lines) > 1:
+			return fmt.Errorf("stopped after deleting %d of %d resources; fix the error or remove that manifest, and "+
+				"retry with --ignore-not-found", i, len(lines))
+		case err != nil && !hasExitCode:
 			return err
 		}
 		result = cmp.Or(result, err)

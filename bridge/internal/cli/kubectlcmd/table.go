@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/duration"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/cli-runtime/pkg/printers"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
@@ -35,13 +36,15 @@ type tableSet struct {
 	tables []*kindTable
 	// member is the cluster whose output is being added, or "" for an account.
 	member string
+	// namespaces has the namespaces of all rows.
+	namespaces sets.Set[string]
 	// lacksColumns is true if some resources did not come as a table.
 	lacksColumns bool
 }
 
 // formatTables formats the response to a request with ExecuteRequest.table.
 func formatTables(content []byte, list *linkv1.List, isWide bool) (text, note string, err error) {
-	var set tableSet
+	set := tableSet{namespaces: sets.New[string]()}
 	for decoder := json.NewDecoder(bytes.NewReader(content)); decoder.More(); {
 		var document json.RawMessage
 		if decoder.Decode(&document) != nil || set.addDocument(document) != nil {
@@ -50,11 +53,12 @@ func formatTables(content []byte, list *linkv1.List, isWide bool) (text, note st
 	}
 	withKind := len(list.GetKinds()) > 1 || slices.Contains(list.GetKinds(), "all") ||
 		slices.ContainsFunc(set.tables, func(t *kindTable) bool { return t.kind != set.tables[0].kind })
+	withNamespace := list.GetAllNamespaces() || set.namespaces.Delete("").Len() > 1
 	var parts []string
 	for _, t := range set.tables {
 		var out strings.Builder
 		if err := printers.NewTablePrinter(printers.PrintOptions{Wide: isWide, WithKind: withKind, Kind: t.kind,
-			WithNamespace: list.GetAllNamespaces() && t.isNamespaced}).PrintObj(&t.Table, &out); err != nil {
+			WithNamespace: withNamespace && t.isNamespaced}).PrintObj(&t.Table, &out); err != nil {
 			return "", "", err
 		}
 		parts = append(parts, output.Sanitize(out.String()))
@@ -128,6 +132,7 @@ func (s *tableSet) addRow(columns []metav1.TableColumnDefinition, cells []any, o
 		columns = append([]metav1.TableColumnDefinition{{Name: "Cluster"}}, columns...)
 		cells = append([]any{s.member}, cells...)
 	}
+	s.namespaces.Insert(o.GetNamespace())
 	kind := o.GroupVersionKind().GroupKind()
 	i := slices.IndexFunc(s.tables, func(t *kindTable) bool {
 		return t.kind == kind && slices.EqualFunc(t.ColumnDefinitions, columns,

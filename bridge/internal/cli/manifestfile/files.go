@@ -49,6 +49,9 @@ func Read(paths []string, recursive bool, stdin io.Reader) ([]byte, error) {
 			return nil, errTooLarge
 		}
 	}
+	if stream.Len() == 0 && len(files) > 0 {
+		return nil, fmt.Errorf("no manifests found in %s", strings.Join(paths, ", "))
+	}
 	if stream.Len() == 0 {
 		return nil, fmt.Errorf("no manifests found in %s; a directory must contain .yaml, .yml or .json files",
 			strings.Join(paths, ", "))

@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
+	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
@@ -72,19 +73,23 @@ func (q *Reader) readMerged(ctx context.Context, client member.Client, r *groups
 	default:
 		return member.FailedOutcome(fmt.Sprintf("group %s: this command is not supported for a group; run it on a member", r.Name))
 	}
-	found, _, failure, release := q.readMembers(ctx, client, r, members, op,
+	found, disconnected, failure, release := q.readMembers(ctx, client, r, members, op,
 		func(string, *linkv1.Operation) *linkv1.Operation { return op }, sharedResult{})
 	defer release()
 	if failure != nil {
 		return failure
 	}
 	outcome := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
+	if len(disconnected) > 0 {
+		outcome.Warnings = []string{"the result omits disconnected members" + rollout.FormatList(disconnected)}
+	}
 	if op.GetGet().GetTable() || op.GetList().GetTable() {
-		omitted := slices.DeleteFunc(slices.Clone(members), func(name string) bool {
+		missing := slices.DeleteFunc(withoutNames(members, disconnected), func(name string) bool {
 			return slices.ContainsFunc(found, func(a member.Result) bool { return a.Member == name })
 		})
-		if merge = joinTables; len(omitted) > 0 {
-			outcome.Warnings = []string{"these members are disconnected or lack the resource" + rollout.FormatList(omitted)}
+		if merge = joinTables; len(missing) > 0 {
+			_, _, target := operations.VerbAndTarget(ctx, op)
+			outcome.Warnings = append(outcome.Warnings, "these members lack "+target+rollout.FormatList(missing))
 		}
 	}
 	merged, err := merge(found)

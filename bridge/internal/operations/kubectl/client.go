@@ -14,9 +14,11 @@ type ClientCommand struct {
 	PrintsResources bool
 	// SendsManifests is true if the bridge needs the content of the files. For get and delete, they only name resources.
 	SendsManifests bool
-	OutputFormat   string
-	Filenames      []string
-	IsRecursive    bool
+	// Positional has the verb and the other arguments that are not flags.
+	Positional   []string
+	OutputFormat string
+	Filenames    []string
+	IsRecursive  bool
 }
 
 // SplitClientFlags separates the output format and the files from a command line. It keeps the order of the flags,
@@ -40,6 +42,8 @@ func SplitClientFlags(arguments []string) ClientCommand {
 		arguments = arguments[len(flag):]
 		format, files := flagValue(flag, "-o", "--output="), flagValue(flag, "-f", "--filename=")
 		switch {
+		case !strings.HasPrefix(flag[0], "-"):
+			c.Positional = append(c.Positional, flag[0])
 		case c.PrintsResources && format != "":
 			c.OutputFormat, flag = format, []string{"-o", "json"}
 		case files != "":
