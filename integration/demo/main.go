@@ -51,8 +51,7 @@ func run(ctx context.Context) error {
 		options.Cluster = testenv.FastestCluster
 	}
 	if err := testenv.CheckClouddriver(ctx, options.Clouddriver, os.Stderr); testenv.IsClouddriverMissing(err) {
-		// "prepare demo" has already explained how to provide a Clouddriver.
-		printStep("spinnaker", "Running without Clouddriver, which was not found.")
+		printStep("spinnaker", "Running without Clouddriver, which was not found. See testenv/README.md#clouddriver.")
 		options.Clouddriver = testenv.NoClouddriver
 	} else if err != nil {
 		return err

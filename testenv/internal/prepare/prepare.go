@@ -110,7 +110,11 @@ func Demo(cluster string) []Part {
 		if release == "none" {
 			return nil
 		}
-		if _, err := cache.Clouddriver(ctx, release); err != nil {
+		var missing *build.MissingError
+		switch _, err := cache.Clouddriver(ctx, release); {
+		case release == "" && errors.As(err, &missing) && missing.Part == "clouddriver":
+			return nil // The demo says in one line that it runs without Spinnaker.
+		case err != nil:
 			return err
 		}
 		if _, err := cache.PluginJar(ctx); err != nil {
