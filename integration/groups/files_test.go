@@ -27,7 +27,7 @@ func TestKubectl_GetsAndDeletesTheResourcesOfAFile(t *testing.T) {
 	x.expect(t, file, group+"delete -f - --dry-run", 1, "unknown flag")
 	x.expect(t, file, group+"delete -f - more.yaml", 1, `unexpected argument "more.yaml"`)
 	x.expect(t, configMaps("{}", web), group+"delete -f -", 1, "metadata.name")
-	x.expect(t, configMaps(web, absent), member+"delete -f -", 1, "stopped after deleting 0 of 2 resources")
+	x.expect(t, configMaps(web, absent), member+"delete -f -", 1, "stopped at resource 1 of 2")
 	x.expect(t, configMaps(absent, web, api), member+"get -f - -o name", 1, "configmap/web", "configmap/api")
 	x.expect(t, file, group+"get -f -", 0, `"kind": "List"`)
 	x.expect(t, file, group+"get -f - -o table", 0, "NAMESPACE")

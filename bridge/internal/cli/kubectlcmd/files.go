@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/manifestfile"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
@@ -24,7 +25,7 @@ func readManifests(stdin io.Reader, command kubectl.ClientCommand) ([]byte, erro
 		return nil, nil
 	}
 	if !slices.Equal(command.Filenames, []string{"-"}) {
-		return manifestfile.Read(command.Filenames, command.IsRecursive, stdin)
+		return readFiles(stdin, command)
 	}
 	if file, isFile := stdin.(*os.File); isFile {
 		if info, err := file.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
@@ -41,10 +42,19 @@ func readManifests(stdin io.Reader, command kubectl.ClientCommand) ([]byte, erro
 	return textfile.DecodeFile("standard input", content)
 }
 
-// hasSeveral reports whether content has more than one manifest.
-func hasSeveral(content []byte) bool {
+// mayBePartial reports whether kubectl has rejected one of several manifests. It then prints none of the others.
+func mayBePartial(content []byte, stderr string) bool {
 	manifests, err := plan.DecodeManifests(content)
-	return err == nil && len(manifests) > 1
+	return err == nil && len(manifests) > 1 &&
+		(strings.Contains(stderr, `"STDIN"`) || strings.Contains(stderr, `" is invalid`))
+}
+
+// readFiles rejects the arguments that a shell pattern such as "-f *.yaml" adds.
+func readFiles(stdin io.Reader, command kubectl.ClientCommand) ([]byte, error) {
+	if len(command.Positional) > 1 {
+		return nil, fmt.Errorf("unexpected argument %q; put -f before each file", command.Positional[1])
+	}
+	return manifestfile.Read(command.Filenames, command.IsRecursive, stdin)
 }
 
 // expandCommand returns the command lines to run. The bridge gets or deletes one resource at a time, so there is a line
@@ -53,15 +63,12 @@ func expandCommand(stdin io.Reader, command kubectl.ClientCommand) (lines [][]st
 	if command.SendsManifests || len(command.Filenames) == 0 {
 		return [][]string{command.Arguments}, nil
 	}
-	if len(command.Positional) > 1 {
-		return nil, fmt.Errorf("unexpected argument %q; repeat -f for each file", command.Positional[1])
+	content, err := readFiles(stdin, command)
+	if err != nil {
+		return nil, err
 	}
 	if _, _, err := kubectl.Parse(slices.Concat(command.Arguments, []string{"--", "kind/name"}), nil); err != nil {
 		return nil, err // An invalid flag is not the fault of a manifest.
-	}
-	content, err := manifestfile.Read(command.Filenames, command.IsRecursive, stdin)
-	if err != nil {
-		return nil, err
 	}
 	manifests, err := plan.DecodeManifests(content)
 	if err != nil {

@@ -90,7 +90,7 @@ func run(o *cmdutil.Options, c *cobra.Command, account string, command kubectl.C
 		fmt.Fprintln(c.ErrOrStderr(), "Note: each resource is a separate rollout, so a rollback restores only one. "+
 			"To restore all of them, apply the files again.")
 	}
-	var resources bytes.Buffer
+	var resources, messages bytes.Buffer
 	stdout := c.OutOrStdout()
 	if p != nil {
 		stdout = &resources
@@ -99,7 +99,7 @@ func run(o *cmdutil.Options, c *cobra.Command, account string, command kubectl.C
 		return Execute(c.Context(), o, client, &adminv1.ExecuteRequest{
 			Account: account, Arguments: arguments, Stdin: manifests, TimeoutMs: uint64(max(timeout, 0).Milliseconds()),
 			Table: p != nil && p.isTable(), SendRolloutId: isRollout,
-		}, stdout, c.ErrOrStderr())
+		}, stdout, io.MultiWriter(c.ErrOrStderr(), &messages))
 	})
 	if p != nil {
 		text, note, printErr := p.format(resources.Bytes(), op.GetList())
@@ -110,9 +110,8 @@ func run(o *cmdutil.Options, c *cobra.Command, account string, command kubectl.C
 	}
 	if isRollout {
 		err = groupcmd.ExplainInterruption(o, account, err)
-	} else if errors.As(err, new(cmdutil.SilentExitError)) && o.IsTerminal(c.ErrOrStderr()) && hasSeveral(manifests) {
-		fmt.Fprintln(c.ErrOrStderr(), `Note: if the cluster rejects a manifest, it still gets the others. `+
-			`"fairlead diff" shows what is left.`)
+	} else if err != nil && o.IsTerminal(c.ErrOrStderr()) && mayBePartial(manifests, messages.String()) {
+		fmt.Fprintln(c.ErrOrStderr(), `Note: the other manifests may have been applied. Check with "fairlead diff".`)
 	}
 	return o.ExplainErrorIfGroup(c.Context(), account, err)
 }
@@ -128,8 +127,8 @@ func runEach(lines [][]string, isMutation bool, stderr io.Writer, execute func([
 		hasExitCode := errors.As(err, new(cmdutil.SilentExitError))
 		switch {
 		case hasExitCode && isMutation && len(lines) > 1:
-			return fmt.Errorf("stopped after deleting %d of %d resources; fix the error or remove that manifest, and "+
-				"retry with --ignore-not-found", i, len(lines))
+			return fmt.Errorf("stopped at resource %d of %d; the earlier ones are deleted, so a retry needs "+
+				"--ignore-not-found", i+1, len(lines))
 		case err != nil && !hasExitCode:
 			return err
 		}
