@@ -80,11 +80,11 @@ check test test-all test-upstream soak: bin/prepare bin/testrun
 
 .PHONY: test-mysql
 test-mysql: bin/prepare bin/testrun ## Run the SQL and end-to-end tests on MySQL 8 instead of MariaDB
-	@exec bin/testrun test-all mysql
+	@exec bin/testrun test-all mysql mysql-journal
 
 .PHONY: test-postgres
 test-postgres: bin/prepare bin/testrun ## Run the SQL, parity, restart and failover tests on PostgreSQL
-	@exec bin/testrun test-all postgres postgres-cli postgres-parity postgres-failover postgres-16 postgres-17 postgres-18
+	@exec bin/testrun test-all postgres postgres-journal postgres-cli postgres-parity postgres-failover postgres-16 postgres-17 postgres-18
 
 .PHONY: lint-java test-plugin fuzz-plugin
 lint-java:

@@ -142,10 +142,11 @@ func unitSteps(unit []string, race func(pkg string) bool) []Step {
 	return []Step{{Name: "unit", Test: plain}, {Name: "unit-race", Test: raced}}
 }
 
-// journalStep runs the journal's contract test, which is excluded from builds with the race detector.
-func journalStep() Step {
+// journalStep runs the journal's contract test, which is excluded from builds with the race detector. It is the only
+// test of its package that uses a database.
+func journalStep(database string) Step {
 	test := &GoTest{Packages: []string{"./bridge/internal/group"}, Run: "^TestRolloutJournal_"}
-	return Step{Name: "journal", Test: test}
+	return Step{Name: database + "-journal", Env: []string{"FAIRLEAD_TEST_DATABASE=" + database}, Test: test}
 }
 
 // suiteStep returns the step of a package in integration/.
@@ -210,15 +211,13 @@ func moduleSuiteStep(name string) Step {
 	return Step{Name: name, Dir: "integration/" + name, Test: &GoTest{Packages: []string{"./..."}}}
 }
 
-// fullClusterSteps run suites that use the embedded API server again, on real control planes and one Clouddriver
-// release.
-func fullClusterSteps() (steps []Step) {
-	for _, name := range []string{"pipelines", "groups", "replay", "atmostonce"} {
-		step := suiteStep(name)
-		step.Name, step.Env = name+"-full", []string{"FAIRLEAD_TEST_CLUSTER=full", "FAIRLEAD_TEST_MATRIX="}
-		steps = append(steps, step)
-	}
-	return steps
+const fullClusterEnv = "FAIRLEAD_TEST_CLUSTER=full"
+
+// fullClusterStep runs a suite on real control planes instead of the embedded API server.
+func fullClusterStep(name string) Step {
+	step := suiteStep(name)
+	step.Env, step.Test.Timeout = []string{fullClusterEnv}, 2*packageTimeout
+	return step
 }
 
 // mysqlStep runs the SQL tests and the end-to-end test on MySQL 8. Steps use MariaDB by default.
@@ -226,10 +225,7 @@ func mysqlStep() Step {
 	return Step{
 		Name: "mysql", Env: []string{"FAIRLEAD_TEST_DATABASE=mysql"},
 		Test: &GoTest{
-			Packages: []string{
-				"./bridge/internal/store", "./bridge/internal/cache", "./bridge/internal/group",
-				"./integration/endtoend",
-			},
+			Packages: []string{"./bridge/internal/store", "./bridge/internal/cache", "./integration/endtoend"},
 		},
 	}
 }
@@ -263,7 +259,7 @@ func postgresSteps() []Step {
 			"./bridge/internal/session/directory", "./bridge/internal/accounts", "./bridge/internal/accounts/dynamic",
 			"./bridge/internal/accounts/rejected", "./bridge/internal/accounts/scan", "./bridge/internal/identity",
 			"./bridge/internal/api/viewsapi", "./bridge/internal/operations", "./integration/endtoend",
-			"./integration/agentrestart", "./bridge/internal/group",
+			"./integration/agentrestart",
 		}}),
 		// These commands depend on the inventory index, the rollout journal and Armory's tables.
 		step("postgres-cli", GoTest{
@@ -271,11 +267,14 @@ func postgresSteps() []Step {
 			Run:      "^Test(InventoryCommands|GroupAbort|GroupSync|SetGroup|Freeze|Receipt|History|MigrateArmory)_",
 		}),
 		step("postgres-parity", GoTest{Packages: []string{"./integration/parity"}, Run: "^TestCachedViews_"}),
-		// The other faults affect only the connection between an agent and a bridge, or are graceful restarts.
-		step("postgres-failover", GoTest{
-			Packages: []string{"./integration/failover"}, Run: "^TestFailover_/(database|killed|paused|moves_no_accounts)",
-		}),
 	}
+}
+
+// postgresFailoverStep omits graceful restarts, and the faults of the connection between an agent and a bridge.
+func postgresFailoverStep() Step {
+	step := withRunPattern(suiteStep("failover"), "^TestFailover_/(database|killed|paused|moves_no_accounts)")
+	step.Name, step.Env = "postgres-failover", []string{"FAIRLEAD_TEST_DATABASE=postgres"}
+	return step
 }
 
 // postgresReleaseSteps run the store's tests, including those without a superuser, on each recent PostgreSQL release.

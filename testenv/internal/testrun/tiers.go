@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
+	"slices"
 
 	"github.com/fairlead/fairlead/internal/testing/seed"
 )
@@ -66,29 +67,28 @@ func fullTier(unit []string) Plan {
 			Stage{Setup: true, Steps: []Step{{Name: "class-archive", Script: "go run ./testenv/cmd/testenv archive"}}},
 			Stage{Steps: unitSteps(unit, needsRace)},
 			// Long suites come first, so that none of them runs alone at the end.
-			Stage{Jobs: jobs(), Steps: []Step{
-				withSkipPattern(moduleSuiteStep("install"), separateInstallTestsPattern),
-				suiteStep("operations"), suiteStep("dynamicaccounts"), suiteStep("accounts"),
-				suiteStep("endtoend"), suiteStep("compat"), suiteStep("groups"), mysqlStep(), suiteStep("atmostonce"),
-				suiteStep("cacheisolation"), suiteStep("agentrestart"), suiteStep("multibridge"),
-				suiteStep("pluginhost"), suiteStep("badinput"), suiteStep("replay"), suiteStep("sso"),
-				suiteStep("polling"), suiteStep("convergence"), suiteStep("cachefields"), pluginStep(), journalStep(),
-				packagerStep(), containerStep(),
+			Stage{Jobs: jobs(), Steps: slices.Concat([]Step{
+				withSkipPattern(moduleSuiteStep("install"), separateInstallTestsPattern), fullClusterStep("groups"),
+				fullClusterStep("pipelines"), suiteStep("fastreads"), suiteStep("permissions"), suiteStep("compat"),
+				suiteStep("problems"), suiteStep("accounts"), suiteStep("operations"), suiteStep("dynamicaccounts"),
+				suiteStep("parity"), suiteStep("polling"), suiteStep("convergence"), suiteStep("regressions"),
+				moduleSuiteStep("monitoring"), suiteStep("migrate"), mysqlStep(), containerStep(),
+			}, postgresSteps(), postgresReleaseSteps(), []Step{
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
-			}},
+				suiteStep("endtoend"), suiteStep("multibridge"), suiteStep("identity"), suiteStep("sso"),
+				fullClusterStep("atmostonce"), fullClusterStep("replay"), suiteStep("cacheisolation"),
+				suiteStep("agentrestart"), suiteStep("pluginhost"), suiteStep("badinput"), suiteStep("cachefields"),
+				journalStep("mariadb"), journalStep("mysql"), journalStep("postgres"), pluginStep(), packagerStep(),
+			})},
 			// This step compiles for five platforms, which would starve any suite next to it.
 			Stage{Steps: []Step{distStep()}},
 			// These suites depend on real heartbeats and timeouts, so each one has the machine to itself.
-			Stage{Steps: append([]Step{
-				suiteStep("failover"), suiteStep("parity"), suiteStep("identity"), suiteStep("migrate"),
-				suiteStep("overload"), suiteStep("pipelines"), suiteStep("regressions"), moduleSuiteStep("monitoring"),
-				suiteStep("permissions"), suiteStep("deck"), suiteStep("fastreads"), suiteStep("problems"),
+			Stage{Steps: []Step{
+				suiteStep("failover"), postgresFailoverStep(), suiteStep("overload"), suiteStep("deck"),
 				withSkipPattern(suiteStep("node"), fleetTestPattern), nodeFleetStep(),
 				installStep("quickstart", quickstartTestPattern), installStep("halyard", halyardTestPattern),
 				installStep("operator", operatorTestPattern), installStep("install-guide", guideTestPattern),
-			}, postgresSteps()...)},
-			Stage{Jobs: jobs(), Steps: postgresReleaseSteps()},
-			Stage{Steps: fullClusterSteps()},
+			}},
 		),
 	}
 }

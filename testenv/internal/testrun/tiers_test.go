@@ -43,7 +43,8 @@ func runsAllTests(plan Plan, pkg string) bool {
 func hasStep(plan Plan, pkg, run, skip string) bool {
 	for _, stage := range plan.Stages {
 		for _, step := range stage.Steps {
-			if step.Test == nil || step.Test.Run != run || step.Test.Skip != skip || step.Env != nil {
+			if step.Test == nil || step.Test.Run != run || step.Test.Skip != skip ||
+				step.Env != nil && !slices.Equal(step.Env, []string{fullClusterEnv}) {
 				continue
 			}
 			for _, pattern := range step.Test.Packages {
