@@ -211,6 +211,10 @@ func (p *buildProgress) advance() {
 }
 
 func (p *buildProgress) report() {
+	if p.total == 0 {
+		p.onProgress("linking")
+		return
+	}
 	p.onProgress(fmt.Sprintf("%d of %d packages%s", min(p.built, p.total), p.total,
 		formatRemainingTime(p.built, p.total, time.Since(p.startedAt))))
 }
