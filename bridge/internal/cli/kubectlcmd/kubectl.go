@@ -127,7 +127,7 @@ func runEach(lines [][]string, isMutation bool, stderr io.Writer, execute func([
 		hasExitCode := errors.As(err, new(cmdutil.SilentExitError))
 		switch {
 		case hasExitCode && isMutation && len(lines) > 1:
-			return fmt.Errorf("stopped at resource %d of %d; the earlier ones are deleted, so a retry needs "+
+			return fmt.Errorf("stopped at resource %d of %d; fix the error or omit that manifest, and retry with "+
 				"--ignore-not-found", i+1, len(lines))
 		case err != nil && !hasExitCode:
 			return err
