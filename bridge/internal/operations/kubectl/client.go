@@ -12,7 +12,7 @@ type ClientCommand struct {
 	Arguments []string
 	// PrintsResources is true if the verb has an output format.
 	PrintsResources bool
-	// SendsManifests is true if the bridge needs the content of the files. For get and delete, they only name resources.
+	// SendsManifests is true if the bridge needs the content of the files. Otherwise, they only name resources.
 	SendsManifests bool
 	// Positional has the verb and the other arguments that are not flags.
 	Positional   []string
