@@ -27,7 +27,7 @@ func databaseChecks() []check {
 			}
 			return ""
 		}, checkDatabaseReachable},
-		{"database-writable", "the database is writable", databaseSkipReason, checkWritable},
+		{"database-writable", "the database is writable", writableSkipReason, checkWritable},
 		{"database-latency", "the database responds in time", func(env *checkInput) string {
 			return cmp.Or(bridgeSkipReason(env), databaseSkipReason(env))
 		}, checkLatency},
@@ -203,7 +203,7 @@ func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 			fmt.Sprintf("the bridge cannot use the database %s: %s", env.DatabaseAddress, problem), fix)
 	}
 	switch err := env.dbErr; {
-	case err == nil:
+	case err == nil, store.IsDiskFull(err): // checkWritable reports a full disk.
 		return nil
 	case isUntrustedCertificate(err):
 		return errorFinding(reasoncode.TLSFailed,
@@ -221,8 +221,6 @@ func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 		return errorFinding(reasoncode.TLSFailed,
 			fmt.Sprintf("the database %s does not support TLS, which the bridge requires", env.DatabaseAddress),
 			"enable TLS on the server, or remove database.caFile and the TLS options in database.dsn")
-	case store.IsDiskFull(err):
-		return errorFinding(reasoncode.ServerError, describeFullDisk(env, err), fullDiskFix)
 	case !store.IsUnreachable(err):
 		return errorFinding(reasoncode.ServerError,
 			fmt.Sprintf("the database %s responded with an error: %v", env.DatabaseAddress, err),

@@ -90,3 +90,29 @@ func TestDatabaseReachable_AdviceFitsPollingMode(t *testing.T) {
 		}
 	}
 }
+
+// failingDatabase is a fake whose diagnosis fails.
+type failingDatabase struct{ err error }
+
+func (d failingDatabase) Diagnose(context.Context) (store.Diagnostics, error) {
+	return store.Diagnostics{}, d.err
+}
+
+func TestRun_ReportsFullDiskAsStatusDoes(t *testing.T) {
+	full := &mysql.MySQLError{Number: 1021}
+	for _, target := range []*Target{
+		{Database: fakeDatabase{}, WriteFailures: store.WriteFailures{DiskFull: full}},
+		{Database: failingDatabase{full}, WriteFailures: store.WriteFailures{DiskFull: full}},
+		{Database: failingDatabase{full}},
+	} {
+		got := ""
+		for _, f := range Run(t.Context(), target) {
+			if f.Fix == fullDiskFix {
+				got += f.Check + " " + string(f.Code)
+			}
+		}
+		if want := "database-writable DatabaseUnavailable"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -1,22 +1,29 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 const fullDiskFix = "free or add disk space on the database server; the bridge recovers automatically"
 
-func describeFullDisk(env *checkInput, err error) string {
-	return fmt.Sprintf("the disk of the database %s is full: %v", env.DatabaseAddress, err)
+// writableSkipReason runs the check even if a full disk has failed the diagnosis, which creates a table.
+func writableSkipReason(env *checkInput) string {
+	if env.dbErr != nil && store.IsDiskFull(env.dbErr) {
+		return ""
+	}
+	return databaseSkipReason(env)
 }
 
 func checkWritable(_ context.Context, env *checkInput) []Finding {
-	if err := env.WriteFailures.DiskFull; err != nil {
-		return errorFinding(reasoncode.DatabaseUnavailable, describeFullDisk(env, err), fullDiskFix)
+	if err := cmp.Or(env.WriteFailures.DiskFull, env.dbErr); err != nil {
+		return errorFinding(reasoncode.DatabaseUnavailable,
+			fmt.Sprintf("the disk of the database %s is full: %v", env.DatabaseAddress, err), fullDiskFix)
 	}
 	if !env.dbInfo.ReadOnly {
 		return nil
