@@ -69,7 +69,7 @@ func fullTier(unit []string) Plan {
 			// Long suites come first, so that none of them runs alone at the end.
 			Stage{Jobs: jobs(), Steps: slices.Concat([]Step{
 				withSkipPattern(moduleSuiteStep("install"), separateInstallTestsPattern), fullClusterStep("groups"),
-				fullClusterStep("pipelines"), suiteStep("fastreads"), suiteStep("permissions"), suiteStep("compat"),
+				suiteStep("fastreads"), suiteStep("permissions"), suiteStep("compat"),
 				suiteStep("problems"), suiteStep("accounts"), suiteStep("operations"), suiteStep("dynamicaccounts"),
 				suiteStep("parity"), suiteStep("polling"), suiteStep("convergence"), suiteStep("regressions"),
 				moduleSuiteStep("monitoring"), suiteStep("migrate"), mysqlStep(), containerStep(),
@@ -85,7 +85,7 @@ func fullTier(unit []string) Plan {
 			// These suites depend on real heartbeats and timeouts, so each one has the machine to itself.
 			Stage{Steps: []Step{
 				suiteStep("failover"), postgresFailoverStep(), suiteStep("overload"), suiteStep("deck"),
-				withSkipPattern(suiteStep("node"), fleetTestPattern), nodeFleetStep(),
+				fullClusterStep("pipelines"), withSkipPattern(suiteStep("node"), fleetTestPattern), nodeFleetStep(),
 				installStep("quickstart", quickstartTestPattern), installStep("halyard", halyardTestPattern),
 				installStep("operator", operatorTestPattern), installStep("install-guide", guideTestPattern),
 			}},
