@@ -64,6 +64,8 @@ type GoTest struct {
 const (
 	// packageTimeout is how long the tests of one package may take.
 	packageTimeout = 40 * time.Minute
+	// fullPackageTimeout applies to make test-all, in which a suite runs on each Clouddriver release.
+	fullPackageTimeout = 2 * packageTimeout
 	// stepTimeout stops a step that hangs outside of its tests.
 	stepTimeout = 2 * time.Hour
 )
@@ -103,6 +105,18 @@ func (g GoTest) env() []string {
 		env = append(env, "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=100")
 	}
 	return env
+}
+
+// withPackageTimeout sets the timeout of each Go test step, and returns p.
+func (p Plan) withPackageTimeout(timeout time.Duration) Plan {
+	for _, stage := range p.Stages {
+		for _, step := range stage.Steps {
+			if step.Test != nil {
+				step.Test.Timeout = timeout
+			}
+		}
+	}
+	return p
 }
 
 // Only returns the plan with its setup stages and the named steps. With no names, it returns the whole plan.

@@ -167,7 +167,7 @@ func convergenceSoakStep() Step {
 	return step
 }
 
-// fleetTestPattern selects about half of the node suite, which as a whole can exceed packageTimeout.
+// fleetTestPattern selects about half of the node suite, so that an interrupted run repeats less.
 const fleetTestPattern = "^Test(AgentUpgrade|SyncOnConnect)"
 
 func nodeFleetStep() Step {
@@ -216,7 +216,7 @@ const fullClusterEnv = "FAIRLEAD_TEST_CLUSTER=full"
 // fullClusterStep runs a suite on real control planes instead of the embedded API server.
 func fullClusterStep(name string) Step {
 	step := suiteStep(name)
-	step.Env, step.Test.Timeout = []string{fullClusterEnv}, 2*packageTimeout
+	step.Env = []string{fullClusterEnv}
 	return step
 }
 

@@ -23,7 +23,7 @@ func Tier(root, name string) (Plan, error) {
 	case "test":
 		return gateTier(unit), nil
 	case "test-all":
-		return fullTier(unit), nil
+		return fullTier(unit).withPackageTimeout(fullPackageTimeout), nil
 	case "test-upstream":
 		return upstreamTier(), nil
 	case "soak":
