@@ -5,7 +5,6 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -154,15 +153,10 @@ func suiteStep(name string) Step {
 	return Step{Name: name, Test: &GoTest{Packages: []string{"./integration/" + name}}}
 }
 
-// convergenceStep runs some sequences of the property test of groups.
-func convergenceStep(sequences int) Step {
-	step := suiteStep("convergence")
-	step.Env = []string{"FAIRLEAD_TEST_SEQUENCES=" + strconv.Itoa(sequences)}
-	return step
-}
-
+// convergenceSoakStep runs the property test of groups with many more sequences than the gate does.
 func convergenceSoakStep() Step {
-	step := convergenceStep(1000)
+	step := suiteStep("convergence")
+	step.Env = []string{"FAIRLEAD_TEST_SEQUENCES=1000"}
 	step.NoTimeout, step.Test.Timeout = true, 4*time.Hour
 	return step
 }

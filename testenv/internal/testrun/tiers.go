@@ -52,7 +52,7 @@ func gateTier(unit []string) Plan {
 		Stage{Steps: unitSteps(unit, racesInGate)},
 		// Long suites come first, so that none of them runs alone at the end.
 		Stage{Jobs: jobs(), Steps: []Step{
-			convergenceStep(6), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
+			suiteStep("convergence"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
 			postgresGateStep(), suiteStep("cachefields"), pluginStep(), suiteStep("endtoend"),
 			withRunPattern(suiteStep("node"), "^TestCanary_"), suiteStep("pluginhost"), suiteStep("replay"),
 			suiteStep("badinput"), packagerStep(),
