@@ -25,6 +25,11 @@ func TestMonitoring_DetectsRealFaults(t *testing.T) {
 	// Agents that Prometheus cannot reach are scraped through the bridge.
 	forwarded := newPrometheus(t, bridge, target{"agents", "bridge-0", s.Bridges[0].Metrics + "/agents"})
 
+	// Clouddriver can start before Orca. On the simulated clock, the wait for its next probe would be a long outage.
+	_, err := scenario.AwaitFinding(must.Context(t, waitTimeout), s.Env, "groups-orca", "ok")
+	must.NoError(t, err)
+	s.awaitNoAlerts(newPrometheus(t, bridge))
+
 	start := time.Now()
 	s.generateLoad(p, forwarded)
 	s.logTypicalValues(p, time.Since(start))
