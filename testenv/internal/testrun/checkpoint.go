@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,23 +14,53 @@ import (
 	"time"
 )
 
-// Checkpoint is a directory with the reports of the steps that an unfinished run has completed. It also keeps failed
-// steps, so that a resumed run has the verdict of an uninterrupted one. The empty Checkpoint keeps nothing.
-type Checkpoint string
+// Checkpoint keeps the reports of completed steps until a run passes. The zero Checkpoint keeps nothing.
+type Checkpoint struct {
+	dir string
+	// tree is the output of `git ls-tree`, and settings lists the FAIRLEAD_ variables.
+	tree, settings string
+}
 
-// FindCheckpoint returns the checkpoint for the repository's commit and the FAIRLEAD_ variables in env. It is empty if
+// FindCheckpoint returns the checkpoint for the repository's commit and the FAIRLEAD_ variables in env. It is zero if
 // no commit identifies the code.
 func FindCheckpoint(ctx context.Context, root string, env []string) Checkpoint {
 	changes, statusErr := exec.CommandContext(ctx, "git", "-C", root, "status", "--porcelain").Output()
-	commit, err := exec.CommandContext(ctx, "git", "-C", root, "rev-parse", "HEAD").Output()
+	tree, err := exec.CommandContext(ctx, "git", "-C", root, "ls-tree", "-rz", "HEAD").Output()
 	if statusErr != nil || err != nil || len(changes) > 0 {
-		return ""
+		return Checkpoint{}
 	}
 	env = slices.DeleteFunc(slices.Sorted(slices.Values(env)), func(variable string) bool {
 		return !strings.HasPrefix(variable, "FAIRLEAD_")
 	})
-	sum := sha256.Sum256(fmt.Appendf(commit, "%q", env))
-	return Checkpoint(filepath.Join(root, "bin", "checkpoints", fmt.Sprintf("%x", sum[:8])))
+	return Checkpoint{filepath.Join(root, "bin", "checkpoints"), string(tree), fmt.Sprintf("%q", env)}
+}
+
+// file returns the path of a step's report. Its name changes with the settings, and with each file that the step uses.
+func (c Checkpoint) file(step Step) string {
+	inputs := []byte(c.settings)
+	for entry := range strings.SplitSeq(c.tree, "\x00") {
+		if _, name, _ := strings.Cut(entry, "\t"); step.mayUse(name) {
+			inputs = append(inputs, entry...)
+		}
+	}
+	return filepath.Join(c.dir, fmt.Sprintf("%s-%.8x.json", step.Name, sha256.Sum256(inputs)))
+}
+
+// finish removes the reports after a complete run. If a step had a problem, it keeps those of the other steps.
+func (c Checkpoint) finish(reports []*stepReport, isProblem func(result) bool) error {
+	if c.dir == "" {
+		return nil
+	}
+	var removals []error
+	for _, report := range reports {
+		if slices.ContainsFunc(report.results, isProblem) {
+			removals = append(removals, os.RemoveAll(c.file(report.step)))
+		}
+	}
+	if len(removals) == 0 {
+		return os.RemoveAll(c.dir)
+	}
+	return errors.Join(removals...)
 }
 
 type savedReport struct {
@@ -44,11 +75,9 @@ type savedResult struct {
 	Elapsed               time.Duration
 }
 
-func (c Checkpoint) file(step Step) string { return filepath.Join(string(c), step.Name+".json") }
-
 // load returns nil unless the step has a complete report.
 func (c Checkpoint) load(step Step) *stepReport {
-	if c == "" {
+	if c.dir == "" {
 		return nil
 	}
 	var saved savedReport
@@ -73,7 +102,7 @@ func (c Checkpoint) save(report *stepReport) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(string(c), 0o755); err != nil {
+	if err := os.MkdirAll(c.dir, 0o755); err != nil {
 		return err
 	}
 	return os.WriteFile(c.file(report.step), content, 0o644)

@@ -3,6 +3,7 @@ package testrun
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -43,6 +44,22 @@ type Step struct {
 	Test       *GoTest
 	// NoTimeout exempts the step from stepTimeout, because the caller chooses its duration.
 	NoTimeout bool
+}
+
+// testsDir reports whether the step runs the package in dir, which is relative to the repository.
+func (s Step) testsDir(dir string) bool {
+	return s.Test != nil && slices.ContainsFunc(s.Test.Packages, func(pattern string) bool {
+		base, isRecursive := strings.CutSuffix(path.Join(s.Dir, pattern), "/...")
+		return dir == base || isRecursive && strings.HasPrefix(dir, base+"/")
+	})
+}
+
+// mayUse reports whether a file of the repository can affect the step. Only the tests of other packages cannot, except
+// in the two packages that look up tests by name.
+func (s Step) mayUse(file string) bool {
+	return !strings.HasSuffix(file, "_test.go") || strings.Contains(file, "/testdata/") ||
+		s.Test == nil || s.Test.Command != nil ||
+		slices.ContainsFunc([]string{path.Dir(file), "internal/repocheck", "integration/overload"}, s.testsDir)
 }
 
 // GoTest describes a run of `go test`.

@@ -31,7 +31,7 @@ type Runner struct {
 func (r *Runner) Run(ctx context.Context, out io.Writer) error {
 	r.out = &syncWriter{out: out}
 	if r.FindCheckpoint != nil {
-		if r.checkpoint = r.FindCheckpoint(); r.checkpoint == "" {
+		if r.checkpoint = r.FindCheckpoint(); r.checkpoint.dir == "" {
 			r.println("This run cannot resume after an interruption, because the code has uncommitted changes.")
 		}
 	}
@@ -54,8 +54,10 @@ func (r *Runner) Run(ctx context.Context, out io.Writer) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if len(notRun) == 0 && r.checkpoint != "" {
-		return errors.Join(err, os.RemoveAll(string(r.checkpoint)))
+	if len(notRun) == 0 {
+		return errors.Join(err, r.checkpoint.finish(reports, func(got result) bool {
+			return got.outcome != passed && (got.outcome != skipped || !r.allowsSkip(got.reason))
+		}))
 	}
 	return err
 }
@@ -79,15 +81,16 @@ func (r *Runner) runStage(ctx context.Context, stage Stage, stopped bool) []*ste
 	return reports
 }
 
-// resumeOrRunStep always repeats the setup, whose results may be gone, and a failure that would stop the run.
+// resumeOrRunStep always repeats the setup, whose results may be gone, and a failure that would stop the run. It
+// keeps other failures, so that a resumed run has the verdict of an uninterrupted one.
 func (r *Runner) resumeOrRunStep(ctx context.Context, stage Stage, step Step) *stepReport {
 	if report := r.checkpoint.load(step); report != nil {
-		r.println("== " + step.Name + " ran before the interruption")
+		r.println("== " + step.Name + " has a result from an earlier run")
 		return report
 	}
 	report := r.runStep(ctx, step)
 	if ctx.Err() == nil && !stage.Setup && (!stage.Required || report.count(failed) == 0) &&
-		r.checkpoint != "" && r.FindCheckpoint() == r.checkpoint { // The code may have been edited during the step.
+		r.checkpoint.dir != "" && r.FindCheckpoint() == r.checkpoint { // The code may have been edited meanwhile.
 		if err := r.checkpoint.save(report); err != nil {
 			r.println("cannot save the checkpoint: " + err.Error())
 		}

@@ -20,8 +20,11 @@ const toolsPathScript = `tools=$(bin/prepare path tools); export PATH="$tools:$P
 const parserDirs = "proto internal agent/internal/config bridge/internal/config bridge/internal/session/agentmetrics " +
 	"bridge/internal/operations/kubectl bridge/internal/armory/settings"
 
-// needsRace reports whether pkg may start goroutines. The two exceptions have tests that check that they start none.
-func needsRace(pkg string) bool { return pkg != "./proto/cats" && pkg != "./proto/link" }
+// needsRace reports whether pkg may start goroutines in the product. The two exceptions in proto have tests that check
+// that they start none.
+func needsRace(pkg string) bool {
+	return !slices.Contains([]string{"./internal/repocheck", "./proto/cats", "./proto/link"}, pkg)
+}
 
 // racesInGate reports whether the gate runs pkg with the race detector. It selects concurrent packages whose tests are
 // short and do not import client-go. Each of the others would add minutes to a run.

@@ -23,7 +23,7 @@ func (r *Runner) summarize(reports []*stepReport, notRun []string, elapsed time.
 	for _, report := range reports {
 		line := fmt.Sprintf("step %-20s %s", report.step.Name, report.elapsed.Round(time.Second))
 		if report.isResumed {
-			line += " (before the interruption)"
+			line += " (earlier run)"
 		}
 		r.println(line)
 		for _, result := range report.results {

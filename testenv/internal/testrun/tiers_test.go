@@ -47,11 +47,8 @@ func hasStep(plan Plan, pkg, run, skip string) bool {
 				step.Env != nil && !slices.Equal(step.Env, []string{fullClusterEnv}) {
 				continue
 			}
-			for _, pattern := range step.Test.Packages {
-				dir, recursive := strings.CutSuffix(path.Join(step.Dir, pattern), "/...")
-				if pkg == "./"+dir || recursive && strings.HasPrefix(pkg, "./"+dir+"/") {
-					return true
-				}
+			if step.testsDir(path.Clean(pkg)) {
+				return true
 			}
 		}
 	}
@@ -106,9 +103,10 @@ func TestLintStep_IncludesEveryModuleWithTests(t *testing.T) {
 func TestTier_TestAllRunsUnitTestsWithRaceDetector(t *testing.T) {
 	plan, err := tier(t, "test-all").Only([]string{"unit"})
 	must.NoError(t, err)
+	want := []string{"./proto/link", "./internal/repocheck", "./proto/cats"}
 	for _, stage := range plan.Stages {
 		for _, step := range stage.Steps {
-			if step.Test != nil && !slices.Equal(step.Test.Packages, []string{"./proto/link", "./proto/cats"}) {
+			if step.Test != nil && !slices.Equal(step.Test.Packages, want) {
 				t.Errorf("these packages run without the race detector: %v", step.Test.Packages)
 			}
 		}
