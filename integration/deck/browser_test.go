@@ -11,6 +11,7 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
+	"github.com/fairlead/fairlead/internal/testing/chromium"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -65,20 +66,7 @@ func (f *fixture) browse(v variant, route string) *browser {
 func (f *fixture) browseAs(user string, v variant, route string) *browser {
 	t := f.t
 	t.Helper()
-	options := []chromedp.ExecAllocatorOption{chromedp.ExecPath(testenv.Chromium(t)), chromedp.NoFirstRun,
-		chromedp.StartTimeout(waitTimeout), chromedp.Flag("disable-features", testenv.UnusedChromiumFeatures),
-		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")}
-	for _, name := range []string{"headless", "disable-gpu", "disable-quic", "disable-background-networking",
-		"disable-component-update", "disable-sync", "no-proxy-server"} {
-		options = append(options, chromedp.Flag(name, true))
-	}
-	if os.Getuid() == 0 {
-		options = append(options, chromedp.NoSandbox)
-	}
-	tab, stop := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), options...)
-	tab, _ = chromedp.NewContext(tab) // stop also closes the tab.
-	t.Cleanup(stop)
-	must.NoError(t, chromedp.Do(tab))
+	tab := chromium.Start(t)
 	_, err := chromedp.Call(tab, page.AddScriptToEvaluateOnNewDocument,
 		page.AddScriptToEvaluateOnNewDocumentParams{Source: pageScript})
 	must.NoError(t, err)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/fairlead/fairlead/internal/testing/chromium"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -155,24 +156,7 @@ type browser struct {
 
 func (f *fixture) startBrowser(t *testing.T) browser {
 	t.Helper()
-	options := []chromedp.ExecAllocatorOption{chromedp.ExecPath(testenv.Chromium(t)), chromedp.UserDataDir(t.TempDir()),
-		chromedp.NoFirstRun, chromedp.Flag("ignore-certificate-errors-spki-list", f.keyHash)}
-	for _, flag := range []string{"headless", "disable-gpu", "disable-quic", "disable-background-networking",
-		"disable-component-update", "disable-sync"} {
-		options = append(options, chromedp.Flag(flag, true))
-	}
-	if os.Getuid() == 0 {
-		options = append(options, chromedp.NoSandbox)
-	}
-	ctx, stop := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), options...)
-	ctx, _ = chromedp.NewContext(ctx) // chromedp.Cancel closes the context.
-	t.Cleanup(func() {
-		if err := chromedp.Cancel(ctx); err != nil {
-			t.Log(err)
-		}
-		stop()
-	})
-	must.NoError(t, chromedp.Do(ctx))
+	ctx := chromium.Start(t, chromedp.Flag("ignore-certificate-errors-spki-list", f.keyHash))
 	return browser{ctx, t}
 }
 

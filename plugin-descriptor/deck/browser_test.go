@@ -13,6 +13,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/fairlead/fairlead/internal/testing/chromium"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/plugin-descriptor/deck"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -41,26 +42,7 @@ func startBrowser(t *testing.T) browser {
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 
-	options := []chromedp.ExecAllocatorOption{chromedp.ExecPath(testenv.Chromium(t)), chromedp.NoFirstRun,
-		chromedp.Flag("disable-features", testenv.UnusedChromiumFeatures),
-		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")}
-	for _, flag := range []string{"headless", "disable-gpu", "disable-quic", "disable-background-networking",
-		"disable-component-update", "disable-sync"} {
-		options = append(options, chromedp.Flag(flag, true))
-	}
-	if os.Getuid() == 0 {
-		options = append(options, chromedp.NoSandbox)
-	}
-	ctx, stop := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), options...)
-	tab, _ := chromedp.NewContext(ctx) // chromedp.Cancel closes the context.
-	t.Cleanup(func() {
-		if err := chromedp.Cancel(tab); err != nil {
-			t.Log(err)
-		}
-		stop()
-	})
-	must.NoError(t, chromedp.Do(tab))
-	return browser{t, tab, server.URL}
+	return browser{t, chromium.Start(t), server.URL}
 }
 
 // test runs a subtest on a new page with the plugin loaded. It fails if the page logs an error.

@@ -19,8 +19,8 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/internal/testing/chromium"
 	"github.com/fairlead/fairlead/internal/testing/must"
-	"github.com/fairlead/fairlead/testenv"
 )
 
 var loginLink = regexp.MustCompile(`(http://127\.0\.0\.1:\d+)/login\?code=\w+`)
@@ -130,30 +130,8 @@ func TestConsole_AdmitsOnlyTheBrowserThatUsedTheLink(t *testing.T) {
 
 func startChromium(t *testing.T) context.Context {
 	t.Helper()
-	options := []chromedp.ExecAllocatorOption{
-		chromedp.ExecPath(testenv.Chromium(t)), chromedp.UserDataDir(t.TempDir()), chromedp.NoFirstRun,
-		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"),
-		chromedp.Flag("disable-features", testenv.UnusedChromiumFeatures),
-	}
-	for _, flag := range []string{"headless", "disable-gpu", "disable-background-networking",
-		"disable-component-update", "disable-sync"} {
-		options = append(options, chromedp.Flag(flag, true))
-	}
-	if os.Getuid() == 0 {
-		options = append(options, chromedp.NoSandbox)
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 3*time.Minute)
-	ctx, stopBrowser := chromedp.NewExecAllocator(ctx, options...)
-	ctx, closeTab := chromedp.NewContext(ctx)
-	t.Cleanup(func() {
-		if err := chromedp.Cancel(ctx); err != nil {
-			t.Log(err)
-		}
-		closeTab()
-		stopBrowser()
-		cancel()
-	})
-	must.NoError(t, chromedp.Do(ctx))
+	ctx, cancel := context.WithTimeout(chromium.Start(t), 3*time.Minute)
+	t.Cleanup(cancel)
 	return ctx
 }
 

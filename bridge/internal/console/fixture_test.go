@@ -24,8 +24,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/chromium"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/testenv"
 )
 
 var screenshotDir = flag.String("pictures", "", "directory in which to save a screenshot of each page")
@@ -173,28 +173,7 @@ type browser struct {
 // startBrowser starts Chromium and logs in with token.
 func (f *fixture) startBrowser(token string) *browser {
 	f.t.Helper()
-	program, profile := testenv.Chromium(f.t), f.t.TempDir()
-	options := []chromedp.ExecAllocatorOption{chromedp.ExecPath(program), chromedp.UserDataDir(profile),
-		chromedp.WindowSize(1360, 900), chromedp.NoFirstRun,
-		chromedp.Flag("disable-features", testenv.UnusedChromiumFeatures)}
-	for _, flag := range []string{"headless", "disable-gpu", "disable-quic", "disable-background-networking",
-		"disable-component-update", "disable-sync", "hide-scrollbars"} {
-		options = append(options, chromedp.Flag(flag, true))
-	}
-	if os.Getuid() == 0 {
-		options = append(options, chromedp.NoSandbox)
-	}
-	ctx, stopBrowser := chromedp.NewExecAllocator(context.WithoutCancel(f.t.Context()), options...)
-	ctx, _ = chromedp.NewContext(ctx) // chromedp.Cancel closes the context.
-	f.t.Cleanup(func() {
-		if err := chromedp.Cancel(ctx); err != nil {
-			f.t.Log(err)
-		}
-		stopBrowser()
-	})
-	if err := chromedp.Do(ctx); err != nil {
-		f.t.Fatal(err)
-	}
+	ctx := chromium.Start(f.t, chromedp.WindowSize(1360, 900), chromedp.Flag("hide-scrollbars", true))
 	b := &browser{ctx, f.t, f.URL}
 	b.do(chromedp.Navigate(f.URL+"/"), chromedp.WaitVisible(chromedp.ID("token")),
 		chromedp.SendKeys(chromedp.ID("token"), token), chromedp.Click(chromedp.CSS(".login button")),
