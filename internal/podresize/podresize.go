@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -52,7 +53,7 @@ func Find(object map[string]any, previousCount func(container string) int64,
 		if added == 0 && s.Ready || !hasRestartPolicy(&pod, s.Name) {
 			continue
 		}
-		killedAt := lastKillTime(listEvents("reason="+EventReason+",involvedObject.uid="+string(pod.UID)), s.Name)
+		killedAt := LastKillTime(listEvents(EventSelector(string(pod.UID))), EventMessage(s.Name))
 		endedLastRun := CausedExit(killedAt, s.LastTerminationState.Terminated)
 		isStopping := CausedExit(killedAt, s.State.Terminated) || s.State.Waiting != nil && endedLastRun ||
 			s.State.Running != nil && killedAt.After(s.State.Running.StartedAt.Time)
@@ -72,14 +73,19 @@ func hasRestartPolicy(pod *corev1.Pod, name string) bool {
 		})
 }
 
-// lastKillTime returns when a resize last stopped a container, by the node's clock, or the zero time.
-func lastKillTime(eventList []byte, container string) (last time.Time) {
+// EventSelector returns the field selector for the events in which the kubelet stops a container of a pod.
+func EventSelector(podUID string) string {
+	return "reason=" + EventReason + ",involvedObject.uid=" + podUID
+}
+
+// LastKillTime returns the time of the last event that contains message, by the node's clock, or the zero time.
+func LastKillTime(eventList []byte, message string) (last time.Time) {
 	var events corev1.EventList
 	if json.Unmarshal(eventList, &events) != nil {
 		return last
 	}
 	for _, e := range events.Items {
-		if e.Message == EventMessage(container) && e.LastTimestamp.After(last) {
+		if strings.Contains(e.Message, message) && e.LastTimestamp.After(last) {
 			last = e.LastTimestamp.Time
 		}
 	}

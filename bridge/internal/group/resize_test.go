@@ -11,6 +11,7 @@ import (
 
 func TestRollout_ExcusesOnlyRestartThatResizeCaused(t *testing.T) {
 	const resize, minute = "Container app resize requires restart", "2000-01-01T00:00:"
+	const probe = "Container app failed liveness probe, will be restarted"
 	// The container's previous run lasted from second 10 to second 20.
 	for name, test := range map[string]struct {
 		message, exitReason string
@@ -22,7 +23,8 @@ func TestRollout_ExcusesOnlyRestartThatResizeCaused(t *testing.T) {
 		"crash before a resize":       {resize, "Error", 25, 1, false},
 		"crash and resize":            {resize, "Error", 19, 2, false},
 		"out of memory":               {resize, "OOMKilled", 19, 1, false},
-		"liveness probe":              {"Container app failed liveness probe", "Error", 19, 1, false},
+		"liveness probe":              {probe, "Error", 19, 1, false},
+		"crash after a probe":         {probe, "Error", 10, 1, false},
 		"resize of another container": {"Container proxy resize requires restart", "Error", 19, 1, false},
 	} {
 		prepare := func(w *fixture) {
@@ -68,9 +70,13 @@ func TestRollout_ExcusesOnlyRestartThatResizeCaused(t *testing.T) {
 			time.AfterFunc(20*time.Second, func() { restart(w) })
 			if test.succeeds {
 				w.mustRollOut(t, deployWebWithSelector())
-			} else {
-				expectText(t, w.rollOut(t, deployWebWithSelector()), `container "app" restarted`)
+				return
 			}
+			want := `container "app" restarted, last exit code`
+			if name == "liveness probe" { // The agent has reported no cause, as if it had read the pods earlier.
+				want = `container "app" restarted because its liveness probe failed, last exit code`
+			}
+			expectText(t, w.rollOut(t, deployWebWithSelector()), want)
 		})
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -95,7 +94,7 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]p
 			case hasRestarted && o.namesProbe: // The exit code would not show that a probe killed the container.
 				return nil, rollout.Result{Problem: o.problem}
 			case hasRestarted:
-				return nil, rollout.Result{Problem: restartProblem(t.Ref, pod, container)}
+				return nil, rollout.Result{Problem: c.restartProblem(ctx, t.Ref, pod, container)}
 			case count > 0:
 				restarts[id] = count
 			}
@@ -120,8 +119,7 @@ func (c *Checker) findResizes(ctx context.Context, key string, pod plan.Object) 
 	soak, a := c.Detail.Objects[key].Soak, member.Success(c.MemberName)
 	found := podresize.Find(pod, func(container string) int64 { return soak.Restarts[pod.UID()+"/"+container] },
 		func(selector string) []byte {
-			a = c.Client.List(ctx, c.MemberName, pod.Ref().Namespace,
-				rollback.Query{Kind: "event", FieldSelector: selector}, limits.ObjectBytes)
+			a = c.listEvents(ctx, pod, selector)
 			return a.Output
 		})
 	if found.IsDisrupted {
@@ -130,6 +128,11 @@ func (c *Checker) findResizes(ctx context.Context, key string, pod plan.Object) 
 		c.updateSoak(key, func(s *history.SoakedObject) { s.ReadyPodUIDs = ready })
 	}
 	return found.Containers, a
+}
+
+func (c *Checker) listEvents(ctx context.Context, pod plan.Object, selector string) member.Result {
+	return c.Client.List(ctx, c.MemberName, pod.Ref().Namespace,
+		rollback.Query{Kind: "event", FieldSelector: selector}, limits.ObjectBytes)
 }
 
 // countRemainingPods returns how many of the pods with the given UIDs still exist and are not being disrupted.
@@ -155,19 +158,6 @@ func sidecarStatuses(pod plan.Object) []plan.Object {
 			return c.StringField("name") == s.StringField("name") && c.StringField("restartPolicy") == "Always"
 		})
 	})
-}
-
-func restartProblem(workload plan.Ref, pod, container plan.Object) rollout.Problem {
-	cause := fmt.Sprintf("container %.63q restarted", container.StringField("name"))
-	if exit := container.NestedObject("lastState", "terminated"); exit != nil {
-		cause += fmt.Sprintf(", last exit code %d", exit.IntField("exitCode"))
-		if exit.StringField("reason") == "OOMKilled" {
-			cause += ", out of memory (OOMKilled)"
-		}
-	}
-	return rollout.Problem{ReasonCode: reasoncode.ContainerRestarted,
-		Reason:  fmt.Sprintf("%s: pod %.253q, %s", workload, pod.Ref().Name, cause),
-		Summary: fmt.Sprintf("%s: %s", workload, cause)}
 }
 
 // listPods returns the pods of a workload, except those that are being deleted. The list is nil if the workload has no
