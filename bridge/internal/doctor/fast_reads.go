@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 
+	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
@@ -18,6 +19,8 @@ func fastReadChecks() []check {
 			switch {
 			case env.Plugin == nil:
 				return requiresBridge
+			case env.Plugin.CacheProbe == cacheprobe.Mismatch:
+				return "Clouddriver does not read the bridge's cache rows; see database-shared"
 			case env.Plugin.SelfCheck.GetReadPath() == clouddriverv1.ReadPath_READ_PATH_DISABLED:
 				return fallback + "the plugin's setting fastReads is false"
 			case env.Plugin.SelfCheck.GetReadPath() == clouddriverv1.ReadPath_READ_PATH_UNSPECIFIED:

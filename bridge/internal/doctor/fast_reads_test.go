@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
+	"github.com/fairlead/fairlead/bridge/internal/config"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
@@ -28,5 +30,18 @@ func TestFastReads_NamesTheActivePath(t *testing.T) {
 		if got.Level != c.level || !strings.Contains(got.Text, c.text) || !strings.Contains(got.Fix, c.fix) {
 			t.Errorf("%s: got %+v, want %+v", c.path, got, c)
 		}
+	}
+}
+
+func TestFastReads_LeavesAnotherDatabaseToItsOwnCheck(t *testing.T) {
+	levels := map[string]Level{}
+	for _, f := range Run(t.Context(), &Target{CacheMode: config.CacheModeSQL, Plugin: &PluginStatus{
+		CacheProbe: cacheprobe.Mismatch,
+		SelfCheck:  &clouddriverv1.SelfCheck{ReadPath: clouddriverv1.ReadPath_READ_PATH_UNAVAILABLE},
+	}}) {
+		levels[f.Check] = f.Level
+	}
+	if levels["database-shared"] != Fault || levels["fast-reads"] != Skipped {
+		t.Errorf("got %v, want a fault for database-shared, and fast-reads skipped", levels)
 	}
 }
