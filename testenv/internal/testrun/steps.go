@@ -133,7 +133,8 @@ func pluginStep() Step {
 // unitSteps returns the steps that run the unit tests: one with the race detector for the packages that race selects,
 // and one without it for the others.
 func unitSteps(unit []string, race func(pkg string) bool) []Step {
-	plain, raced := &GoTest{Parallel: unitJobs()}, &GoTest{Parallel: unitJobs(), Race: true}
+	// With the race detector, a package keeps a core busy.
+	plain, raced := &GoTest{Parallel: unitJobs()}, &GoTest{Parallel: jobs(), Race: true}
 	for _, pkg := range unit {
 		if race(pkg) {
 			raced.Packages = append(raced.Packages, pkg)
