@@ -156,12 +156,6 @@ simulate: ## Simulate STEPS= steps of the link protocol and of group rollouts un
 	FAIRLEAD_TEST_SEED=$(or $(FAIRLEAD_TEST_SEED),$$(date +%s)) \
 		go test ./bridge/internal/group/pure/rollout -count=1 -v -timeout 0 -run Simulation_KeepsInvariants -steps=$(STEPS)
 
-# The demo compiles faster without inlining. A comparison needs optimized programs, and a full cluster shares packages
-# with them.
-ifeq ($(COMPARE)$(filter full,$(CLUSTER)),)
-demo: export GOFLAGS += '-gcflags=all=-dwarf=false -l'
-demo: export FAIRLEAD_GOFLAGS = $(GOFLAGS)
-endif
 .PHONY: demo
 demo: bin/prepare ## Deploy a sample application and roll back a bad canary (KEEP=1 leaves it running, COMPARE=1 adds a polled account, CLUSTER=full|docker|kubeconfig|embedded)
 	@FAIRLEAD_BUILD=$$($(build_version)); export FAIRLEAD_BUILD; bin/prepare demo && bin/demo

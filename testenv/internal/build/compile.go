@@ -82,8 +82,7 @@ func (c *Cache) locatePrograms(ctx context.Context, programs []Program) ([]cache
 			}
 			sources = append(sources, path)
 		}
-		key, err := Digest(sources,
-			append(programFlags(p.Module), p.Package, p.Flags, version, runtime.GOOS, runtime.GOARCH)...)
+		key, err := Digest(sources, append(Flags(), p.Package, p.Flags, version, runtime.GOOS, runtime.GOARCH)...)
 		if err != nil {
 			return nil, err
 		}
@@ -133,7 +132,8 @@ func (c *Cache) buildBatch(ctx context.Context, module string, programs []cached
 		flags = append(flags, "-ldflags="+p.Package+"=-s -w "+p.Flags)
 		packages = append(packages, p.Package)
 	}
-	if err := c.compile(ctx, module, directory, strings.Join(names, ", "), flags, packages); err != nil {
+	if err := c.compile(ctx, filepath.Join(c.Root, module), directory, strings.Join(names, ", "), flags,
+		packages); err != nil {
 		return err
 	}
 	for _, p := range programs {
@@ -179,10 +179,9 @@ func (c *Cache) compile(ctx context.Context, module, outDir, names string, flags
 		_, _ = io.Copy(io.Discard, reader)
 	}()
 	env, parallel := BulkCompiler()
-	env = append(programFlags(module), env...)
 	build := append([]string{"build", "-v", parallel, "-ldflags=-s -w", "-o", outDir + "/"},
 		append(flags, packages...)...)
-	_, err = runWithStderr(ctx, filepath.Join(c.Root, module), env, writer, "go", build...)
+	_, err = runWithStderr(ctx, module, append(Flags(), env...), writer, "go", build...)
 	err = errors.Join(explainBuildError(err), writer.Close())
 	<-counted
 	return err
@@ -194,8 +193,8 @@ func (c *Cache) countStalePackages(ctx context.Context, module string, packages 
 	list := append([]string{"list", "-deps", "-f",
 		"{{if and .Stale (ne .Name \"main\")}}{{.ImportPath}}{{end}}"}, packages...)
 	// This command also downloads the modules, and by default only one for each core at a time.
-	env := append(programFlags(module), "GOMAXPROCS=16")
-	out, err := runWithIdleTimeout(ctx, moduleIdleTimeout, filepath.Join(c.Root, module), env, "go", list...)
+	env := append(Flags(), "GOMAXPROCS=16")
+	out, err := runWithIdleTimeout(ctx, moduleIdleTimeout, module, env, "go", list...)
 	return len(strings.Fields(out)), explainBuildError(err)
 }
 

@@ -1,7 +1,6 @@
 package build
 
 import (
-	"os"
 	"runtime"
 	"strconv"
 )
@@ -19,15 +18,6 @@ func Flags() []string {
 	return []string{
 		"CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=" + buildTags,
 	}
-}
-
-// programFlags returns the environment for the programs of a module. `make demo` sets FAIRLEAD_GOFLAGS to turn off
-// inlining in the main module, because its first run is mostly compile time.
-func programFlags(module string) []string {
-	if flags := os.Getenv("FAIRLEAD_GOFLAGS"); flags != "" && module == "" {
-		return append(Flags(), "GOFLAGS="+flags)
-	}
-	return Flags()
 }
 
 // CompilerEnv returns the environment that makes the compiler and the linker collect garbage only near a memory limit,
