@@ -49,11 +49,10 @@ func checkTier(unit []string) Plan {
 
 func gateTier(unit []string) Plan {
 	return Plan{Env: gateEnv(), Stages: append(staticStages("gate"),
-		// The property test mostly waits, so it runs next to the unit tests.
-		Stage{Jobs: min(jobs(), 2), Steps: append([]Step{suiteStep("convergence")}, unitSteps(unit, racesInGate)...)},
+		Stage{Steps: unitSteps(unit, racesInGate)},
 		// Long suites come first, so that none of them runs alone at the end.
 		Stage{Jobs: jobs(), Steps: []Step{
-			withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
+			suiteStep("convergence"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
 			postgresGateStep(), suiteStep("cachefields"), pluginStep(), suiteStep("endtoend"),
 			withRunPattern(suiteStep("node"), "^TestCanary_"), suiteStep("pluginhost"), suiteStep("replay"),
 			suiteStep("badinput"), packagerStep(),
