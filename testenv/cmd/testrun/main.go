@@ -44,7 +44,7 @@ func run(ctx context.Context, args []string) error {
 	if runner.Plan, err = plan.Only(args[1:]); err != nil {
 		return err
 	}
-	if args[0] == "test-all" && len(args) == 1 {
+	if args[0] == "test-all" {
 		runner.FindCheckpoint = func() testrun.Checkpoint { return testrun.FindCheckpoint(ctx, root, os.Environ()) }
 	}
 	if args[0] != "check" { // A new directory for each run would invalidate the cached results of that tier.

@@ -43,6 +43,25 @@ func TestRunner_ResumesWithTheSameVerdict(t *testing.T) {
 	}
 }
 
+func TestRunner_CountsSelectedStepsInAWholeRun(t *testing.T) {
+	root := t.TempDir()
+	runner := newRunner(root, Step{Name: "a", Script: "echo a >>log"}, Step{Name: "b", Script: "echo b >>log"})
+	runner.FindCheckpoint = func() Checkpoint { return Checkpoint{dir: filepath.Join(root, "checkpoint")} }
+	whole := runner.Plan
+	selected, err := whole.Only([]string{"b"})
+	must.NoError(t, err)
+	runner.Plan = selected
+	expectRun(t, runner, true, "1 passed")
+	expectRun(t, runner, true, "1 passed")
+	runner.Plan = whole
+	expectRun(t, runner, true, "2 passed")
+	log, err := os.ReadFile(filepath.Join(root, "log"))
+	must.NoError(t, err)
+	if got, want := string(log), "b\nb\na\n"; got != want {
+		t.Errorf("ran %q, want %q", got, want)
+	}
+}
+
 func TestFindCheckpoint_RepeatsTheStepsThatAChangeCanAffect(t *testing.T) {
 	root := t.TempDir()
 	after := func(script string, env ...string) Checkpoint {

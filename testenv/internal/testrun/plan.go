@@ -18,6 +18,9 @@ type Plan struct {
 	Stages []Stage
 	// ForbidsSkips fails the run if a test is skipped for any reason.
 	ForbidsSkips bool
+
+	// isPartial is true if Only selected the steps. They always run, and the checkpoint keeps them for a whole run.
+	isPartial bool
 }
 
 // Stage is a list of steps that start in order.
@@ -142,7 +145,7 @@ func (p Plan) Only(names []string) (Plan, error) {
 		return p, nil
 	}
 	var known []string
-	selected := Plan{Env: p.Env, ForbidsSkips: p.ForbidsSkips}
+	selected := Plan{Env: p.Env, ForbidsSkips: p.ForbidsSkips, isPartial: true}
 	for _, stage := range p.Stages {
 		for _, step := range stage.Steps {
 			known = append(known, step.Name)

@@ -54,7 +54,7 @@ func (r *Runner) Run(ctx context.Context, out io.Writer) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if len(notRun) == 0 {
+	if len(notRun) == 0 && !r.Plan.isPartial {
 		return errors.Join(err, r.checkpoint.finish(reports, func(got result) bool {
 			return got.outcome != passed && (got.outcome != skipped || !r.allowsSkip(got.reason))
 		}))
@@ -84,7 +84,7 @@ func (r *Runner) runStage(ctx context.Context, stage Stage, stopped bool) []*ste
 // resumeOrRunStep always repeats the setup, whose results may be gone, and a failure that would stop the run. It
 // keeps other failures, so that a resumed run has the verdict of an uninterrupted one.
 func (r *Runner) resumeOrRunStep(ctx context.Context, stage Stage, step Step) *stepReport {
-	if report := r.checkpoint.load(step); report != nil {
+	if report := r.checkpoint.load(step); report != nil && !r.Plan.isPartial {
 		r.println("== " + step.Name + " has a result from an earlier run")
 		return report
 	}
