@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/fairlead/fairlead/internal/podresize"
+	"github.com/fairlead/fairlead/internal/podrestart"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -95,8 +95,8 @@ func (c container) isStableRun(run time.Duration) bool {
 // remove that exit from the status, and it is then estimated from the average time between restarts.
 func (c container) previousExit() *corev1.ContainerStateTerminated {
 	exit, running := c.status.LastTerminationState.Terminated, c.status.State.Running
-	resize := c.events.withReason(podresize.EventReason).containing(podresize.EventMessage(c.spec.Name)).newest()
-	if podresize.CausedExit(resize.lastSeenAt, exit) {
+	resize := c.events.withReason(podrestart.EventReason).containing(podrestart.ResizeMessage(c.spec.Name)).newest()
+	if podrestart.CausedExit(resize.lastSeenAt, exit) {
 		return nil // The container did not fail.
 	}
 	if exit != nil || running == nil || c.status.RestartCount <= 0 || c.pod.Status.StartTime == nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/limits"
-	"github.com/fairlead/fairlead/internal/podresize"
+	"github.com/fairlead/fairlead/internal/podrestart"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -117,7 +117,8 @@ func WasOnlyResized(ctx context.Context, client member.Client, account string, t
 // pod need not stay ready.
 func (c *Checker) findResizes(ctx context.Context, key string, pod plan.Object) (map[string]bool, member.Result) {
 	soak, a := c.Detail.Objects[key].Soak, member.Success(c.MemberName)
-	found := podresize.Find(pod, func(container string) int64 { return soak.Restarts[pod.UID()+"/"+container] },
+	found := podrestart.FindResizes(pod,
+		func(container string) int64 { return soak.Restarts[pod.UID()+"/"+container] },
 		func(selector string) []byte {
 			a = c.listEvents(ctx, pod, selector)
 			return a.Output

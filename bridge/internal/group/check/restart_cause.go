@@ -9,7 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/internal/podresize"
+	"github.com/fairlead/fairlead/internal/podrestart"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -36,7 +36,7 @@ func (c *Checker) failedLivenessProbe(ctx context.Context, pod plan.Object, cont
 	if content, err := json.Marshal(exit); err != nil || json.Unmarshal(content, &state) != nil {
 		return false
 	}
-	events := c.listEvents(ctx, pod, podresize.EventSelector(pod.UID())).Output
+	events := c.listEvents(ctx, pod, podrestart.EventSelector(pod.UID())).Output
 	message := " " + container + " failed liveness probe" // The rest of the message differs for a sidecar.
-	return podresize.CausedExit(podresize.LastKillTime(events, message), &state)
+	return podrestart.CausedExit(podrestart.LastKillTime(events, message), &state)
 }

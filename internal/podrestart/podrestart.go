@@ -1,8 +1,8 @@
-// Package podresize recognizes the restarts that an in-place resize of a pod requires. It does no I/O.
+// Package podrestart recognizes the restarts that the kubelet causes, such as for an in-place resize. It does no I/O.
 //
 // A pod's status does not distinguish such a restart from a crash, so the kubelet's event is the only evidence. Without
 // that event, a restart counts as a crash.
-package podresize
+package podrestart
 
 import (
 	"bytes"
@@ -17,8 +17,8 @@ import (
 // EventReason is the reason of the kubelet's event.
 const EventReason = "Killing"
 
-// EventMessage returns the message of the kubelet's event, which has no reason of its own.
-func EventMessage(container string) string {
+// ResizeMessage returns the message of the event for a resize, which has no reason of its own.
+func ResizeMessage(container string) string {
 	return "Container " + container + " resize requires restart"
 }
 
@@ -29,31 +29,31 @@ func CausedExit(killedAt time.Time, exit *corev1.ContainerStateTerminated) bool 
 		killedAt.After(exit.StartedAt.Time) && !killedAt.After(exit.FinishedAt.Time)
 }
 
-// Restarts describes the resizes of one pod.
-type Restarts struct {
+// Resizes describes the resizes of one pod.
+type Resizes struct {
 	// Containers is the set of containers for which a resize explains the only new restart.
 	Containers map[string]bool
 	// IsDisrupted is true if the pod has such a container, or a resize is stopping one.
 	IsDisrupted bool
 }
 
-// Find returns the resizes of a pod, which is decoded JSON, since its containers had the given restart counts.
-// listEvents returns a JSON list of the events that match a field selector. Find calls it only for a container that a
+// FindResizes returns the resizes of a pod, which is decoded JSON, since its containers had the given restart counts.
+// listEvents returns a JSON list of the events that match a field selector. It is called only for a container that a
 // resize can restart, and that has restarted or is not ready.
-func Find(object map[string]any, previousCount func(container string) int64,
-	listEvents func(fieldSelector string) []byte) Restarts {
+func FindResizes(object map[string]any, previousCount func(container string) int64,
+	listEvents func(fieldSelector string) []byte) Resizes {
 	var pod corev1.Pod
 	content, err := json.Marshal(object)
 	if err != nil || !bytes.Contains(content, []byte(corev1.RestartContainer)) || json.Unmarshal(content, &pod) != nil {
-		return Restarts{}
+		return Resizes{}
 	}
-	found := Restarts{Containers: map[string]bool{}}
+	found := Resizes{Containers: map[string]bool{}}
 	for _, s := range slices.Concat(pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses) {
 		added := int64(s.RestartCount) - previousCount(s.Name)
 		if added == 0 && s.Ready || !hasRestartPolicy(&pod, s.Name) {
 			continue
 		}
-		killedAt := LastKillTime(listEvents(EventSelector(string(pod.UID))), EventMessage(s.Name))
+		killedAt := LastKillTime(listEvents(EventSelector(string(pod.UID))), ResizeMessage(s.Name))
 		endedLastRun := CausedExit(killedAt, s.LastTerminationState.Terminated)
 		isStopping := CausedExit(killedAt, s.State.Terminated) || s.State.Waiting != nil && endedLastRun ||
 			s.State.Running != nil && killedAt.After(s.State.Running.StartedAt.Time)
