@@ -16,7 +16,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/rand"
-	"k8s.io/client-go/kubernetes/fake"
 )
 
 // fixture is a cluster without an API server, goroutines or a real clock. It computes plans in rounds and applies them
@@ -35,7 +34,7 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	w := &fixture{cluster: newCluster(fake.NewClientset()), t: t, afterRound: func() {}}
+	w := &fixture{cluster: newCluster(newFakeClientset()), t: t, afterRound: func() {}}
 	w.now = time.Date(2026, 12, 1, 8, 0, 0, 0, time.UTC)
 	for _, l := range w.controllers {
 		t.Cleanup(l.queue.ShutDown)
