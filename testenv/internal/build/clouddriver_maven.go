@@ -196,21 +196,23 @@ func (c *Cache) runMaven(ctx context.Context, project string, goals ...string) e
 	if err != nil {
 		return err
 	}
-	java, err := c.javaHomeEnv(ctx)
+	env, err := c.javaHomeEnv(ctx)
 	if err != nil {
 		return err
 	}
+	// Maven exits before the optimizing compiler pays off. The user's options come last, so that they take precedence.
+	env = append(env, "MAVEN_OPTS=-XX:TieredStopAtLevel=1 "+os.Getenv("MAVEN_OPTS"))
 	local := localRepository()
 	arguments := append([]string{"-B", "-q", "-Dstyle.color=never", "-Dmaven.repo.local=" + local}, goals...)
 	timeoutCtx, cancel := context.WithTimeout(ctx, mavenTimeout)
 	defer cancel()
-	if _, err := Run(timeoutCtx, project, java, maven, append(arguments, "--offline",
+	if _, err := Run(timeoutCtx, project, env, maven, append(arguments, "--offline",
 		"-Daether.offline.protocols=file")...); err == nil {
 		return nil
 	}
 	c.reportProgress("downloading dependencies with Maven")
 	arguments = append(arguments, "-Daether.connector.connectTimeout=10000", "-Daether.connector.requestTimeout=60000")
-	_, err = Run(timeoutCtx, project, java, maven, arguments...)
+	_, err = Run(timeoutCtx, project, env, maven, arguments...)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		return fmt.Errorf("the Maven build timed out after %v; check the network and \"mvn --version\"", mavenTimeout)
 	}
