@@ -77,6 +77,9 @@ type GoTest struct {
 	Timeout time.Duration
 	// Cached accepts cached results.
 	Cached bool
+	// GCPercent is the value of GOGC for the tests and the programs that they start. Zero leaves GOGC unset. It does
+	// not apply with Cached.
+	GCPercent int
 	// Command replaces `go test` and its packages with a wrapper that accepts the same flags.
 	Command []string
 }
@@ -100,7 +103,11 @@ func (g GoTest) command() []string {
 	command = append(command, "-json", "-vet=off", "-ldflags=-w",
 		"-timeout="+cmp.Or(g.Timeout, packageTimeout).String(), fmt.Sprintf("-p=%d", max(g.Parallel, 1)))
 	if !g.Cached {
-		command = append(command, "-count=1", "-exec=env -u GOGC -u GOMEMLIMIT")
+		wrapper := "env -u GOGC -u GOMEMLIMIT"
+		if g.GCPercent > 0 {
+			wrapper += fmt.Sprintf(" GOGC=%d", g.GCPercent)
+		}
+		command = append(command, "-count=1", "-exec="+wrapper)
 	}
 	if g.Race {
 		command = append(command, "-race")

@@ -133,8 +133,11 @@ func pluginStep() Step {
 // unitSteps returns the steps that run the unit tests: one with the race detector for the packages that race selects,
 // and one without it for the others.
 func unitSteps(unit []string, race func(pkg string) bool) []Step {
+	// Unit tests have small heaps, so the default GOGC would collect garbage almost continuously. The suites keep the
+	// product's own settings.
+	plain := &GoTest{Parallel: unitJobs(), GCPercent: 400}
 	// With the race detector, a package keeps a core busy.
-	plain, raced := &GoTest{Parallel: unitJobs()}, &GoTest{Parallel: jobs(), Race: true}
+	raced := &GoTest{Parallel: jobs(), Race: true}
 	for _, pkg := range unit {
 		if race(pkg) {
 			raced.Packages = append(raced.Packages, pkg)
