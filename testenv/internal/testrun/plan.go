@@ -25,7 +25,7 @@ type Plan struct {
 
 // Stage is a list of steps that start in order.
 type Stage struct {
-	// Jobs is the maximum number of steps that run at the same time. Zero means one.
+	// Jobs is the maximum number of steps that run at the same time, without background steps. Zero means one.
 	Jobs int
 	// Required stops the run if the stage fails, so that a quick check does not wait for the slow steps.
 	Required bool
@@ -47,6 +47,9 @@ type Step struct {
 	Test       *GoTest
 	// NoTimeout exempts the step from stepTimeout, because the caller chooses its duration.
 	NoTimeout bool
+	// Background starts the step together with the previous one. It is for a step that starts no test environment, and
+	// can use the cores while the suites wait.
+	Background bool
 }
 
 // testsDir reports whether the step runs the package in dir, which is relative to the repository.

@@ -68,12 +68,16 @@ func (r *Runner) runStage(ctx context.Context, stage Stage, stopped bool) []*ste
 	slots := make(chan struct{}, max(stage.Jobs, 1))
 	var running sync.WaitGroup
 	for i, step := range stage.Steps {
-		slots <- struct{}{}
+		if !step.Background {
+			slots <- struct{}{}
+		}
 		if stopped || ctx.Err() != nil {
 			break
 		}
 		running.Go(func() {
-			defer func() { <-slots }()
+			if !step.Background {
+				defer func() { <-slots }()
+			}
 			reports[i] = r.resumeOrRunStep(ctx, stage, step)
 		})
 	}

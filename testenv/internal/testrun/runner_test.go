@@ -211,6 +211,15 @@ func TestRunner_StopsAfterFailedRequiredStage(t *testing.T) {
 	expectRun(t, runner, false, "NOT RUN: unit, suite", "1 passed, 2 failed")
 }
 
+func TestRunner_RunsBackgroundStepWithoutJobSlot(t *testing.T) {
+	const await = `await() { timeout 60 sh -c "until [ -e $1 ]; do sleep 0.05; done"; }; `
+	runner := newRunner(t.TempDir(),
+		Step{Name: "first", Script: await + "await background; touch first"},
+		inBackground(Step{Name: "background", Script: await + "touch background; await second; exit 3"}),
+		Step{Name: "second", Script: "test -e first; touch second"})
+	expectRun(t, runner, false, "FAILED: background: exit status 3", "2 passed, 1 failed")
+}
+
 // cancelWriter cancels a run when a step prints "ready".
 type cancelWriter struct {
 	io.Writer

@@ -132,7 +132,7 @@ func pluginStep() Step {
 
 // unitSteps returns the steps that run the unit tests: one with the race detector for the packages that race selects,
 // and one without it for the others.
-func unitSteps(unit []string, race func(pkg string) bool) []Step {
+func unitSteps(unit []string, race func(pkg string) bool) (plainStep, raceStep Step) {
 	// Unit tests have small heaps, so the default GOGC would collect garbage almost continuously. The suites keep the
 	// product's own settings.
 	plain := &GoTest{Parallel: unitJobs(), GCPercent: 400}
@@ -145,7 +145,7 @@ func unitSteps(unit []string, race func(pkg string) bool) []Step {
 			plain.Packages = append(plain.Packages, pkg)
 		}
 	}
-	return []Step{{Name: "unit", Test: plain}, {Name: "unit-race", Test: raced}}
+	return Step{Name: "unit", Test: plain}, Step{Name: "unit-race", Test: raced}
 }
 
 // journalStep runs the journal's contract test, which is excluded from builds with the race detector. It is the only
@@ -192,6 +192,12 @@ const (
 func installStep(name, pattern string) Step {
 	step := withRunPattern(moduleSuiteStep("install"), pattern)
 	step.Name = name
+	return step
+}
+
+// inBackground returns step as a background step.
+func inBackground(step Step) Step {
+	step.Background = true
 	return step
 }
 

@@ -48,24 +48,26 @@ func checkTier(unit []string) Plan {
 }
 
 func gateTier(unit []string) Plan {
+	plain, raced := unitSteps(unit, racesInGate)
 	return Plan{Env: gateEnv(), Stages: append(staticStages("gate"),
-		Stage{Steps: unitSteps(unit, racesInGate)},
+		Stage{Steps: []Step{plain}},
 		// Long suites come first, so that none of them runs alone at the end.
 		Stage{Jobs: jobs(), Steps: []Step{
 			suiteStep("convergence"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
-			postgresGateStep(), suiteStep("cachefields"), pluginStep(), suiteStep("endtoend"),
-			withRunPattern(suiteStep("node"), "^TestCanary_"), suiteStep("pluginhost"), suiteStep("replay"),
-			suiteStep("badinput"), packagerStep(),
+			postgresGateStep(), inBackground(raced), suiteStep("cachefields"), suiteStep("endtoend"),
+			inBackground(pluginStep()), withRunPattern(suiteStep("node"), "^TestCanary_"), suiteStep("pluginhost"),
+			suiteStep("replay"), inBackground(packagerStep()), suiteStep("badinput"),
 		}},
 	)}
 }
 
 func fullTier(unit []string) Plan {
+	plain, raced := unitSteps(unit, needsRace)
 	return Plan{
 		Env: []string{"FAIRLEAD_CONTROL_PLANE=source", "FAIRLEAD_TEST_MATRIX=full"},
 		Stages: append(staticStages(""),
 			Stage{Setup: true, Steps: []Step{{Name: "class-archive", Script: "go run ./testenv/cmd/testenv archive"}}},
-			Stage{Steps: unitSteps(unit, needsRace)},
+			Stage{Steps: []Step{plain, raced}},
 			// Long suites come first, so that none of them runs alone at the end.
 			Stage{Jobs: jobs(), Steps: slices.Concat([]Step{
 				withSkipPattern(moduleSuiteStep("install"), separateInstallTestsPattern), fullClusterStep("groups"),
@@ -110,10 +112,11 @@ func upstreamTier() Plan {
 }
 
 func soakTier(unit []string) Plan {
+	plain, raced := unitSteps(unit, needsRace)
 	fresh := cmp.Or(os.Getenv(seed.EnvVar), fmt.Sprint(rand.Int64()))
 	return Plan{
 		Env: []string{"FAIRLEAD_CONTROL_PLANE=source", "FAIRLEAD_TEST_MATRIX=full", seed.EnvVar + "=" + fresh},
-		Stages: []Stage{prepareStage(""), {Steps: unitSteps(unit, needsRace)}, {Steps: []Step{
+		Stages: []Stage{prepareStage(""), {Steps: []Step{plain, raced}}, {Steps: []Step{
 			pluginStep(), suiteStep("parity"), suiteStep("failover"), suiteStep("atmostonce"), convergenceSoakStep(),
 			{Name: "fuzz", Script: "make -s fuzz", NoTimeout: true},
 			{Name: "fuzz-plugin", Script: "make -s fuzz-plugin"},
