@@ -40,6 +40,9 @@ type Options struct {
 	// Stock adds a second account for each cluster, NAME-stock, that Clouddriver's built-in provider serves with
 	// kubectl.
 	Stock bool `json:"stock"`
+	// StockKubectl is the kubectl of the stock accounts: CurrentKubectl, which is the default, or ImageKubectl. It does
+	// not affect Env.Kubectl.
+	StockKubectl string `json:"stockKubectl,omitempty"`
 	// Orca adds a real Orca that runs pipelines on the first Clouddriver. Without Fiat or Deck, Front50 is a fake.
 	Orca bool `json:"orca,omitempty"`
 	// Gate adds a real Gate in front of the first Clouddriver. It implies Orca.
@@ -233,6 +236,9 @@ func (o *Options) validate() error {
 	}
 	if o.Stock && o.WithoutKubectl {
 		return errors.New("a stock account needs kubectl")
+	}
+	if err := o.validateStockKubectl(); err != nil {
+		return err
 	}
 	if o.Progress == nil {
 		o.Progress = io.Discard

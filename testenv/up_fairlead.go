@@ -201,7 +201,7 @@ func (u *launcher) startClouddriver(ctx context.Context, c *clouddriverComponent
 
 // collectStockAccounts waits for kubectl and each cluster's stock kubeconfig, and adds the stock accounts to c.
 func (u *launcher) collectStockAccounts(ctx context.Context, c *clouddriverComponent) error {
-	kubectl, err := u.kubectl.get(ctx)
+	kubectl, err := u.findStockKubectl(ctx)
 	if err != nil {
 		return err
 	}

@@ -70,6 +70,8 @@ func upCommand(dir *string) *cobra.Command {
 		"database server: "+strings.Join(testenv.DatabaseKinds(), ", "))
 	flags.BoolVar(&options.Stock, "stock", false,
 		"add a second account for each cluster, NAME-stock, that uses the built-in provider")
+	flags.StringVar(&options.StockKubectl, "stock-kubectl", testenv.CurrentKubectl,
+		"kubectl of the stock accounts: current, or 1.22 as in Clouddriver's official images")
 	flags.StringVar(&options.Cache, "cache", testenv.SQLCache,
 		"Clouddriver's cache: sql, or redis, which runs the bridges in polling mode")
 	flags.BoolVar(&options.Orca, "orca", false, "start a real Orca too, with Redis and a fake Front50")

@@ -25,7 +25,7 @@ type prebuiltPackage struct {
 	versionLimit string
 	// programs must all be in one directory. The first one prints the version when called with versionArg.
 	programs []string
-	// versionArg is the argument that prints the version. The default is --version.
+	// versionArg has the space-separated arguments that print the version. The default is --version.
 	versionArg string
 }
 
@@ -51,7 +51,8 @@ func (p prebuiltPackage) findOnPath(ctx context.Context) string {
 	if slices.ContainsFunc(p.programs, func(program string) bool { return !exists(dir, program) }) {
 		return ""
 	}
-	if output, err := Run(ctx, "/", nil, first, cmp.Or(p.versionArg, "--version")); err != nil || !p.accepts(output) {
+	args := strings.Fields(cmp.Or(p.versionArg, "--version"))
+	if output, err := Run(ctx, "/", nil, first, args...); err != nil || !p.accepts(output) {
 		return ""
 	}
 	return dir

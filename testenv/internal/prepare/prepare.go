@@ -41,6 +41,7 @@ func Gate() []Part {
 			build.FastKubectl(), build.Embedded()}},
 		cachedPart("control-plane", (*build.Cache).ControlPlane),
 		cachedPart("node", (*build.Cache).Node),
+		cachedPart("kubectl-1.22", (*build.Cache).ImageKubectl),
 		cachedPart("vault", (*build.Cache).VaultProgram),
 		cachedPart("tools", (*build.Cache).Tools),
 		toolPart("mariadb", build.MariaDB()),
