@@ -2052,8 +2052,10 @@ func (x *RemoveAccountResponse) GetRowsDeleted() uint64 {
 }
 
 type ReleaseAccountRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// As in MigrationScope.
+	Approve       []string `protobuf:"bytes,2,rep,name=approve,proto3" json:"approve,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2093,6 +2095,13 @@ func (x *ReleaseAccountRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *ReleaseAccountRequest) GetApprove() []string {
+	if x != nil {
+		return x.Approve
+	}
+	return nil
 }
 
 type ReleaseAccountResponse struct {
@@ -2223,7 +2232,9 @@ type AllowReplacementRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The permissions that the replacement may grant in addition to those of the built-in account. Unset for none.
-	Permissions   *AccountPermissions `protobuf:"bytes,2,opt,name=permissions,proto3" json:"permissions,omitempty"`
+	Permissions *AccountPermissions `protobuf:"bytes,2,opt,name=permissions,proto3" json:"permissions,omitempty"`
+	// The subjects of the differences (HandoverDifference) that do not block the replacement.
+	Approve       []string `protobuf:"bytes,3,rep,name=approve,proto3" json:"approve,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2268,6 +2279,13 @@ func (x *AllowReplacementRequest) GetName() string {
 func (x *AllowReplacementRequest) GetPermissions() *AccountPermissions {
 	if x != nil {
 		return x.Permissions
+	}
+	return nil
+}
+
+func (x *AllowReplacementRequest) GetApprove() []string {
+	if x != nil {
+		return x.Approve
 	}
 	return nil
 }
@@ -2565,8 +2583,11 @@ type CreateTokenRequest struct {
 	// The permissions that the agent will declare. If set, accounts must be one name, and the request fails with
 	// already_exists if the bridge would reject that account because of a built-in account.
 	DeclaredPermissions *AccountPermissions `protobuf:"bytes,6,opt,name=declared_permissions,json=declaredPermissions,proto3" json:"declared_permissions,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// With declared_permissions: the caller puts inherited_settings into the agent's configuration. The agent can then
+	// wait for a handover of a built-in account, and declared_permissions without a role means the inherited ones.
+	Inherit       bool `protobuf:"varint,7,opt,name=inherit,proto3" json:"inherit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateTokenRequest) Reset() {
@@ -2641,13 +2662,23 @@ func (x *CreateTokenRequest) GetDeclaredPermissions() *AccountPermissions {
 	return nil
 }
 
+func (x *CreateTokenRequest) GetInherit() bool {
+	if x != nil {
+		return x.Inherit
+	}
+	return false
+}
+
 type CreateTokenResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Token         string                 `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`
-	CaPin         string                 `protobuf:"bytes,3,opt,name=ca_pin,json=caPin,proto3" json:"ca_pin,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Token string                 `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`
+	CaPin string                 `protobuf:"bytes,3,opt,name=ca_pin,json=caPin,proto3" json:"ca_pin,omitempty"`
+	// With inherit, the settings of the account that the agent takes over, as a JSON object in the format of the agent
+	// configuration. Empty for a new account.
+	InheritedSettings string `protobuf:"bytes,4,opt,name=inherited_settings,json=inheritedSettings,proto3" json:"inherited_settings,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *CreateTokenResponse) Reset() {
@@ -2697,6 +2728,13 @@ func (x *CreateTokenResponse) GetToken() string {
 func (x *CreateTokenResponse) GetCaPin() string {
 	if x != nil {
 		return x.CaPin
+	}
+	return ""
+}
+
+func (x *CreateTokenResponse) GetInheritedSettings() string {
+	if x != nil {
+		return x.InheritedSettings
 	}
 	return ""
 }
@@ -5834,7 +5872,14 @@ type MigrationScope struct {
 	Maximum uint32 `protobuf:"varint,8,opt,name=maximum,proto3" json:"maximum,omitempty"`
 	// Kubeconfigs by account name. Each overrides the kubeconfig in kubesvc_accounts, and the account's other settings
 	// are kept.
-	Kubeconfigs   map[string]string `protobuf:"bytes,9,rep,name=kubeconfigs,proto3" json:"kubeconfigs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Kubeconfigs map[string]string `protobuf:"bytes,9,rep,name=kubeconfigs,proto3" json:"kubeconfigs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// PlanMigration also compares each account with the agent that would serve it, which takes seconds for each account.
+	// ApplyMigration always does that.
+	Compare bool `protobuf:"varint,10,opt,name=compare,proto3" json:"compare,omitempty"`
+	// The subjects of the differences that do not block an account. Applying them requires the operator role.
+	Approve []string `protobuf:"bytes,11,rep,name=approve,proto3" json:"approve,omitempty"`
+	// Limits the call to the matching accounts with these names, without changing its wave. Empty for no limit.
+	Only          []string `protobuf:"bytes,12,rep,name=only,proto3" json:"only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5928,6 +5973,27 @@ func (x *MigrationScope) GetMaximum() uint32 {
 func (x *MigrationScope) GetKubeconfigs() map[string]string {
 	if x != nil {
 		return x.Kubeconfigs
+	}
+	return nil
+}
+
+func (x *MigrationScope) GetCompare() bool {
+	if x != nil {
+		return x.Compare
+	}
+	return false
+}
+
+func (x *MigrationScope) GetApprove() []string {
+	if x != nil {
+		return x.Approve
+	}
+	return nil
+}
+
+func (x *MigrationScope) GetOnly() []string {
+	if x != nil {
+		return x.Only
 	}
 	return nil
 }
@@ -6126,8 +6192,10 @@ type MigrationStep struct {
 	Notes   []string `protobuf:"bytes,8,rep,name=notes,proto3" json:"notes,omitempty"`
 	Zone    string   `protobuf:"bytes,9,opt,name=zone,proto3" json:"zone,omitempty"`
 	// The location of the kubeconfig, if the account is blocked because it only references a Kubernetes Secret.
-	Secret        *MigrationSecret `protobuf:"bytes,10,opt,name=secret,proto3" json:"secret,omitempty"`
-	ProblemCode   string           `protobuf:"bytes,11,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
+	Secret      *MigrationSecret `protobuf:"bytes,10,opt,name=secret,proto3" json:"secret,omitempty"`
+	ProblemCode string           `protobuf:"bytes,11,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
+	// Unset if the account was not compared.
+	Comparison    *HandoverComparison `protobuf:"bytes,12,opt,name=comparison,proto3" json:"comparison,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6239,6 +6307,171 @@ func (x *MigrationStep) GetProblemCode() string {
 	return ""
 }
 
+func (x *MigrationStep) GetComparison() *HandoverComparison {
+	if x != nil {
+		return x.Comparison
+	}
+	return nil
+}
+
+// HandoverComparison describes what pipelines would notice if an account changed its owner.
+type HandoverComparison struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The agent that was checked.
+	Agent       string                `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	Differences []*HandoverDifference `protobuf:"bytes,2,rep,name=differences,proto3" json:"differences,omitempty"`
+	// The number of deployed resources whose dry run passed, and the number of access reviews.
+	DryRuns       uint32 `protobuf:"varint,3,opt,name=dry_runs,json=dryRuns,proto3" json:"dry_runs,omitempty"`
+	AccessReviews uint32 `protobuf:"varint,4,opt,name=access_reviews,json=accessReviews,proto3" json:"access_reviews,omitempty"`
+	// The Helm values, in YAML, that grant the missing access.
+	RbacValues string `protobuf:"bytes,5,opt,name=rbac_values,json=rbacValues,proto3" json:"rbac_values,omitempty"`
+	// Observations that block nothing, such as fields that the API server drops.
+	Warnings      []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandoverComparison) Reset() {
+	*x = HandoverComparison{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandoverComparison) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandoverComparison) ProtoMessage() {}
+
+func (x *HandoverComparison) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandoverComparison.ProtoReflect.Descriptor instead.
+func (*HandoverComparison) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+}
+
+func (x *HandoverComparison) GetAgent() string {
+	if x != nil {
+		return x.Agent
+	}
+	return ""
+}
+
+func (x *HandoverComparison) GetDifferences() []*HandoverDifference {
+	if x != nil {
+		return x.Differences
+	}
+	return nil
+}
+
+func (x *HandoverComparison) GetDryRuns() uint32 {
+	if x != nil {
+		return x.DryRuns
+	}
+	return 0
+}
+
+func (x *HandoverComparison) GetAccessReviews() uint32 {
+	if x != nil {
+		return x.AccessReviews
+	}
+	return 0
+}
+
+func (x *HandoverComparison) GetRbacValues() string {
+	if x != nil {
+		return x.RbacValues
+	}
+	return ""
+}
+
+func (x *HandoverComparison) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+type HandoverDifference struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "cluster", "access", "dry-run", "unchecked", or the name of an account setting, such as "namespaces".
+	Subject       string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
+	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Fix           string `protobuf:"bytes,3,opt,name=fix,proto3" json:"fix,omitempty"`
+	Approved      bool   `protobuf:"varint,4,opt,name=approved,proto3" json:"approved,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandoverDifference) Reset() {
+	*x = HandoverDifference{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandoverDifference) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandoverDifference) ProtoMessage() {}
+
+func (x *HandoverDifference) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandoverDifference.ProtoReflect.Descriptor instead.
+func (*HandoverDifference) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+}
+
+func (x *HandoverDifference) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *HandoverDifference) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *HandoverDifference) GetFix() string {
+	if x != nil {
+		return x.Fix
+	}
+	return ""
+}
+
+func (x *HandoverDifference) GetApproved() bool {
+	if x != nil {
+		return x.Approved
+	}
+	return false
+}
+
 // MigrationSecret is a key of a Kubernetes Secret.
 type MigrationSecret struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6252,7 +6485,7 @@ type MigrationSecret struct {
 
 func (x *MigrationSecret) Reset() {
 	*x = MigrationSecret{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6264,7 +6497,7 @@ func (x *MigrationSecret) String() string {
 func (*MigrationSecret) ProtoMessage() {}
 
 func (x *MigrationSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6277,7 +6510,7 @@ func (x *MigrationSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSecret.ProtoReflect.Descriptor instead.
 func (*MigrationSecret) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *MigrationSecret) GetNamespace() string {
@@ -6310,7 +6543,7 @@ type ApplyMigrationRequest struct {
 
 func (x *ApplyMigrationRequest) Reset() {
 	*x = ApplyMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6322,7 +6555,7 @@ func (x *ApplyMigrationRequest) String() string {
 func (*ApplyMigrationRequest) ProtoMessage() {}
 
 func (x *ApplyMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6335,7 +6568,7 @@ func (x *ApplyMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyMigrationRequest.ProtoReflect.Descriptor instead.
 func (*ApplyMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ApplyMigrationRequest) GetScope() *MigrationScope {
@@ -6358,7 +6591,7 @@ type ApplyMigrationResponse struct {
 
 func (x *ApplyMigrationResponse) Reset() {
 	*x = ApplyMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6370,7 +6603,7 @@ func (x *ApplyMigrationResponse) String() string {
 func (*ApplyMigrationResponse) ProtoMessage() {}
 
 func (x *ApplyMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6383,7 +6616,7 @@ func (x *ApplyMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyMigrationResponse.ProtoReflect.Descriptor instead.
 func (*ApplyMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ApplyMigrationResponse) GetWave() uint64 {
@@ -6421,7 +6654,7 @@ type MigrationResult struct {
 
 func (x *MigrationResult) Reset() {
 	*x = MigrationResult{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6433,7 +6666,7 @@ func (x *MigrationResult) String() string {
 func (*MigrationResult) ProtoMessage() {}
 
 func (x *MigrationResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6446,7 +6679,7 @@ func (x *MigrationResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationResult.ProtoReflect.Descriptor instead.
 func (*MigrationResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *MigrationResult) GetAccount() string {
@@ -6484,14 +6717,16 @@ type RollbackMigrationRequest struct {
 	// Roll back only the accounts that match these patterns. Empty for the whole wave.
 	Accounts []string `protobuf:"bytes,2,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	// Also roll back accounts that have changed since the migration.
-	Force         bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
+	// As in MigrationScope.
+	Approve       []string `protobuf:"bytes,4,rep,name=approve,proto3" json:"approve,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RollbackMigrationRequest) Reset() {
 	*x = RollbackMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6503,7 +6738,7 @@ func (x *RollbackMigrationRequest) String() string {
 func (*RollbackMigrationRequest) ProtoMessage() {}
 
 func (x *RollbackMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6516,7 +6751,7 @@ func (x *RollbackMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMigrationRequest.ProtoReflect.Descriptor instead.
 func (*RollbackMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RollbackMigrationRequest) GetWave() uint64 {
@@ -6540,6 +6775,13 @@ func (x *RollbackMigrationRequest) GetForce() bool {
 	return false
 }
 
+func (x *RollbackMigrationRequest) GetApprove() []string {
+	if x != nil {
+		return x.Approve
+	}
+	return nil
+}
+
 type RollbackMigrationResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Results       []*MigrationResult     `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
@@ -6549,7 +6791,7 @@ type RollbackMigrationResponse struct {
 
 func (x *RollbackMigrationResponse) Reset() {
 	*x = RollbackMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6561,7 +6803,7 @@ func (x *RollbackMigrationResponse) String() string {
 func (*RollbackMigrationResponse) ProtoMessage() {}
 
 func (x *RollbackMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6574,7 +6816,7 @@ func (x *RollbackMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMigrationResponse.ProtoReflect.Descriptor instead.
 func (*RollbackMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RollbackMigrationResponse) GetResults() []*MigrationResult {
@@ -6596,7 +6838,7 @@ type ListWavesRequest struct {
 
 func (x *ListWavesRequest) Reset() {
 	*x = ListWavesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6608,7 +6850,7 @@ func (x *ListWavesRequest) String() string {
 func (*ListWavesRequest) ProtoMessage() {}
 
 func (x *ListWavesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6621,7 +6863,7 @@ func (x *ListWavesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWavesRequest.ProtoReflect.Descriptor instead.
 func (*ListWavesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ListWavesRequest) GetWaves() []uint64 {
@@ -6648,7 +6890,7 @@ type ListWavesResponse struct {
 
 func (x *ListWavesResponse) Reset() {
 	*x = ListWavesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6660,7 +6902,7 @@ func (x *ListWavesResponse) String() string {
 func (*ListWavesResponse) ProtoMessage() {}
 
 func (x *ListWavesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6673,7 +6915,7 @@ func (x *ListWavesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWavesResponse.ProtoReflect.Descriptor instead.
 func (*ListWavesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListWavesResponse) GetWaves() []*Wave {
@@ -6696,7 +6938,7 @@ type Wave struct {
 
 func (x *Wave) Reset() {
 	*x = Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6708,7 +6950,7 @@ func (x *Wave) String() string {
 func (*Wave) ProtoMessage() {}
 
 func (x *Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6721,7 +6963,7 @@ func (x *Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wave.ProtoReflect.Descriptor instead.
 func (*Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Wave) GetWave() uint64 {
@@ -6762,26 +7004,28 @@ func (x *Wave) GetAccounts() []*WaveAccount {
 type WaveAccount struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// The wave's action, which a rollback undoes: "create", "store" or "activate".
+	// The wave's action, which a rollback undoes: "create", "store", "activate" or "replace".
 	Intent string `protobuf:"bytes,2,opt,name=intent,proto3" json:"intent,omitempty"`
 	// The account was rolled back.
 	TakenBack bool `protobuf:"varint,3,opt,name=taken_back,json=takenBack,proto3" json:"taken_back,omitempty"`
 	// The account is prepared, but caching has not started.
 	Prepared bool `protobuf:"varint,4,opt,name=prepared,proto3" json:"prepared,omitempty"`
 	// The state, reason and place of the dynamic account. Empty if there is no such account.
-	State         string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
-	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
-	Place         string                 `protobuf:"bytes,7,opt,name=place,proto3" json:"place,omitempty"`
-	Note          string                 `protobuf:"bytes,8,opt,name=note,proto3" json:"note,omitempty"`
-	Changed       *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=changed,proto3" json:"changed,omitempty"`
-	ReasonCode    string                 `protobuf:"bytes,10,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
+	State      string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
+	Reason     string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	Place      string                 `protobuf:"bytes,7,opt,name=place,proto3" json:"place,omitempty"`
+	Note       string                 `protobuf:"bytes,8,opt,name=note,proto3" json:"note,omitempty"`
+	Changed    *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=changed,proto3" json:"changed,omitempty"`
+	ReasonCode string                 `protobuf:"bytes,10,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
+	// Why Clouddriver has not confirmed that an agent serves the account instead of the built-in provider.
+	Unconfirmed   string `protobuf:"bytes,11,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WaveAccount) Reset() {
 	*x = WaveAccount{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6793,7 +7037,7 @@ func (x *WaveAccount) String() string {
 func (*WaveAccount) ProtoMessage() {}
 
 func (x *WaveAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6806,7 +7050,7 @@ func (x *WaveAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAccount.ProtoReflect.Descriptor instead.
 func (*WaveAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *WaveAccount) GetAccount() string {
@@ -6879,6 +7123,13 @@ func (x *WaveAccount) GetReasonCode() string {
 	return ""
 }
 
+func (x *WaveAccount) GetUnconfirmed() string {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return ""
+}
+
 type GetActivityRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -6887,7 +7138,7 @@ type GetActivityRequest struct {
 
 func (x *GetActivityRequest) Reset() {
 	*x = GetActivityRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6899,7 +7150,7 @@ func (x *GetActivityRequest) String() string {
 func (*GetActivityRequest) ProtoMessage() {}
 
 func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6912,7 +7163,7 @@ func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityRequest.ProtoReflect.Descriptor instead.
 func (*GetActivityRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 type GetActivityResponse struct {
@@ -6925,7 +7176,7 @@ type GetActivityResponse struct {
 
 func (x *GetActivityResponse) Reset() {
 	*x = GetActivityResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6937,7 +7188,7 @@ func (x *GetActivityResponse) String() string {
 func (*GetActivityResponse) ProtoMessage() {}
 
 func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6950,7 +7201,7 @@ func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityResponse.ProtoReflect.Descriptor instead.
 func (*GetActivityResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *GetActivityResponse) GetMinutes() []*Minute {
@@ -6977,7 +7228,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6989,7 +7240,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7002,7 +7253,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Minute) GetBegins() *timestamppb.Timestamp {
@@ -7062,7 +7313,7 @@ type ListApplicationsRequest struct {
 
 func (x *ListApplicationsRequest) Reset() {
 	*x = ListApplicationsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7074,7 +7325,7 @@ func (x *ListApplicationsRequest) String() string {
 func (*ListApplicationsRequest) ProtoMessage() {}
 
 func (x *ListApplicationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7087,7 +7338,7 @@ func (x *ListApplicationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationsRequest.ProtoReflect.Descriptor instead.
 func (*ListApplicationsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{98}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ListApplicationsRequest) GetContains() string {
@@ -7129,7 +7380,7 @@ type ListApplicationsResponse struct {
 
 func (x *ListApplicationsResponse) Reset() {
 	*x = ListApplicationsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7141,7 +7392,7 @@ func (x *ListApplicationsResponse) String() string {
 func (*ListApplicationsResponse) ProtoMessage() {}
 
 func (x *ListApplicationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7154,7 +7405,7 @@ func (x *ListApplicationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationsResponse.ProtoReflect.Descriptor instead.
 func (*ListApplicationsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{99}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListApplicationsResponse) GetApplications() []*Application {
@@ -7182,7 +7433,7 @@ type Application struct {
 
 func (x *Application) Reset() {
 	*x = Application{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7194,7 +7445,7 @@ func (x *Application) String() string {
 func (*Application) ProtoMessage() {}
 
 func (x *Application) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7207,7 +7458,7 @@ func (x *Application) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Application.ProtoReflect.Descriptor instead.
 func (*Application) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{100}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Application) GetName() string {
@@ -7235,7 +7486,7 @@ type GetApplicationRequest struct {
 
 func (x *GetApplicationRequest) Reset() {
 	*x = GetApplicationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7247,7 +7498,7 @@ func (x *GetApplicationRequest) String() string {
 func (*GetApplicationRequest) ProtoMessage() {}
 
 func (x *GetApplicationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7260,7 +7511,7 @@ func (x *GetApplicationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationRequest.ProtoReflect.Descriptor instead.
 func (*GetApplicationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{101}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *GetApplicationRequest) GetName() string {
@@ -7289,7 +7540,7 @@ type GetApplicationResponse struct {
 
 func (x *GetApplicationResponse) Reset() {
 	*x = GetApplicationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7301,7 +7552,7 @@ func (x *GetApplicationResponse) String() string {
 func (*GetApplicationResponse) ProtoMessage() {}
 
 func (x *GetApplicationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7314,7 +7565,7 @@ func (x *GetApplicationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationResponse.ProtoReflect.Descriptor instead.
 func (*GetApplicationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{102}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *GetApplicationResponse) GetObjects() []*CachedObject {
@@ -7371,7 +7622,7 @@ type CachedObject struct {
 
 func (x *CachedObject) Reset() {
 	*x = CachedObject{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7383,7 +7634,7 @@ func (x *CachedObject) String() string {
 func (*CachedObject) ProtoMessage() {}
 
 func (x *CachedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7396,7 +7647,7 @@ func (x *CachedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedObject.ProtoReflect.Descriptor instead.
 func (*CachedObject) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{103}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *CachedObject) GetAccount() string {
@@ -7541,7 +7792,7 @@ type InventoryStatus struct {
 
 func (x *InventoryStatus) Reset() {
 	*x = InventoryStatus{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7553,7 +7804,7 @@ func (x *InventoryStatus) String() string {
 func (*InventoryStatus) ProtoMessage() {}
 
 func (x *InventoryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7566,7 +7817,7 @@ func (x *InventoryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryStatus.ProtoReflect.Descriptor instead.
 func (*InventoryStatus) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{104}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *InventoryStatus) GetComplete() bool {
@@ -7632,7 +7883,7 @@ type HealthCounts struct {
 
 func (x *HealthCounts) Reset() {
 	*x = HealthCounts{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7644,7 +7895,7 @@ func (x *HealthCounts) String() string {
 func (*HealthCounts) ProtoMessage() {}
 
 func (x *HealthCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7657,7 +7908,7 @@ func (x *HealthCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCounts.ProtoReflect.Descriptor instead.
 func (*HealthCounts) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{105}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *HealthCounts) GetFailed() uint32 {
@@ -7711,7 +7962,7 @@ type ListApplicationHealthRequest struct {
 
 func (x *ListApplicationHealthRequest) Reset() {
 	*x = ListApplicationHealthRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7723,7 +7974,7 @@ func (x *ListApplicationHealthRequest) String() string {
 func (*ListApplicationHealthRequest) ProtoMessage() {}
 
 func (x *ListApplicationHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7736,7 +7987,7 @@ func (x *ListApplicationHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationHealthRequest.ProtoReflect.Descriptor instead.
 func (*ListApplicationHealthRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{106}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListApplicationHealthRequest) GetContains() string {
@@ -7784,7 +8035,7 @@ type ListApplicationHealthResponse struct {
 
 func (x *ListApplicationHealthResponse) Reset() {
 	*x = ListApplicationHealthResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7796,7 +8047,7 @@ func (x *ListApplicationHealthResponse) String() string {
 func (*ListApplicationHealthResponse) ProtoMessage() {}
 
 func (x *ListApplicationHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7809,7 +8060,7 @@ func (x *ListApplicationHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationHealthResponse.ProtoReflect.Descriptor instead.
 func (*ListApplicationHealthResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{107}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ListApplicationHealthResponse) GetApplications() []*ApplicationHealth {
@@ -7864,7 +8115,7 @@ type ApplicationHealth struct {
 
 func (x *ApplicationHealth) Reset() {
 	*x = ApplicationHealth{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7876,7 +8127,7 @@ func (x *ApplicationHealth) String() string {
 func (*ApplicationHealth) ProtoMessage() {}
 
 func (x *ApplicationHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7889,7 +8140,7 @@ func (x *ApplicationHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplicationHealth.ProtoReflect.Descriptor instead.
 func (*ApplicationHealth) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{108}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ApplicationHealth) GetName() string {
@@ -7940,7 +8191,7 @@ type GetApplicationVersionsRequest struct {
 
 func (x *GetApplicationVersionsRequest) Reset() {
 	*x = GetApplicationVersionsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7952,7 +8203,7 @@ func (x *GetApplicationVersionsRequest) String() string {
 func (*GetApplicationVersionsRequest) ProtoMessage() {}
 
 func (x *GetApplicationVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7965,7 +8216,7 @@ func (x *GetApplicationVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationVersionsRequest.ProtoReflect.Descriptor instead.
 func (*GetApplicationVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{109}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *GetApplicationVersionsRequest) GetName() string {
@@ -8005,7 +8256,7 @@ type GetApplicationVersionsResponse struct {
 
 func (x *GetApplicationVersionsResponse) Reset() {
 	*x = GetApplicationVersionsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8017,7 +8268,7 @@ func (x *GetApplicationVersionsResponse) String() string {
 func (*GetApplicationVersionsResponse) ProtoMessage() {}
 
 func (x *GetApplicationVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8030,7 +8281,7 @@ func (x *GetApplicationVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationVersionsResponse.ProtoReflect.Descriptor instead.
 func (*GetApplicationVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *GetApplicationVersionsResponse) GetSummary() string {
@@ -8089,7 +8340,7 @@ type VersionGroup struct {
 
 func (x *VersionGroup) Reset() {
 	*x = VersionGroup{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8101,7 +8352,7 @@ func (x *VersionGroup) String() string {
 func (*VersionGroup) ProtoMessage() {}
 
 func (x *VersionGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8114,7 +8365,7 @@ func (x *VersionGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionGroup.ProtoReflect.Descriptor instead.
 func (*VersionGroup) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *VersionGroup) GetVersion() string {
@@ -8175,7 +8426,7 @@ type SearchResourcesRequest struct {
 
 func (x *SearchResourcesRequest) Reset() {
 	*x = SearchResourcesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8187,7 +8438,7 @@ func (x *SearchResourcesRequest) String() string {
 func (*SearchResourcesRequest) ProtoMessage() {}
 
 func (x *SearchResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8200,7 +8451,7 @@ func (x *SearchResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResourcesRequest.ProtoReflect.Descriptor instead.
 func (*SearchResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{112}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SearchResourcesRequest) GetQuery() string {
@@ -8251,7 +8502,7 @@ type SearchResourcesResponse struct {
 
 func (x *SearchResourcesResponse) Reset() {
 	*x = SearchResourcesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8263,7 +8514,7 @@ func (x *SearchResourcesResponse) String() string {
 func (*SearchResourcesResponse) ProtoMessage() {}
 
 func (x *SearchResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8276,7 +8527,7 @@ func (x *SearchResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResourcesResponse.ProtoReflect.Descriptor instead.
 func (*SearchResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *SearchResourcesResponse) GetWorkloads() []*CachedObject {
@@ -8355,7 +8606,7 @@ type SearchMatch struct {
 
 func (x *SearchMatch) Reset() {
 	*x = SearchMatch{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8367,7 +8618,7 @@ func (x *SearchMatch) String() string {
 func (*SearchMatch) ProtoMessage() {}
 
 func (x *SearchMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8380,7 +8631,7 @@ func (x *SearchMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchMatch.ProtoReflect.Descriptor instead.
 func (*SearchMatch) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SearchMatch) GetName() string {
@@ -8424,7 +8675,7 @@ type GetResourceRequest struct {
 
 func (x *GetResourceRequest) Reset() {
 	*x = GetResourceRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8436,7 +8687,7 @@ func (x *GetResourceRequest) String() string {
 func (*GetResourceRequest) ProtoMessage() {}
 
 func (x *GetResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8449,7 +8700,7 @@ func (x *GetResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResourceRequest.ProtoReflect.Descriptor instead.
 func (*GetResourceRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{115}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *GetResourceRequest) GetAccount() string {
@@ -8497,7 +8748,7 @@ type GetResourceResponse struct {
 
 func (x *GetResourceResponse) Reset() {
 	*x = GetResourceResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8509,7 +8760,7 @@ func (x *GetResourceResponse) String() string {
 func (*GetResourceResponse) ProtoMessage() {}
 
 func (x *GetResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8522,7 +8773,7 @@ func (x *GetResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResourceResponse.ProtoReflect.Descriptor instead.
 func (*GetResourceResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *GetResourceResponse) GetResource() *CachedObject {
@@ -8593,7 +8844,7 @@ type ResourceContainer struct {
 
 func (x *ResourceContainer) Reset() {
 	*x = ResourceContainer{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8605,7 +8856,7 @@ func (x *ResourceContainer) String() string {
 func (*ResourceContainer) ProtoMessage() {}
 
 func (x *ResourceContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8618,7 +8869,7 @@ func (x *ResourceContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceContainer.ProtoReflect.Descriptor instead.
 func (*ResourceContainer) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ResourceContainer) GetName() string {
@@ -8690,7 +8941,7 @@ type ResourceCondition struct {
 
 func (x *ResourceCondition) Reset() {
 	*x = ResourceCondition{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8702,7 +8953,7 @@ func (x *ResourceCondition) String() string {
 func (*ResourceCondition) ProtoMessage() {}
 
 func (x *ResourceCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8715,7 +8966,7 @@ func (x *ResourceCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceCondition.ProtoReflect.Descriptor instead.
 func (*ResourceCondition) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ResourceCondition) GetType() string {
@@ -8761,7 +9012,7 @@ type ListFreezesRequest struct {
 
 func (x *ListFreezesRequest) Reset() {
 	*x = ListFreezesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8773,7 +9024,7 @@ func (x *ListFreezesRequest) String() string {
 func (*ListFreezesRequest) ProtoMessage() {}
 
 func (x *ListFreezesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8786,7 +9037,7 @@ func (x *ListFreezesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFreezesRequest.ProtoReflect.Descriptor instead.
 func (*ListFreezesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{121}
 }
 
 type ListFreezesResponse struct {
@@ -8799,7 +9050,7 @@ type ListFreezesResponse struct {
 
 func (x *ListFreezesResponse) Reset() {
 	*x = ListFreezesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8811,7 +9062,7 @@ func (x *ListFreezesResponse) String() string {
 func (*ListFreezesResponse) ProtoMessage() {}
 
 func (x *ListFreezesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8824,7 +9075,7 @@ func (x *ListFreezesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFreezesResponse.ProtoReflect.Descriptor instead.
 func (*ListFreezesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ListFreezesResponse) GetFreezes() []*Freeze {
@@ -8853,7 +9104,7 @@ type Freeze struct {
 
 func (x *Freeze) Reset() {
 	*x = Freeze{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8865,7 +9116,7 @@ func (x *Freeze) String() string {
 func (*Freeze) ProtoMessage() {}
 
 func (x *Freeze) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8878,7 +9129,7 @@ func (x *Freeze) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Freeze.ProtoReflect.Descriptor instead.
 func (*Freeze) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{121}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Freeze) GetPattern() string {
@@ -8937,7 +9188,7 @@ type FreezeAccountsRequest struct {
 
 func (x *FreezeAccountsRequest) Reset() {
 	*x = FreezeAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8949,7 +9200,7 @@ func (x *FreezeAccountsRequest) String() string {
 func (*FreezeAccountsRequest) ProtoMessage() {}
 
 func (x *FreezeAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8962,7 +9213,7 @@ func (x *FreezeAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeAccountsRequest.ProtoReflect.Descriptor instead.
 func (*FreezeAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *FreezeAccountsRequest) GetPatterns() []string {
@@ -8994,7 +9245,7 @@ type FreezeAccountsResponse struct {
 
 func (x *FreezeAccountsResponse) Reset() {
 	*x = FreezeAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9006,7 +9257,7 @@ func (x *FreezeAccountsResponse) String() string {
 func (*FreezeAccountsResponse) ProtoMessage() {}
 
 func (x *FreezeAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9019,7 +9270,7 @@ func (x *FreezeAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeAccountsResponse.ProtoReflect.Descriptor instead.
 func (*FreezeAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{123}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125}
 }
 
 type UnfreezeAccountsRequest struct {
@@ -9032,7 +9283,7 @@ type UnfreezeAccountsRequest struct {
 
 func (x *UnfreezeAccountsRequest) Reset() {
 	*x = UnfreezeAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9044,7 +9295,7 @@ func (x *UnfreezeAccountsRequest) String() string {
 func (*UnfreezeAccountsRequest) ProtoMessage() {}
 
 func (x *UnfreezeAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9057,7 +9308,7 @@ func (x *UnfreezeAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeAccountsRequest.ProtoReflect.Descriptor instead.
 func (*UnfreezeAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{124}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *UnfreezeAccountsRequest) GetPatterns() []string {
@@ -9075,7 +9326,7 @@ type UnfreezeAccountsResponse struct {
 
 func (x *UnfreezeAccountsResponse) Reset() {
 	*x = UnfreezeAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9087,7 +9338,7 @@ func (x *UnfreezeAccountsResponse) String() string {
 func (*UnfreezeAccountsResponse) ProtoMessage() {}
 
 func (x *UnfreezeAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9100,7 +9351,7 @@ func (x *UnfreezeAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeAccountsResponse.ProtoReflect.Descriptor instead.
 func (*UnfreezeAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127}
 }
 
 type ListReceiptsRequest struct {
@@ -9121,7 +9372,7 @@ type ListReceiptsRequest struct {
 
 func (x *ListReceiptsRequest) Reset() {
 	*x = ListReceiptsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9133,7 +9384,7 @@ func (x *ListReceiptsRequest) String() string {
 func (*ListReceiptsRequest) ProtoMessage() {}
 
 func (x *ListReceiptsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9146,7 +9397,7 @@ func (x *ListReceiptsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceiptsRequest.ProtoReflect.Descriptor instead.
 func (*ListReceiptsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{126}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListReceiptsRequest) GetSinceSeconds() uint64 {
@@ -9206,7 +9457,7 @@ type ListReceiptsResponse struct {
 
 func (x *ListReceiptsResponse) Reset() {
 	*x = ListReceiptsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9218,7 +9469,7 @@ func (x *ListReceiptsResponse) String() string {
 func (*ListReceiptsResponse) ProtoMessage() {}
 
 func (x *ListReceiptsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9231,7 +9482,7 @@ func (x *ListReceiptsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceiptsResponse.ProtoReflect.Descriptor instead.
 func (*ListReceiptsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ListReceiptsResponse) GetReceipts() []string {
@@ -9263,7 +9514,7 @@ type GetReceiptKeyRequest struct {
 
 func (x *GetReceiptKeyRequest) Reset() {
 	*x = GetReceiptKeyRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9275,7 +9526,7 @@ func (x *GetReceiptKeyRequest) String() string {
 func (*GetReceiptKeyRequest) ProtoMessage() {}
 
 func (x *GetReceiptKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9288,7 +9539,7 @@ func (x *GetReceiptKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReceiptKeyRequest.ProtoReflect.Descriptor instead.
 func (*GetReceiptKeyRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{128}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130}
 }
 
 type GetReceiptKeyResponse struct {
@@ -9301,7 +9552,7 @@ type GetReceiptKeyResponse struct {
 
 func (x *GetReceiptKeyResponse) Reset() {
 	*x = GetReceiptKeyResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9313,7 +9564,7 @@ func (x *GetReceiptKeyResponse) String() string {
 func (*GetReceiptKeyResponse) ProtoMessage() {}
 
 func (x *GetReceiptKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9326,7 +9577,7 @@ func (x *GetReceiptKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReceiptKeyResponse.ProtoReflect.Descriptor instead.
 func (*GetReceiptKeyResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{129}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *GetReceiptKeyResponse) GetPublicKey() string {
@@ -9344,7 +9595,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9356,7 +9607,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9369,7 +9620,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{132}
 }
 
 type ListGroupsResponse struct {
@@ -9383,7 +9634,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9395,7 +9646,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9408,7 +9659,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{131}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*Group {
@@ -9435,7 +9686,7 @@ type ListGroupProblemsRequest struct {
 
 func (x *ListGroupProblemsRequest) Reset() {
 	*x = ListGroupProblemsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9447,7 +9698,7 @@ func (x *ListGroupProblemsRequest) String() string {
 func (*ListGroupProblemsRequest) ProtoMessage() {}
 
 func (x *ListGroupProblemsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9460,7 +9711,7 @@ func (x *ListGroupProblemsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupProblemsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupProblemsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{132}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListGroupProblemsRequest) GetAccount() string {
@@ -9488,7 +9739,7 @@ type ListGroupProblemsResponse struct {
 
 func (x *ListGroupProblemsResponse) Reset() {
 	*x = ListGroupProblemsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9500,7 +9751,7 @@ func (x *ListGroupProblemsResponse) String() string {
 func (*ListGroupProblemsResponse) ProtoMessage() {}
 
 func (x *ListGroupProblemsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9513,7 +9764,7 @@ func (x *ListGroupProblemsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupProblemsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupProblemsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{133}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListGroupProblemsResponse) GetCircuitBreaker() string {
@@ -9570,7 +9821,7 @@ type BehindMembers struct {
 
 func (x *BehindMembers) Reset() {
 	*x = BehindMembers{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9582,7 +9833,7 @@ func (x *BehindMembers) String() string {
 func (*BehindMembers) ProtoMessage() {}
 
 func (x *BehindMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9595,7 +9846,7 @@ func (x *BehindMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BehindMembers.ProtoReflect.Descriptor instead.
 func (*BehindMembers) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{134}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *BehindMembers) GetGroup() string {
@@ -9652,7 +9903,7 @@ type GroupProblem struct {
 
 func (x *GroupProblem) Reset() {
 	*x = GroupProblem{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9664,7 +9915,7 @@ func (x *GroupProblem) String() string {
 func (*GroupProblem) ProtoMessage() {}
 
 func (x *GroupProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9677,7 +9928,7 @@ func (x *GroupProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupProblem.ProtoReflect.Descriptor instead.
 func (*GroupProblem) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{135}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *GroupProblem) GetGroup() string {
@@ -9730,7 +9981,7 @@ type RolloutProblem struct {
 
 func (x *RolloutProblem) Reset() {
 	*x = RolloutProblem{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9742,7 +9993,7 @@ func (x *RolloutProblem) String() string {
 func (*RolloutProblem) ProtoMessage() {}
 
 func (x *RolloutProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9755,7 +10006,7 @@ func (x *RolloutProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutProblem.ProtoReflect.Descriptor instead.
 func (*RolloutProblem) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{136}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *RolloutProblem) GetId() string {
@@ -9872,7 +10123,7 @@ type ListGroupValuesRequest struct {
 
 func (x *ListGroupValuesRequest) Reset() {
 	*x = ListGroupValuesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9884,7 +10135,7 @@ func (x *ListGroupValuesRequest) String() string {
 func (*ListGroupValuesRequest) ProtoMessage() {}
 
 func (x *ListGroupValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9897,7 +10148,7 @@ func (x *ListGroupValuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{137}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ListGroupValuesRequest) GetGroup() string {
@@ -9921,7 +10172,7 @@ type ListGroupValuesResponse struct {
 
 func (x *ListGroupValuesResponse) Reset() {
 	*x = ListGroupValuesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9933,7 +10184,7 @@ func (x *ListGroupValuesResponse) String() string {
 func (*ListGroupValuesResponse) ProtoMessage() {}
 
 func (x *ListGroupValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9946,7 +10197,7 @@ func (x *ListGroupValuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{138}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ListGroupValuesResponse) GetSubstitute() bool {
@@ -9987,7 +10238,7 @@ type SetGroupRequest struct {
 
 func (x *SetGroupRequest) Reset() {
 	*x = SetGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9999,7 +10250,7 @@ func (x *SetGroupRequest) String() string {
 func (*SetGroupRequest) ProtoMessage() {}
 
 func (x *SetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10012,7 +10263,7 @@ func (x *SetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupRequest.ProtoReflect.Descriptor instead.
 func (*SetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{139}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *SetGroupRequest) GetDefinition() string {
@@ -10046,7 +10297,7 @@ type PreviewGroupRequest struct {
 
 func (x *PreviewGroupRequest) Reset() {
 	*x = PreviewGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10058,7 +10309,7 @@ func (x *PreviewGroupRequest) String() string {
 func (*PreviewGroupRequest) ProtoMessage() {}
 
 func (x *PreviewGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10071,7 +10322,7 @@ func (x *PreviewGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewGroupRequest.ProtoReflect.Descriptor instead.
 func (*PreviewGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{140}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *PreviewGroupRequest) GetChange() *SetGroupRequest {
@@ -10098,7 +10349,7 @@ type PreviewGroupResponse struct {
 
 func (x *PreviewGroupResponse) Reset() {
 	*x = PreviewGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10110,7 +10361,7 @@ func (x *PreviewGroupResponse) String() string {
 func (*PreviewGroupResponse) ProtoMessage() {}
 
 func (x *PreviewGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10123,7 +10374,7 @@ func (x *PreviewGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewGroupResponse.ProtoReflect.Descriptor instead.
 func (*PreviewGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{141}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *PreviewGroupResponse) GetGroup() *Group {
@@ -10170,7 +10421,7 @@ type GetGroupDefinitionRequest struct {
 
 func (x *GetGroupDefinitionRequest) Reset() {
 	*x = GetGroupDefinitionRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10182,7 +10433,7 @@ func (x *GetGroupDefinitionRequest) String() string {
 func (*GetGroupDefinitionRequest) ProtoMessage() {}
 
 func (x *GetGroupDefinitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10195,7 +10446,7 @@ func (x *GetGroupDefinitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDefinitionRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupDefinitionRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *GetGroupDefinitionRequest) GetName() string {
@@ -10222,7 +10473,7 @@ type GetGroupDefinitionResponse struct {
 
 func (x *GetGroupDefinitionResponse) Reset() {
 	*x = GetGroupDefinitionResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10234,7 +10485,7 @@ func (x *GetGroupDefinitionResponse) String() string {
 func (*GetGroupDefinitionResponse) ProtoMessage() {}
 
 func (x *GetGroupDefinitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10247,7 +10498,7 @@ func (x *GetGroupDefinitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDefinitionResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupDefinitionResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{143}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *GetGroupDefinitionResponse) GetDefinition() string {
@@ -10297,7 +10548,7 @@ type SetGroupResponse struct {
 
 func (x *SetGroupResponse) Reset() {
 	*x = SetGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10309,7 +10560,7 @@ func (x *SetGroupResponse) String() string {
 func (*SetGroupResponse) ProtoMessage() {}
 
 func (x *SetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10322,7 +10573,7 @@ func (x *SetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupResponse.ProtoReflect.Descriptor instead.
 func (*SetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{144}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SetGroupResponse) GetWaveProblem() string {
@@ -10348,7 +10599,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10360,7 +10611,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10373,7 +10624,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{145}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *DeleteGroupRequest) GetName() string {
@@ -10391,7 +10642,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10403,7 +10654,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10416,7 +10667,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{146}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{148}
 }
 
 type SyncGroupRequest struct {
@@ -10437,7 +10688,7 @@ type SyncGroupRequest struct {
 
 func (x *SyncGroupRequest) Reset() {
 	*x = SyncGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10449,7 +10700,7 @@ func (x *SyncGroupRequest) String() string {
 func (*SyncGroupRequest) ProtoMessage() {}
 
 func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10462,7 +10713,7 @@ func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupRequest.ProtoReflect.Descriptor instead.
 func (*SyncGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{147}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *SyncGroupRequest) GetGroup() string {
@@ -10524,7 +10775,7 @@ type SyncGroupResponse struct {
 
 func (x *SyncGroupResponse) Reset() {
 	*x = SyncGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10536,7 +10787,7 @@ func (x *SyncGroupResponse) String() string {
 func (*SyncGroupResponse) ProtoMessage() {}
 
 func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10549,7 +10800,7 @@ func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{148}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *SyncGroupResponse) GetObjects() uint32 {
@@ -10627,7 +10878,7 @@ type ListRolloutsRequest struct {
 
 func (x *ListRolloutsRequest) Reset() {
 	*x = ListRolloutsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10639,7 +10890,7 @@ func (x *ListRolloutsRequest) String() string {
 func (*ListRolloutsRequest) ProtoMessage() {}
 
 func (x *ListRolloutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10652,7 +10903,7 @@ func (x *ListRolloutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRolloutsRequest.ProtoReflect.Descriptor instead.
 func (*ListRolloutsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{149}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ListRolloutsRequest) GetGroup() string {
@@ -10708,7 +10959,7 @@ type ListRolloutsResponse struct {
 
 func (x *ListRolloutsResponse) Reset() {
 	*x = ListRolloutsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10720,7 +10971,7 @@ func (x *ListRolloutsResponse) String() string {
 func (*ListRolloutsResponse) ProtoMessage() {}
 
 func (x *ListRolloutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10733,7 +10984,7 @@ func (x *ListRolloutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRolloutsResponse.ProtoReflect.Descriptor instead.
 func (*ListRolloutsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{150}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ListRolloutsResponse) GetRollouts() []*Rollout {
@@ -10803,7 +11054,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10815,7 +11066,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10828,7 +11079,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{151}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *Rollout) GetId() string {
@@ -10995,7 +11246,7 @@ type Diff struct {
 
 func (x *Diff) Reset() {
 	*x = Diff{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11007,7 +11258,7 @@ func (x *Diff) String() string {
 func (*Diff) ProtoMessage() {}
 
 func (x *Diff) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11020,7 +11271,7 @@ func (x *Diff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff.ProtoReflect.Descriptor instead.
 func (*Diff) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{152}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *Diff) GetAccountCount() uint32 {
@@ -11086,7 +11337,7 @@ type DiffManifestsRequest struct {
 
 func (x *DiffManifestsRequest) Reset() {
 	*x = DiffManifestsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11098,7 +11349,7 @@ func (x *DiffManifestsRequest) String() string {
 func (*DiffManifestsRequest) ProtoMessage() {}
 
 func (x *DiffManifestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11111,7 +11362,7 @@ func (x *DiffManifestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffManifestsRequest.ProtoReflect.Descriptor instead.
 func (*DiffManifestsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{153}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *DiffManifestsRequest) GetAccount() string {
@@ -11144,7 +11395,7 @@ type DiffManifestsResponse struct {
 
 func (x *DiffManifestsResponse) Reset() {
 	*x = DiffManifestsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11156,7 +11407,7 @@ func (x *DiffManifestsResponse) String() string {
 func (*DiffManifestsResponse) ProtoMessage() {}
 
 func (x *DiffManifestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11169,7 +11420,7 @@ func (x *DiffManifestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffManifestsResponse.ProtoReflect.Descriptor instead.
 func (*DiffManifestsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *DiffManifestsResponse) GetDiff() *Diff {
@@ -11190,7 +11441,7 @@ type GetGroupDriftRequest struct {
 
 func (x *GetGroupDriftRequest) Reset() {
 	*x = GetGroupDriftRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11202,7 +11453,7 @@ func (x *GetGroupDriftRequest) String() string {
 func (*GetGroupDriftRequest) ProtoMessage() {}
 
 func (x *GetGroupDriftRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11215,7 +11466,7 @@ func (x *GetGroupDriftRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDriftRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupDriftRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{155}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *GetGroupDriftRequest) GetGroup() string {
@@ -11241,7 +11492,7 @@ type GetGroupDriftResponse struct {
 
 func (x *GetGroupDriftResponse) Reset() {
 	*x = GetGroupDriftResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11253,7 +11504,7 @@ func (x *GetGroupDriftResponse) String() string {
 func (*GetGroupDriftResponse) ProtoMessage() {}
 
 func (x *GetGroupDriftResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11266,7 +11517,7 @@ func (x *GetGroupDriftResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDriftResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupDriftResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{156}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *GetGroupDriftResponse) GetDiff() *Diff {
@@ -11287,7 +11538,7 @@ type AbortRolloutsRequest struct {
 
 func (x *AbortRolloutsRequest) Reset() {
 	*x = AbortRolloutsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11299,7 +11550,7 @@ func (x *AbortRolloutsRequest) String() string {
 func (*AbortRolloutsRequest) ProtoMessage() {}
 
 func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11312,7 +11563,7 @@ func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsRequest.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{157}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *AbortRolloutsRequest) GetGroup() string {
@@ -11345,7 +11596,7 @@ type AbortRolloutsResponse struct {
 
 func (x *AbortRolloutsResponse) Reset() {
 	*x = AbortRolloutsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11357,7 +11608,7 @@ func (x *AbortRolloutsResponse) String() string {
 func (*AbortRolloutsResponse) ProtoMessage() {}
 
 func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11370,7 +11621,7 @@ func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsResponse.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *AbortRolloutsResponse) GetIds() []string {
@@ -11405,7 +11656,7 @@ type RollBackRolloutRequest struct {
 
 func (x *RollBackRolloutRequest) Reset() {
 	*x = RollBackRolloutRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11417,7 +11668,7 @@ func (x *RollBackRolloutRequest) String() string {
 func (*RollBackRolloutRequest) ProtoMessage() {}
 
 func (x *RollBackRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11430,7 +11681,7 @@ func (x *RollBackRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRolloutRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{159}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *RollBackRolloutRequest) GetGroup() string {
@@ -11478,7 +11729,7 @@ type RollBackRolloutResponse struct {
 
 func (x *RollBackRolloutResponse) Reset() {
 	*x = RollBackRolloutResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11490,7 +11741,7 @@ func (x *RollBackRolloutResponse) String() string {
 func (*RollBackRolloutResponse) ProtoMessage() {}
 
 func (x *RollBackRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11503,7 +11754,7 @@ func (x *RollBackRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRolloutResponse.ProtoReflect.Descriptor instead.
 func (*RollBackRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{160}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *RollBackRolloutResponse) GetRollout() *Rollout {
@@ -11537,7 +11788,7 @@ type Rollback struct {
 
 func (x *Rollback) Reset() {
 	*x = Rollback{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[161]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11549,7 +11800,7 @@ func (x *Rollback) String() string {
 func (*Rollback) ProtoMessage() {}
 
 func (x *Rollback) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[161]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11562,7 +11813,7 @@ func (x *Rollback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback.ProtoReflect.Descriptor instead.
 func (*Rollback) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{161}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Rollback) GetState() string {
@@ -11615,7 +11866,7 @@ type ReleaseGroupsRequest struct {
 
 func (x *ReleaseGroupsRequest) Reset() {
 	*x = ReleaseGroupsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[162]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11627,7 +11878,7 @@ func (x *ReleaseGroupsRequest) String() string {
 func (*ReleaseGroupsRequest) ProtoMessage() {}
 
 func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[162]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11640,7 +11891,7 @@ func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{162}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{164}
 }
 
 type ReleaseGroupsResponse struct {
@@ -11651,7 +11902,7 @@ type ReleaseGroupsResponse struct {
 
 func (x *ReleaseGroupsResponse) Reset() {
 	*x = ReleaseGroupsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[163]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11663,7 +11914,7 @@ func (x *ReleaseGroupsResponse) String() string {
 func (*ReleaseGroupsResponse) ProtoMessage() {}
 
 func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[163]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11676,7 +11927,7 @@ func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{163}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{165}
 }
 
 type Group struct {
@@ -11713,7 +11964,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[164]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11725,7 +11976,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[164]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11738,7 +11989,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{164}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Group) GetName() string {
@@ -11853,7 +12104,7 @@ type RotationProgress_Client struct {
 
 func (x *RotationProgress_Client) Reset() {
 	*x = RotationProgress_Client{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11865,7 +12116,7 @@ func (x *RotationProgress_Client) String() string {
 func (*RotationProgress_Client) ProtoMessage() {}
 
 func (x *RotationProgress_Client) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11926,7 +12177,7 @@ type ListGroupValuesResponse_Value struct {
 
 func (x *ListGroupValuesResponse_Value) Reset() {
 	*x = ListGroupValuesResponse_Value{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11938,7 +12189,7 @@ func (x *ListGroupValuesResponse_Value) String() string {
 func (*ListGroupValuesResponse_Value) ProtoMessage() {}
 
 func (x *ListGroupValuesResponse_Value) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11951,7 +12202,7 @@ func (x *ListGroupValuesResponse_Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesResponse_Value.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesResponse_Value) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{138, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{140, 0}
 }
 
 func (x *ListGroupValuesResponse_Value) GetName() string {
@@ -12001,7 +12252,7 @@ type SyncGroupResponse_Account struct {
 
 func (x *SyncGroupResponse_Account) Reset() {
 	*x = SyncGroupResponse_Account{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[176]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12013,7 +12264,7 @@ func (x *SyncGroupResponse_Account) String() string {
 func (*SyncGroupResponse_Account) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[176]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12026,7 +12277,7 @@ func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Account.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{148, 2}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{150, 2}
 }
 
 func (x *SyncGroupResponse_Account) GetName() string {
@@ -12063,7 +12314,7 @@ type SyncGroupResponse_Lacking struct {
 
 func (x *SyncGroupResponse_Lacking) Reset() {
 	*x = SyncGroupResponse_Lacking{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[177]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12075,7 +12326,7 @@ func (x *SyncGroupResponse_Lacking) String() string {
 func (*SyncGroupResponse_Lacking) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[177]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12088,7 +12339,7 @@ func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Lacking.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Lacking) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{148, 3}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{150, 3}
 }
 
 func (x *SyncGroupResponse_Lacking) GetObject() string {
@@ -12148,7 +12399,7 @@ type Rollout_Wave struct {
 
 func (x *Rollout_Wave) Reset() {
 	*x = Rollout_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12160,7 +12411,7 @@ func (x *Rollout_Wave) String() string {
 func (*Rollout_Wave) ProtoMessage() {}
 
 func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12173,7 +12424,7 @@ func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout_Wave.ProtoReflect.Descriptor instead.
 func (*Rollout_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{151, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{153, 0}
 }
 
 func (x *Rollout_Wave) GetMembers() []*Rollout_Member {
@@ -12226,7 +12477,7 @@ type Rollout_Member struct {
 
 func (x *Rollout_Member) Reset() {
 	*x = Rollout_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[179]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12238,7 +12489,7 @@ func (x *Rollout_Member) String() string {
 func (*Rollout_Member) ProtoMessage() {}
 
 func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[179]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12251,7 +12502,7 @@ func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout_Member.ProtoReflect.Descriptor instead.
 func (*Rollout_Member) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{151, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{153, 1}
 }
 
 func (x *Rollout_Member) GetAccount() string {
@@ -12317,7 +12568,7 @@ type Diff_Resource struct {
 
 func (x *Diff_Resource) Reset() {
 	*x = Diff_Resource{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[180]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12329,7 +12580,7 @@ func (x *Diff_Resource) String() string {
 func (*Diff_Resource) ProtoMessage() {}
 
 func (x *Diff_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[180]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12342,7 +12593,7 @@ func (x *Diff_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Resource.ProtoReflect.Descriptor instead.
 func (*Diff_Resource) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{152, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154, 0}
 }
 
 func (x *Diff_Resource) GetKind() string {
@@ -12396,7 +12647,7 @@ type Diff_Variant struct {
 
 func (x *Diff_Variant) Reset() {
 	*x = Diff_Variant{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[181]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12408,7 +12659,7 @@ func (x *Diff_Variant) String() string {
 func (*Diff_Variant) ProtoMessage() {}
 
 func (x *Diff_Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[181]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12421,7 +12672,7 @@ func (x *Diff_Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Variant.ProtoReflect.Descriptor instead.
 func (*Diff_Variant) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{152, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154, 1}
 }
 
 func (x *Diff_Variant) GetAction() string {
@@ -12504,7 +12755,7 @@ type Diff_Change struct {
 
 func (x *Diff_Change) Reset() {
 	*x = Diff_Change{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[182]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12516,7 +12767,7 @@ func (x *Diff_Change) String() string {
 func (*Diff_Change) ProtoMessage() {}
 
 func (x *Diff_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[182]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12529,7 +12780,7 @@ func (x *Diff_Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Change.ProtoReflect.Descriptor instead.
 func (*Diff_Change) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{152, 2}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154, 2}
 }
 
 func (x *Diff_Change) GetPath() string {
@@ -12606,7 +12857,7 @@ type Rollback_Member struct {
 
 func (x *Rollback_Member) Reset() {
 	*x = Rollback_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[184]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12618,7 +12869,7 @@ func (x *Rollback_Member) String() string {
 func (*Rollback_Member) ProtoMessage() {}
 
 func (x *Rollback_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[184]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12631,7 +12882,7 @@ func (x *Rollback_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback_Member.ProtoReflect.Descriptor instead.
 func (*Rollback_Member) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{161, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{163, 0}
 }
 
 func (x *Rollback_Member) GetAccount() string {
@@ -12694,7 +12945,7 @@ type Rollback_Resource struct {
 
 func (x *Rollback_Resource) Reset() {
 	*x = Rollback_Resource{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[185]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12706,7 +12957,7 @@ func (x *Rollback_Resource) String() string {
 func (*Rollback_Resource) ProtoMessage() {}
 
 func (x *Rollback_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[185]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12719,7 +12970,7 @@ func (x *Rollback_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback_Resource.ProtoReflect.Descriptor instead.
 func (*Rollback_Resource) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{161, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{163, 1}
 }
 
 func (x *Rollback_Resource) GetKind() string {
@@ -12795,7 +13046,7 @@ type Group_Last struct {
 
 func (x *Group_Last) Reset() {
 	*x = Group_Last{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[186]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12807,7 +13058,7 @@ func (x *Group_Last) String() string {
 func (*Group_Last) ProtoMessage() {}
 
 func (x *Group_Last) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[186]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12820,7 +13071,7 @@ func (x *Group_Last) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Last.ProtoReflect.Descriptor instead.
 func (*Group_Last) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{164, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{166, 0}
 }
 
 func (x *Group_Last) GetVerb() string {
@@ -12913,7 +13164,7 @@ type Group_Wave struct {
 
 func (x *Group_Wave) Reset() {
 	*x = Group_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[187]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12925,7 +13176,7 @@ func (x *Group_Wave) String() string {
 func (*Group_Wave) ProtoMessage() {}
 
 func (x *Group_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[187]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12938,7 +13189,7 @@ func (x *Group_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Wave.ProtoReflect.Descriptor instead.
 func (*Group_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{164, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{166, 1}
 }
 
 func (x *Group_Wave) GetAccounts() []string {
@@ -13135,17 +13386,19 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x14RemoveAccountRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\":\n" +
 	"\x15RemoveAccountResponse\x12!\n" +
-	"\frows_deleted\x18\x01 \x01(\x04R\vrowsDeleted\"+\n" +
+	"\frows_deleted\x18\x01 \x01(\x04R\vrowsDeleted\"E\n" +
 	"\x15ReleaseAccountRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\";\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aapprove\x18\x02 \x03(\tR\aapprove\";\n" +
 	"\x16ReleaseAccountResponse\x12!\n" +
 	"\frows_deleted\x18\x01 \x01(\x04R\vrowsDeleted\"*\n" +
 	"\x14ResumeAccountRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x17\n" +
-	"\x15ResumeAccountResponse\"v\n" +
+	"\x15ResumeAccountResponse\"\x90\x01\n" +
 	"\x17AllowReplacementRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12G\n" +
-	"\vpermissions\x18\x02 \x01(\v2%.fairlead.admin.v1.AccountPermissionsR\vpermissions\"\x1a\n" +
+	"\vpermissions\x18\x02 \x01(\v2%.fairlead.admin.v1.AccountPermissionsR\vpermissions\x12\x18\n" +
+	"\aapprove\x18\x03 \x03(\tR\aapprove\"\x1a\n" +
 	"\x18AllowReplacementResponse\">\n" +
 	"\x12AccountPermissions\x12\x12\n" +
 	"\x04read\x18\x01 \x03(\tR\x04read\x12\x14\n" +
@@ -13162,7 +13415,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\vlinked_kind\x18\x02 \x01(\tR\n" +
 	"linkedKind\x12\x1a\n" +
 	"\bdiffered\x18\x03 \x01(\bR\bdiffered\x12\x17\n" +
-	"\agave_up\x18\x04 \x01(\bR\x06gaveUp\"\xf5\x01\n" +
+	"\agave_up\x18\x04 \x01(\bR\x06gaveUp\"\x8f\x02\n" +
 	"\x12CreateTokenRequest\x12\x1a\n" +
 	"\baccounts\x18\x01 \x03(\tR\baccounts\x12\x1f\n" +
 	"\vttl_seconds\x18\x02 \x01(\x04R\n" +
@@ -13170,11 +13423,13 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\vdescription\x18\x03 \x01(\tR\vdescription\x12\x12\n" +
 	"\x04uses\x18\x04 \x01(\rR\x04uses\x12\x12\n" +
 	"\x04role\x18\x05 \x01(\tR\x04role\x12X\n" +
-	"\x14declared_permissions\x18\x06 \x01(\v2%.fairlead.admin.v1.AccountPermissionsR\x13declaredPermissions\"R\n" +
+	"\x14declared_permissions\x18\x06 \x01(\v2%.fairlead.admin.v1.AccountPermissionsR\x13declaredPermissions\x12\x18\n" +
+	"\ainherit\x18\a \x01(\bR\ainherit\"\x81\x01\n" +
 	"\x13CreateTokenResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\x12\x15\n" +
-	"\x06ca_pin\x18\x03 \x01(\tR\x05caPin\"\x13\n" +
+	"\x06ca_pin\x18\x03 \x01(\tR\x05caPin\x12-\n" +
+	"\x12inherited_settings\x18\x04 \x01(\tR\x11inheritedSettings\"\x13\n" +
 	"\x11ListTokensRequest\"F\n" +
 	"\x12ListTokensResponse\x120\n" +
 	"\x06tokens\x18\x01 \x03(\v2\x18.fairlead.admin.v1.TokenR\x06tokens\"\xb8\x03\n" +
@@ -13446,7 +13701,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x16DisconnectAgentRequest\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\tR\x05agent\"5\n" +
 	"\x17DisconnectAgentResponse\x12\x1a\n" +
-	"\bsessions\x18\x01 \x01(\rR\bsessions\"\x99\x04\n" +
+	"\bsessions\x18\x01 \x01(\rR\bsessions\"\xe1\x04\n" +
 	"\x0eMigrationScope\x12\x1a\n" +
 	"\baccounts\x18\x01 \x03(\tR\baccounts\x12;\n" +
 	"\aentries\x18\x02 \x03(\v2!.fairlead.admin.v1.MigrationEntryR\aentries\x12\x1e\n" +
@@ -13458,7 +13713,11 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\aprepare\x18\x06 \x01(\bR\aprepare\x12 \n" +
 	"\vclouddriver\x18\a \x01(\bR\vclouddriver\x12\x18\n" +
 	"\amaximum\x18\b \x01(\rR\amaximum\x12T\n" +
-	"\vkubeconfigs\x18\t \x03(\v22.fairlead.admin.v1.MigrationScope.KubeconfigsEntryR\vkubeconfigs\x1a8\n" +
+	"\vkubeconfigs\x18\t \x03(\v22.fairlead.admin.v1.MigrationScope.KubeconfigsEntryR\vkubeconfigs\x12\x18\n" +
+	"\acompare\x18\n" +
+	" \x01(\bR\acompare\x12\x18\n" +
+	"\aapprove\x18\v \x03(\tR\aapprove\x12\x12\n" +
+	"\x04only\x18\f \x03(\tR\x04only\x1a8\n" +
 	"\n" +
 	"ZonesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -13478,7 +13737,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05scope\x18\x01 \x01(\v2!.fairlead.admin.v1.MigrationScopeR\x05scope\"\x87\x01\n" +
 	"\x15PlanMigrationResponse\x126\n" +
 	"\x05steps\x18\x01 \x03(\v2 .fairlead.admin.v1.MigrationStepR\x05steps\x126\n" +
-	"\bsettings\x18\x02 \x03(\v2\x1a.fairlead.admin.v1.FindingR\bsettings\"\xbc\x02\n" +
+	"\bsettings\x18\x02 \x03(\v2\x1a.fairlead.admin.v1.FindingR\bsettings\"\x83\x03\n" +
 	"\rMigrationStep\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x10\n" +
@@ -13491,7 +13750,23 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x04zone\x18\t \x01(\tR\x04zone\x12:\n" +
 	"\x06secret\x18\n" +
 	" \x01(\v2\".fairlead.admin.v1.MigrationSecretR\x06secret\x12!\n" +
-	"\fproblem_code\x18\v \x01(\tR\vproblemCode\"U\n" +
+	"\fproblem_code\x18\v \x01(\tR\vproblemCode\x12E\n" +
+	"\n" +
+	"comparison\x18\f \x01(\v2%.fairlead.admin.v1.HandoverComparisonR\n" +
+	"comparison\"\xf2\x01\n" +
+	"\x12HandoverComparison\x12\x14\n" +
+	"\x05agent\x18\x01 \x01(\tR\x05agent\x12G\n" +
+	"\vdifferences\x18\x02 \x03(\v2%.fairlead.admin.v1.HandoverDifferenceR\vdifferences\x12\x19\n" +
+	"\bdry_runs\x18\x03 \x01(\rR\adryRuns\x12%\n" +
+	"\x0eaccess_reviews\x18\x04 \x01(\rR\raccessReviews\x12\x1f\n" +
+	"\vrbac_values\x18\x05 \x01(\tR\n" +
+	"rbacValues\x12\x1a\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\"v\n" +
+	"\x12HandoverDifference\x12\x18\n" +
+	"\asubject\x18\x01 \x01(\tR\asubject\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x10\n" +
+	"\x03fix\x18\x03 \x01(\tR\x03fix\x12\x1a\n" +
+	"\bapproved\x18\x04 \x01(\bR\bapproved\"U\n" +
 	"\x0fMigrationSecret\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
@@ -13507,11 +13782,12 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x04done\x18\x02 \x01(\bR\x04done\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1f\n" +
 	"\vreason_code\x18\x04 \x01(\tR\n" +
-	"reasonCode\"`\n" +
+	"reasonCode\"z\n" +
 	"\x18RollbackMigrationRequest\x12\x12\n" +
 	"\x04wave\x18\x01 \x01(\x04R\x04wave\x12\x1a\n" +
 	"\baccounts\x18\x02 \x03(\tR\baccounts\x12\x14\n" +
-	"\x05force\x18\x03 \x01(\bR\x05force\"Y\n" +
+	"\x05force\x18\x03 \x01(\bR\x05force\x12\x18\n" +
+	"\aapprove\x18\x04 \x03(\tR\aapprove\"Y\n" +
 	"\x19RollbackMigrationResponse\x12<\n" +
 	"\aresults\x18\x01 \x03(\v2\".fairlead.admin.v1.MigrationResultR\aresults\">\n" +
 	"\x10ListWavesRequest\x12\x14\n" +
@@ -13524,7 +13800,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x124\n" +
 	"\acreated\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12%\n" +
 	"\x0eaccounts_asked\x18\x04 \x03(\tR\raccountsAsked\x12:\n" +
-	"\baccounts\x18\x05 \x03(\v2\x1e.fairlead.admin.v1.WaveAccountR\baccounts\"\xa9\x02\n" +
+	"\baccounts\x18\x05 \x03(\v2\x1e.fairlead.admin.v1.WaveAccountR\baccounts\"\xcb\x02\n" +
 	"\vWaveAccount\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06intent\x18\x02 \x01(\tR\x06intent\x12\x1d\n" +
@@ -13538,7 +13814,8 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\achanged\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\achanged\x12\x1f\n" +
 	"\vreason_code\x18\n" +
 	" \x01(\tR\n" +
-	"reasonCode\"\x14\n" +
+	"reasonCode\x12 \n" +
+	"\vunconfirmed\x18\v \x01(\tR\vunconfirmed\"\x14\n" +
 	"\x12GetActivityRequest\"J\n" +
 	"\x13GetActivityResponse\x123\n" +
 	"\aminutes\x18\x01 \x03(\v2\x19.fairlead.admin.v1.MinuteR\aminutes\"\xc2\x01\n" +
@@ -14107,7 +14384,7 @@ func file_fairlead_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 189)
+var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 191)
 var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(RotationProgress_State)(0),            // 0: fairlead.admin.v1.RotationProgress.State
 	(*ErrorDetail)(nil),                    // 1: fairlead.admin.v1.ErrorDetail
@@ -14195,134 +14472,136 @@ var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(*PlanMigrationRequest)(nil),           // 83: fairlead.admin.v1.PlanMigrationRequest
 	(*PlanMigrationResponse)(nil),          // 84: fairlead.admin.v1.PlanMigrationResponse
 	(*MigrationStep)(nil),                  // 85: fairlead.admin.v1.MigrationStep
-	(*MigrationSecret)(nil),                // 86: fairlead.admin.v1.MigrationSecret
-	(*ApplyMigrationRequest)(nil),          // 87: fairlead.admin.v1.ApplyMigrationRequest
-	(*ApplyMigrationResponse)(nil),         // 88: fairlead.admin.v1.ApplyMigrationResponse
-	(*MigrationResult)(nil),                // 89: fairlead.admin.v1.MigrationResult
-	(*RollbackMigrationRequest)(nil),       // 90: fairlead.admin.v1.RollbackMigrationRequest
-	(*RollbackMigrationResponse)(nil),      // 91: fairlead.admin.v1.RollbackMigrationResponse
-	(*ListWavesRequest)(nil),               // 92: fairlead.admin.v1.ListWavesRequest
-	(*ListWavesResponse)(nil),              // 93: fairlead.admin.v1.ListWavesResponse
-	(*Wave)(nil),                           // 94: fairlead.admin.v1.Wave
-	(*WaveAccount)(nil),                    // 95: fairlead.admin.v1.WaveAccount
-	(*GetActivityRequest)(nil),             // 96: fairlead.admin.v1.GetActivityRequest
-	(*GetActivityResponse)(nil),            // 97: fairlead.admin.v1.GetActivityResponse
-	(*Minute)(nil),                         // 98: fairlead.admin.v1.Minute
-	(*ListApplicationsRequest)(nil),        // 99: fairlead.admin.v1.ListApplicationsRequest
-	(*ListApplicationsResponse)(nil),       // 100: fairlead.admin.v1.ListApplicationsResponse
-	(*Application)(nil),                    // 101: fairlead.admin.v1.Application
-	(*GetApplicationRequest)(nil),          // 102: fairlead.admin.v1.GetApplicationRequest
-	(*GetApplicationResponse)(nil),         // 103: fairlead.admin.v1.GetApplicationResponse
-	(*CachedObject)(nil),                   // 104: fairlead.admin.v1.CachedObject
-	(*InventoryStatus)(nil),                // 105: fairlead.admin.v1.InventoryStatus
-	(*HealthCounts)(nil),                   // 106: fairlead.admin.v1.HealthCounts
-	(*ListApplicationHealthRequest)(nil),   // 107: fairlead.admin.v1.ListApplicationHealthRequest
-	(*ListApplicationHealthResponse)(nil),  // 108: fairlead.admin.v1.ListApplicationHealthResponse
-	(*ApplicationHealth)(nil),              // 109: fairlead.admin.v1.ApplicationHealth
-	(*GetApplicationVersionsRequest)(nil),  // 110: fairlead.admin.v1.GetApplicationVersionsRequest
-	(*GetApplicationVersionsResponse)(nil), // 111: fairlead.admin.v1.GetApplicationVersionsResponse
-	(*VersionGroup)(nil),                   // 112: fairlead.admin.v1.VersionGroup
-	(*SearchResourcesRequest)(nil),         // 113: fairlead.admin.v1.SearchResourcesRequest
-	(*SearchResourcesResponse)(nil),        // 114: fairlead.admin.v1.SearchResourcesResponse
-	(*SearchMatch)(nil),                    // 115: fairlead.admin.v1.SearchMatch
-	(*GetResourceRequest)(nil),             // 116: fairlead.admin.v1.GetResourceRequest
-	(*GetResourceResponse)(nil),            // 117: fairlead.admin.v1.GetResourceResponse
-	(*ResourceContainer)(nil),              // 118: fairlead.admin.v1.ResourceContainer
-	(*ResourceCondition)(nil),              // 119: fairlead.admin.v1.ResourceCondition
-	(*ListFreezesRequest)(nil),             // 120: fairlead.admin.v1.ListFreezesRequest
-	(*ListFreezesResponse)(nil),            // 121: fairlead.admin.v1.ListFreezesResponse
-	(*Freeze)(nil),                         // 122: fairlead.admin.v1.Freeze
-	(*FreezeAccountsRequest)(nil),          // 123: fairlead.admin.v1.FreezeAccountsRequest
-	(*FreezeAccountsResponse)(nil),         // 124: fairlead.admin.v1.FreezeAccountsResponse
-	(*UnfreezeAccountsRequest)(nil),        // 125: fairlead.admin.v1.UnfreezeAccountsRequest
-	(*UnfreezeAccountsResponse)(nil),       // 126: fairlead.admin.v1.UnfreezeAccountsResponse
-	(*ListReceiptsRequest)(nil),            // 127: fairlead.admin.v1.ListReceiptsRequest
-	(*ListReceiptsResponse)(nil),           // 128: fairlead.admin.v1.ListReceiptsResponse
-	(*GetReceiptKeyRequest)(nil),           // 129: fairlead.admin.v1.GetReceiptKeyRequest
-	(*GetReceiptKeyResponse)(nil),          // 130: fairlead.admin.v1.GetReceiptKeyResponse
-	(*ListGroupsRequest)(nil),              // 131: fairlead.admin.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),             // 132: fairlead.admin.v1.ListGroupsResponse
-	(*ListGroupProblemsRequest)(nil),       // 133: fairlead.admin.v1.ListGroupProblemsRequest
-	(*ListGroupProblemsResponse)(nil),      // 134: fairlead.admin.v1.ListGroupProblemsResponse
-	(*BehindMembers)(nil),                  // 135: fairlead.admin.v1.BehindMembers
-	(*GroupProblem)(nil),                   // 136: fairlead.admin.v1.GroupProblem
-	(*RolloutProblem)(nil),                 // 137: fairlead.admin.v1.RolloutProblem
-	(*ListGroupValuesRequest)(nil),         // 138: fairlead.admin.v1.ListGroupValuesRequest
-	(*ListGroupValuesResponse)(nil),        // 139: fairlead.admin.v1.ListGroupValuesResponse
-	(*SetGroupRequest)(nil),                // 140: fairlead.admin.v1.SetGroupRequest
-	(*PreviewGroupRequest)(nil),            // 141: fairlead.admin.v1.PreviewGroupRequest
-	(*PreviewGroupResponse)(nil),           // 142: fairlead.admin.v1.PreviewGroupResponse
-	(*GetGroupDefinitionRequest)(nil),      // 143: fairlead.admin.v1.GetGroupDefinitionRequest
-	(*GetGroupDefinitionResponse)(nil),     // 144: fairlead.admin.v1.GetGroupDefinitionResponse
-	(*SetGroupResponse)(nil),               // 145: fairlead.admin.v1.SetGroupResponse
-	(*DeleteGroupRequest)(nil),             // 146: fairlead.admin.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),            // 147: fairlead.admin.v1.DeleteGroupResponse
-	(*SyncGroupRequest)(nil),               // 148: fairlead.admin.v1.SyncGroupRequest
-	(*SyncGroupResponse)(nil),              // 149: fairlead.admin.v1.SyncGroupResponse
-	(*ListRolloutsRequest)(nil),            // 150: fairlead.admin.v1.ListRolloutsRequest
-	(*ListRolloutsResponse)(nil),           // 151: fairlead.admin.v1.ListRolloutsResponse
-	(*Rollout)(nil),                        // 152: fairlead.admin.v1.Rollout
-	(*Diff)(nil),                           // 153: fairlead.admin.v1.Diff
-	(*DiffManifestsRequest)(nil),           // 154: fairlead.admin.v1.DiffManifestsRequest
-	(*DiffManifestsResponse)(nil),          // 155: fairlead.admin.v1.DiffManifestsResponse
-	(*GetGroupDriftRequest)(nil),           // 156: fairlead.admin.v1.GetGroupDriftRequest
-	(*GetGroupDriftResponse)(nil),          // 157: fairlead.admin.v1.GetGroupDriftResponse
-	(*AbortRolloutsRequest)(nil),           // 158: fairlead.admin.v1.AbortRolloutsRequest
-	(*AbortRolloutsResponse)(nil),          // 159: fairlead.admin.v1.AbortRolloutsResponse
-	(*RollBackRolloutRequest)(nil),         // 160: fairlead.admin.v1.RollBackRolloutRequest
-	(*RollBackRolloutResponse)(nil),        // 161: fairlead.admin.v1.RollBackRolloutResponse
-	(*Rollback)(nil),                       // 162: fairlead.admin.v1.Rollback
-	(*ReleaseGroupsRequest)(nil),           // 163: fairlead.admin.v1.ReleaseGroupsRequest
-	(*ReleaseGroupsResponse)(nil),          // 164: fairlead.admin.v1.ReleaseGroupsResponse
-	(*Group)(nil),                          // 165: fairlead.admin.v1.Group
-	nil,                                    // 166: fairlead.admin.v1.Account.LabelsEntry
-	(*RotationProgress_Client)(nil),        // 167: fairlead.admin.v1.RotationProgress.Client
-	nil,                                    // 168: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	nil,                                    // 169: fairlead.admin.v1.FoundAccounts.RefusedEntry
-	nil,                                    // 170: fairlead.admin.v1.FoundAccounts.RefusedCodesEntry
-	nil,                                    // 171: fairlead.admin.v1.DynamicAccount.LabelsEntry
-	nil,                                    // 172: fairlead.admin.v1.MigrationScope.ZonesEntry
-	nil,                                    // 173: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	(*ListGroupValuesResponse_Value)(nil),  // 174: fairlead.admin.v1.ListGroupValuesResponse.Value
-	nil,                                    // 175: fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
-	nil,                                    // 176: fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
-	(*SyncGroupResponse_Account)(nil),      // 177: fairlead.admin.v1.SyncGroupResponse.Account
-	(*SyncGroupResponse_Lacking)(nil),      // 178: fairlead.admin.v1.SyncGroupResponse.Lacking
-	(*Rollout_Wave)(nil),                   // 179: fairlead.admin.v1.Rollout.Wave
-	(*Rollout_Member)(nil),                 // 180: fairlead.admin.v1.Rollout.Member
-	(*Diff_Resource)(nil),                  // 181: fairlead.admin.v1.Diff.Resource
-	(*Diff_Variant)(nil),                   // 182: fairlead.admin.v1.Diff.Variant
-	(*Diff_Change)(nil),                    // 183: fairlead.admin.v1.Diff.Change
-	nil,                                    // 184: fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
-	(*Rollback_Member)(nil),                // 185: fairlead.admin.v1.Rollback.Member
-	(*Rollback_Resource)(nil),              // 186: fairlead.admin.v1.Rollback.Resource
-	(*Group_Last)(nil),                     // 187: fairlead.admin.v1.Group.Last
-	(*Group_Wave)(nil),                     // 188: fairlead.admin.v1.Group.Wave
-	nil,                                    // 189: fairlead.admin.v1.Group.Last.AccountsEntry
-	(*timestamppb.Timestamp)(nil),          // 190: google.protobuf.Timestamp
+	(*HandoverComparison)(nil),             // 86: fairlead.admin.v1.HandoverComparison
+	(*HandoverDifference)(nil),             // 87: fairlead.admin.v1.HandoverDifference
+	(*MigrationSecret)(nil),                // 88: fairlead.admin.v1.MigrationSecret
+	(*ApplyMigrationRequest)(nil),          // 89: fairlead.admin.v1.ApplyMigrationRequest
+	(*ApplyMigrationResponse)(nil),         // 90: fairlead.admin.v1.ApplyMigrationResponse
+	(*MigrationResult)(nil),                // 91: fairlead.admin.v1.MigrationResult
+	(*RollbackMigrationRequest)(nil),       // 92: fairlead.admin.v1.RollbackMigrationRequest
+	(*RollbackMigrationResponse)(nil),      // 93: fairlead.admin.v1.RollbackMigrationResponse
+	(*ListWavesRequest)(nil),               // 94: fairlead.admin.v1.ListWavesRequest
+	(*ListWavesResponse)(nil),              // 95: fairlead.admin.v1.ListWavesResponse
+	(*Wave)(nil),                           // 96: fairlead.admin.v1.Wave
+	(*WaveAccount)(nil),                    // 97: fairlead.admin.v1.WaveAccount
+	(*GetActivityRequest)(nil),             // 98: fairlead.admin.v1.GetActivityRequest
+	(*GetActivityResponse)(nil),            // 99: fairlead.admin.v1.GetActivityResponse
+	(*Minute)(nil),                         // 100: fairlead.admin.v1.Minute
+	(*ListApplicationsRequest)(nil),        // 101: fairlead.admin.v1.ListApplicationsRequest
+	(*ListApplicationsResponse)(nil),       // 102: fairlead.admin.v1.ListApplicationsResponse
+	(*Application)(nil),                    // 103: fairlead.admin.v1.Application
+	(*GetApplicationRequest)(nil),          // 104: fairlead.admin.v1.GetApplicationRequest
+	(*GetApplicationResponse)(nil),         // 105: fairlead.admin.v1.GetApplicationResponse
+	(*CachedObject)(nil),                   // 106: fairlead.admin.v1.CachedObject
+	(*InventoryStatus)(nil),                // 107: fairlead.admin.v1.InventoryStatus
+	(*HealthCounts)(nil),                   // 108: fairlead.admin.v1.HealthCounts
+	(*ListApplicationHealthRequest)(nil),   // 109: fairlead.admin.v1.ListApplicationHealthRequest
+	(*ListApplicationHealthResponse)(nil),  // 110: fairlead.admin.v1.ListApplicationHealthResponse
+	(*ApplicationHealth)(nil),              // 111: fairlead.admin.v1.ApplicationHealth
+	(*GetApplicationVersionsRequest)(nil),  // 112: fairlead.admin.v1.GetApplicationVersionsRequest
+	(*GetApplicationVersionsResponse)(nil), // 113: fairlead.admin.v1.GetApplicationVersionsResponse
+	(*VersionGroup)(nil),                   // 114: fairlead.admin.v1.VersionGroup
+	(*SearchResourcesRequest)(nil),         // 115: fairlead.admin.v1.SearchResourcesRequest
+	(*SearchResourcesResponse)(nil),        // 116: fairlead.admin.v1.SearchResourcesResponse
+	(*SearchMatch)(nil),                    // 117: fairlead.admin.v1.SearchMatch
+	(*GetResourceRequest)(nil),             // 118: fairlead.admin.v1.GetResourceRequest
+	(*GetResourceResponse)(nil),            // 119: fairlead.admin.v1.GetResourceResponse
+	(*ResourceContainer)(nil),              // 120: fairlead.admin.v1.ResourceContainer
+	(*ResourceCondition)(nil),              // 121: fairlead.admin.v1.ResourceCondition
+	(*ListFreezesRequest)(nil),             // 122: fairlead.admin.v1.ListFreezesRequest
+	(*ListFreezesResponse)(nil),            // 123: fairlead.admin.v1.ListFreezesResponse
+	(*Freeze)(nil),                         // 124: fairlead.admin.v1.Freeze
+	(*FreezeAccountsRequest)(nil),          // 125: fairlead.admin.v1.FreezeAccountsRequest
+	(*FreezeAccountsResponse)(nil),         // 126: fairlead.admin.v1.FreezeAccountsResponse
+	(*UnfreezeAccountsRequest)(nil),        // 127: fairlead.admin.v1.UnfreezeAccountsRequest
+	(*UnfreezeAccountsResponse)(nil),       // 128: fairlead.admin.v1.UnfreezeAccountsResponse
+	(*ListReceiptsRequest)(nil),            // 129: fairlead.admin.v1.ListReceiptsRequest
+	(*ListReceiptsResponse)(nil),           // 130: fairlead.admin.v1.ListReceiptsResponse
+	(*GetReceiptKeyRequest)(nil),           // 131: fairlead.admin.v1.GetReceiptKeyRequest
+	(*GetReceiptKeyResponse)(nil),          // 132: fairlead.admin.v1.GetReceiptKeyResponse
+	(*ListGroupsRequest)(nil),              // 133: fairlead.admin.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),             // 134: fairlead.admin.v1.ListGroupsResponse
+	(*ListGroupProblemsRequest)(nil),       // 135: fairlead.admin.v1.ListGroupProblemsRequest
+	(*ListGroupProblemsResponse)(nil),      // 136: fairlead.admin.v1.ListGroupProblemsResponse
+	(*BehindMembers)(nil),                  // 137: fairlead.admin.v1.BehindMembers
+	(*GroupProblem)(nil),                   // 138: fairlead.admin.v1.GroupProblem
+	(*RolloutProblem)(nil),                 // 139: fairlead.admin.v1.RolloutProblem
+	(*ListGroupValuesRequest)(nil),         // 140: fairlead.admin.v1.ListGroupValuesRequest
+	(*ListGroupValuesResponse)(nil),        // 141: fairlead.admin.v1.ListGroupValuesResponse
+	(*SetGroupRequest)(nil),                // 142: fairlead.admin.v1.SetGroupRequest
+	(*PreviewGroupRequest)(nil),            // 143: fairlead.admin.v1.PreviewGroupRequest
+	(*PreviewGroupResponse)(nil),           // 144: fairlead.admin.v1.PreviewGroupResponse
+	(*GetGroupDefinitionRequest)(nil),      // 145: fairlead.admin.v1.GetGroupDefinitionRequest
+	(*GetGroupDefinitionResponse)(nil),     // 146: fairlead.admin.v1.GetGroupDefinitionResponse
+	(*SetGroupResponse)(nil),               // 147: fairlead.admin.v1.SetGroupResponse
+	(*DeleteGroupRequest)(nil),             // 148: fairlead.admin.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),            // 149: fairlead.admin.v1.DeleteGroupResponse
+	(*SyncGroupRequest)(nil),               // 150: fairlead.admin.v1.SyncGroupRequest
+	(*SyncGroupResponse)(nil),              // 151: fairlead.admin.v1.SyncGroupResponse
+	(*ListRolloutsRequest)(nil),            // 152: fairlead.admin.v1.ListRolloutsRequest
+	(*ListRolloutsResponse)(nil),           // 153: fairlead.admin.v1.ListRolloutsResponse
+	(*Rollout)(nil),                        // 154: fairlead.admin.v1.Rollout
+	(*Diff)(nil),                           // 155: fairlead.admin.v1.Diff
+	(*DiffManifestsRequest)(nil),           // 156: fairlead.admin.v1.DiffManifestsRequest
+	(*DiffManifestsResponse)(nil),          // 157: fairlead.admin.v1.DiffManifestsResponse
+	(*GetGroupDriftRequest)(nil),           // 158: fairlead.admin.v1.GetGroupDriftRequest
+	(*GetGroupDriftResponse)(nil),          // 159: fairlead.admin.v1.GetGroupDriftResponse
+	(*AbortRolloutsRequest)(nil),           // 160: fairlead.admin.v1.AbortRolloutsRequest
+	(*AbortRolloutsResponse)(nil),          // 161: fairlead.admin.v1.AbortRolloutsResponse
+	(*RollBackRolloutRequest)(nil),         // 162: fairlead.admin.v1.RollBackRolloutRequest
+	(*RollBackRolloutResponse)(nil),        // 163: fairlead.admin.v1.RollBackRolloutResponse
+	(*Rollback)(nil),                       // 164: fairlead.admin.v1.Rollback
+	(*ReleaseGroupsRequest)(nil),           // 165: fairlead.admin.v1.ReleaseGroupsRequest
+	(*ReleaseGroupsResponse)(nil),          // 166: fairlead.admin.v1.ReleaseGroupsResponse
+	(*Group)(nil),                          // 167: fairlead.admin.v1.Group
+	nil,                                    // 168: fairlead.admin.v1.Account.LabelsEntry
+	(*RotationProgress_Client)(nil),        // 169: fairlead.admin.v1.RotationProgress.Client
+	nil,                                    // 170: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	nil,                                    // 171: fairlead.admin.v1.FoundAccounts.RefusedEntry
+	nil,                                    // 172: fairlead.admin.v1.FoundAccounts.RefusedCodesEntry
+	nil,                                    // 173: fairlead.admin.v1.DynamicAccount.LabelsEntry
+	nil,                                    // 174: fairlead.admin.v1.MigrationScope.ZonesEntry
+	nil,                                    // 175: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	(*ListGroupValuesResponse_Value)(nil),  // 176: fairlead.admin.v1.ListGroupValuesResponse.Value
+	nil,                                    // 177: fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
+	nil,                                    // 178: fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
+	(*SyncGroupResponse_Account)(nil),      // 179: fairlead.admin.v1.SyncGroupResponse.Account
+	(*SyncGroupResponse_Lacking)(nil),      // 180: fairlead.admin.v1.SyncGroupResponse.Lacking
+	(*Rollout_Wave)(nil),                   // 181: fairlead.admin.v1.Rollout.Wave
+	(*Rollout_Member)(nil),                 // 182: fairlead.admin.v1.Rollout.Member
+	(*Diff_Resource)(nil),                  // 183: fairlead.admin.v1.Diff.Resource
+	(*Diff_Variant)(nil),                   // 184: fairlead.admin.v1.Diff.Variant
+	(*Diff_Change)(nil),                    // 185: fairlead.admin.v1.Diff.Change
+	nil,                                    // 186: fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
+	(*Rollback_Member)(nil),                // 187: fairlead.admin.v1.Rollback.Member
+	(*Rollback_Resource)(nil),              // 188: fairlead.admin.v1.Rollback.Resource
+	(*Group_Last)(nil),                     // 189: fairlead.admin.v1.Group.Last
+	(*Group_Wave)(nil),                     // 190: fairlead.admin.v1.Group.Wave
+	nil,                                    // 191: fairlead.admin.v1.Group.Last.AccountsEntry
+	(*timestamppb.Timestamp)(nil),          // 192: google.protobuf.Timestamp
 }
 var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
-	190, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
+	192, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
 	5,   // 1: fairlead.admin.v1.GetStatusResponse.sessions:type_name -> fairlead.admin.v1.Session
 	4,   // 2: fairlead.admin.v1.GetStatusResponse.bridges:type_name -> fairlead.admin.v1.Bridge
 	15,  // 3: fairlead.admin.v1.GetStatusResponse.findings:type_name -> fairlead.admin.v1.Finding
-	190, // 4: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
-	190, // 5: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
+	192, // 4: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
+	192, // 5: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
 	8,   // 6: fairlead.admin.v1.ListAgentsResponse.agents:type_name -> fairlead.admin.v1.Agent
-	190, // 7: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
+	192, // 7: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
 	11,  // 8: fairlead.admin.v1.ListAccountsResponse.accounts:type_name -> fairlead.admin.v1.Account
-	190, // 9: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
-	190, // 10: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
+	192, // 9: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
+	192, // 10: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
 	15,  // 11: fairlead.admin.v1.Account.findings:type_name -> fairlead.admin.v1.Finding
-	122, // 12: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
-	166, // 13: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
-	190, // 14: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
+	124, // 12: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
+	168, // 13: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
+	192, // 14: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
 	12,  // 15: fairlead.admin.v1.Account.list_failures:type_name -> fairlead.admin.v1.ListFailure
 	11,  // 16: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
 	15,  // 17: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
-	190, // 18: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	192, // 18: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
 	15,  // 19: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
-	190, // 20: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
+	192, // 20: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
 	18,  // 21: fairlead.admin.v1.DiagnoseResponse.database:type_name -> fairlead.admin.v1.DatabaseLocation
 	21,  // 22: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
 	34,  // 23: fairlead.admin.v1.AllowReplacementRequest.permissions:type_name -> fairlead.admin.v1.AccountPermissions
@@ -14330,243 +14609,245 @@ var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
 	12,  // 25: fairlead.admin.v1.ResyncAccountResponse.list_failures:type_name -> fairlead.admin.v1.ListFailure
 	34,  // 26: fairlead.admin.v1.CreateTokenRequest.declared_permissions:type_name -> fairlead.admin.v1.AccountPermissions
 	42,  // 27: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
-	190, // 28: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
-	190, // 29: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
-	190, // 30: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
-	190, // 31: fairlead.admin.v1.Token.last_rejected:type_name -> google.protobuf.Timestamp
+	192, // 28: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
+	192, // 29: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
+	192, // 30: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
+	192, // 31: fairlead.admin.v1.Token.last_rejected:type_name -> google.protobuf.Timestamp
 	49,  // 32: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
-	190, // 33: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
+	192, // 33: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
 	54,  // 34: fairlead.admin.v1.ReplaceAuthorityResponse.progress:type_name -> fairlead.admin.v1.RotationProgress
-	167, // 35: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
-	190, // 36: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
+	169, // 35: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
+	192, // 36: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
 	57,  // 37: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
-	190, // 38: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
-	190, // 39: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
-	190, // 40: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
-	190, // 41: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
-	190, // 42: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
+	192, // 38: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
+	192, // 39: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
+	192, // 40: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
+	192, // 41: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
+	192, // 42: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
 	60,  // 43: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
-	190, // 44: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
-	168, // 45: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	192, // 44: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
+	170, // 45: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
 	68,  // 46: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
 	67,  // 47: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
-	190, // 48: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
-	169, // 49: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
-	170, // 50: fairlead.admin.v1.FoundAccounts.refused_codes:type_name -> fairlead.admin.v1.FoundAccounts.RefusedCodesEntry
-	171, // 51: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
-	190, // 52: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
-	190, // 53: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
+	192, // 48: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
+	171, // 49: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
+	172, // 50: fairlead.admin.v1.FoundAccounts.refused_codes:type_name -> fairlead.admin.v1.FoundAccounts.RefusedCodesEntry
+	173, // 51: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
+	192, // 52: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
+	192, // 53: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
 	71,  // 54: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
 	68,  // 55: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
 	71,  // 56: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
 	78,  // 57: fairlead.admin.v1.PlanAgentUpgradeResponse.agents:type_name -> fairlead.admin.v1.AgentUpgrade
 	78,  // 58: fairlead.admin.v1.UpgradeAgentResponse.agent:type_name -> fairlead.admin.v1.AgentUpgrade
 	82,  // 59: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
-	172, // 60: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
-	173, // 61: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	174, // 60: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
+	175, // 61: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
 	81,  // 62: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
 	85,  // 63: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
 	15,  // 64: fairlead.admin.v1.PlanMigrationResponse.settings:type_name -> fairlead.admin.v1.Finding
-	86,  // 65: fairlead.admin.v1.MigrationStep.secret:type_name -> fairlead.admin.v1.MigrationSecret
-	81,  // 66: fairlead.admin.v1.ApplyMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
-	89,  // 67: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
-	89,  // 68: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
-	94,  // 69: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
-	190, // 70: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
-	95,  // 71: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
-	190, // 72: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
-	98,  // 73: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
-	190, // 74: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
-	101, // 75: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
-	104, // 76: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
-	190, // 77: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
-	190, // 78: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
-	190, // 79: fairlead.admin.v1.InventoryStatus.as_of:type_name -> google.protobuf.Timestamp
-	109, // 80: fairlead.admin.v1.ListApplicationHealthResponse.applications:type_name -> fairlead.admin.v1.ApplicationHealth
-	105, // 81: fairlead.admin.v1.ListApplicationHealthResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	106, // 82: fairlead.admin.v1.ApplicationHealth.accounts:type_name -> fairlead.admin.v1.HealthCounts
-	112, // 83: fairlead.admin.v1.GetApplicationVersionsResponse.groups:type_name -> fairlead.admin.v1.VersionGroup
-	106, // 84: fairlead.admin.v1.GetApplicationVersionsResponse.accounts:type_name -> fairlead.admin.v1.HealthCounts
-	105, // 85: fairlead.admin.v1.GetApplicationVersionsResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	104, // 86: fairlead.admin.v1.VersionGroup.workloads:type_name -> fairlead.admin.v1.CachedObject
-	104, // 87: fairlead.admin.v1.SearchResourcesResponse.workloads:type_name -> fairlead.admin.v1.CachedObject
-	104, // 88: fairlead.admin.v1.SearchResourcesResponse.pods:type_name -> fairlead.admin.v1.CachedObject
-	115, // 89: fairlead.admin.v1.SearchResourcesResponse.namespaces:type_name -> fairlead.admin.v1.SearchMatch
-	115, // 90: fairlead.admin.v1.SearchResourcesResponse.images:type_name -> fairlead.admin.v1.SearchMatch
-	105, // 91: fairlead.admin.v1.SearchResourcesResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	104, // 92: fairlead.admin.v1.GetResourceResponse.resource:type_name -> fairlead.admin.v1.CachedObject
-	118, // 93: fairlead.admin.v1.GetResourceResponse.containers:type_name -> fairlead.admin.v1.ResourceContainer
-	119, // 94: fairlead.admin.v1.GetResourceResponse.conditions:type_name -> fairlead.admin.v1.ResourceCondition
-	104, // 95: fairlead.admin.v1.GetResourceResponse.dependents:type_name -> fairlead.admin.v1.CachedObject
-	105, // 96: fairlead.admin.v1.GetResourceResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	190, // 97: fairlead.admin.v1.ResourceCondition.changed:type_name -> google.protobuf.Timestamp
-	122, // 98: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
-	190, // 99: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
-	190, // 100: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
-	190, // 101: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
-	165, // 102: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
-	136, // 103: fairlead.admin.v1.ListGroupProblemsResponse.groups:type_name -> fairlead.admin.v1.GroupProblem
-	137, // 104: fairlead.admin.v1.ListGroupProblemsResponse.rollouts:type_name -> fairlead.admin.v1.RolloutProblem
-	135, // 105: fairlead.admin.v1.ListGroupProblemsResponse.behind:type_name -> fairlead.admin.v1.BehindMembers
-	190, // 106: fairlead.admin.v1.RolloutProblem.updated:type_name -> google.protobuf.Timestamp
-	174, // 107: fairlead.admin.v1.ListGroupValuesResponse.values:type_name -> fairlead.admin.v1.ListGroupValuesResponse.Value
-	140, // 108: fairlead.admin.v1.PreviewGroupRequest.change:type_name -> fairlead.admin.v1.SetGroupRequest
-	165, // 109: fairlead.admin.v1.PreviewGroupResponse.group:type_name -> fairlead.admin.v1.Group
-	190, // 110: fairlead.admin.v1.GetGroupDefinitionResponse.since:type_name -> google.protobuf.Timestamp
-	177, // 111: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
-	175, // 112: fairlead.admin.v1.SyncGroupResponse.outdated_causes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
-	176, // 113: fairlead.admin.v1.SyncGroupResponse.outdated_codes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
-	152, // 114: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
-	190, // 115: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
-	190, // 116: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
-	179, // 117: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
-	180, // 118: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
-	153, // 119: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
-	162, // 120: fairlead.admin.v1.Rollout.rollback:type_name -> fairlead.admin.v1.Rollback
-	181, // 121: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
-	182, // 122: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
-	153, // 123: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
-	153, // 124: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
-	184, // 125: fairlead.admin.v1.AbortRolloutsResponse.effects:type_name -> fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
-	152, // 126: fairlead.admin.v1.RollBackRolloutResponse.rollout:type_name -> fairlead.admin.v1.Rollout
-	185, // 127: fairlead.admin.v1.Rollback.members:type_name -> fairlead.admin.v1.Rollback.Member
-	188, // 128: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
-	190, // 129: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
-	187, // 130: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
-	135, // 131: fairlead.admin.v1.Group.behind:type_name -> fairlead.admin.v1.BehindMembers
-	0,   // 132: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
-	178, // 133: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
-	180, // 134: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
-	182, // 135: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
-	183, // 136: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
-	186, // 137: fairlead.admin.v1.Rollback.Member.resources:type_name -> fairlead.admin.v1.Rollback.Resource
-	190, // 138: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
-	189, // 139: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
-	2,   // 140: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
-	9,   // 141: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
-	13,  // 142: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
-	6,   // 143: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
-	26,  // 144: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
-	28,  // 145: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
-	24,  // 146: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
-	30,  // 147: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
-	32,  // 148: fairlead.admin.v1.AdminService.AllowReplacement:input_type -> fairlead.admin.v1.AllowReplacementRequest
-	35,  // 149: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
-	38,  // 150: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
-	40,  // 151: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
-	43,  // 152: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
-	45,  // 153: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
-	47,  // 154: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
-	50,  // 155: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
-	52,  // 156: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
-	55,  // 157: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
-	58,  // 158: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
-	65,  // 159: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
-	69,  // 160: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
-	72,  // 161: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
-	83,  // 162: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
-	87,  // 163: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
-	90,  // 164: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
-	92,  // 165: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
-	79,  // 166: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
-	74,  // 167: fairlead.admin.v1.AdminService.PlanAgentUpgrade:input_type -> fairlead.admin.v1.PlanAgentUpgradeRequest
-	76,  // 168: fairlead.admin.v1.AdminService.UpgradeAgent:input_type -> fairlead.admin.v1.UpgradeAgentRequest
-	61,  // 169: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
-	63,  // 170: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
-	16,  // 171: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
-	19,  // 172: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
-	22,  // 173: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
-	96,  // 174: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
-	99,  // 175: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
-	102, // 176: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
-	107, // 177: fairlead.admin.v1.AdminService.ListApplicationHealth:input_type -> fairlead.admin.v1.ListApplicationHealthRequest
-	110, // 178: fairlead.admin.v1.AdminService.GetApplicationVersions:input_type -> fairlead.admin.v1.GetApplicationVersionsRequest
-	113, // 179: fairlead.admin.v1.AdminService.SearchResources:input_type -> fairlead.admin.v1.SearchResourcesRequest
-	116, // 180: fairlead.admin.v1.AdminService.GetResource:input_type -> fairlead.admin.v1.GetResourceRequest
-	120, // 181: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
-	123, // 182: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
-	125, // 183: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
-	127, // 184: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
-	129, // 185: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
-	131, // 186: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
-	133, // 187: fairlead.admin.v1.AdminService.ListGroupProblems:input_type -> fairlead.admin.v1.ListGroupProblemsRequest
-	138, // 188: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
-	163, // 189: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
-	140, // 190: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
-	141, // 191: fairlead.admin.v1.AdminService.PreviewGroup:input_type -> fairlead.admin.v1.PreviewGroupRequest
-	143, // 192: fairlead.admin.v1.AdminService.GetGroupDefinition:input_type -> fairlead.admin.v1.GetGroupDefinitionRequest
-	146, // 193: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
-	148, // 194: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
-	154, // 195: fairlead.admin.v1.AdminService.DiffManifests:input_type -> fairlead.admin.v1.DiffManifestsRequest
-	156, // 196: fairlead.admin.v1.AdminService.GetGroupDrift:input_type -> fairlead.admin.v1.GetGroupDriftRequest
-	150, // 197: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
-	158, // 198: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
-	160, // 199: fairlead.admin.v1.AdminService.RollBackRollout:input_type -> fairlead.admin.v1.RollBackRolloutRequest
-	3,   // 200: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
-	10,  // 201: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
-	14,  // 202: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
-	7,   // 203: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
-	27,  // 204: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
-	29,  // 205: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
-	25,  // 206: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
-	31,  // 207: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
-	33,  // 208: fairlead.admin.v1.AdminService.AllowReplacement:output_type -> fairlead.admin.v1.AllowReplacementResponse
-	36,  // 209: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
-	39,  // 210: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
-	41,  // 211: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
-	44,  // 212: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
-	46,  // 213: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
-	48,  // 214: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
-	51,  // 215: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
-	53,  // 216: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
-	56,  // 217: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
-	59,  // 218: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
-	66,  // 219: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
-	70,  // 220: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
-	73,  // 221: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
-	84,  // 222: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
-	88,  // 223: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
-	91,  // 224: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
-	93,  // 225: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
-	80,  // 226: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
-	75,  // 227: fairlead.admin.v1.AdminService.PlanAgentUpgrade:output_type -> fairlead.admin.v1.PlanAgentUpgradeResponse
-	77,  // 228: fairlead.admin.v1.AdminService.UpgradeAgent:output_type -> fairlead.admin.v1.UpgradeAgentResponse
-	62,  // 229: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
-	64,  // 230: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
-	17,  // 231: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
-	20,  // 232: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
-	23,  // 233: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
-	97,  // 234: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
-	100, // 235: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
-	103, // 236: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
-	108, // 237: fairlead.admin.v1.AdminService.ListApplicationHealth:output_type -> fairlead.admin.v1.ListApplicationHealthResponse
-	111, // 238: fairlead.admin.v1.AdminService.GetApplicationVersions:output_type -> fairlead.admin.v1.GetApplicationVersionsResponse
-	114, // 239: fairlead.admin.v1.AdminService.SearchResources:output_type -> fairlead.admin.v1.SearchResourcesResponse
-	117, // 240: fairlead.admin.v1.AdminService.GetResource:output_type -> fairlead.admin.v1.GetResourceResponse
-	121, // 241: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
-	124, // 242: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
-	126, // 243: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
-	128, // 244: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
-	130, // 245: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
-	132, // 246: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
-	134, // 247: fairlead.admin.v1.AdminService.ListGroupProblems:output_type -> fairlead.admin.v1.ListGroupProblemsResponse
-	139, // 248: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
-	164, // 249: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
-	145, // 250: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
-	142, // 251: fairlead.admin.v1.AdminService.PreviewGroup:output_type -> fairlead.admin.v1.PreviewGroupResponse
-	144, // 252: fairlead.admin.v1.AdminService.GetGroupDefinition:output_type -> fairlead.admin.v1.GetGroupDefinitionResponse
-	147, // 253: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
-	149, // 254: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
-	155, // 255: fairlead.admin.v1.AdminService.DiffManifests:output_type -> fairlead.admin.v1.DiffManifestsResponse
-	157, // 256: fairlead.admin.v1.AdminService.GetGroupDrift:output_type -> fairlead.admin.v1.GetGroupDriftResponse
-	151, // 257: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
-	159, // 258: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
-	161, // 259: fairlead.admin.v1.AdminService.RollBackRollout:output_type -> fairlead.admin.v1.RollBackRolloutResponse
-	200, // [200:260] is the sub-list for method output_type
-	140, // [140:200] is the sub-list for method input_type
-	140, // [140:140] is the sub-list for extension type_name
-	140, // [140:140] is the sub-list for extension extendee
-	0,   // [0:140] is the sub-list for field type_name
+	88,  // 65: fairlead.admin.v1.MigrationStep.secret:type_name -> fairlead.admin.v1.MigrationSecret
+	86,  // 66: fairlead.admin.v1.MigrationStep.comparison:type_name -> fairlead.admin.v1.HandoverComparison
+	87,  // 67: fairlead.admin.v1.HandoverComparison.differences:type_name -> fairlead.admin.v1.HandoverDifference
+	81,  // 68: fairlead.admin.v1.ApplyMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
+	91,  // 69: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
+	91,  // 70: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
+	96,  // 71: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
+	192, // 72: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
+	97,  // 73: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
+	192, // 74: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
+	100, // 75: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
+	192, // 76: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
+	103, // 77: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
+	106, // 78: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
+	192, // 79: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
+	192, // 80: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
+	192, // 81: fairlead.admin.v1.InventoryStatus.as_of:type_name -> google.protobuf.Timestamp
+	111, // 82: fairlead.admin.v1.ListApplicationHealthResponse.applications:type_name -> fairlead.admin.v1.ApplicationHealth
+	107, // 83: fairlead.admin.v1.ListApplicationHealthResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	108, // 84: fairlead.admin.v1.ApplicationHealth.accounts:type_name -> fairlead.admin.v1.HealthCounts
+	114, // 85: fairlead.admin.v1.GetApplicationVersionsResponse.groups:type_name -> fairlead.admin.v1.VersionGroup
+	108, // 86: fairlead.admin.v1.GetApplicationVersionsResponse.accounts:type_name -> fairlead.admin.v1.HealthCounts
+	107, // 87: fairlead.admin.v1.GetApplicationVersionsResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	106, // 88: fairlead.admin.v1.VersionGroup.workloads:type_name -> fairlead.admin.v1.CachedObject
+	106, // 89: fairlead.admin.v1.SearchResourcesResponse.workloads:type_name -> fairlead.admin.v1.CachedObject
+	106, // 90: fairlead.admin.v1.SearchResourcesResponse.pods:type_name -> fairlead.admin.v1.CachedObject
+	117, // 91: fairlead.admin.v1.SearchResourcesResponse.namespaces:type_name -> fairlead.admin.v1.SearchMatch
+	117, // 92: fairlead.admin.v1.SearchResourcesResponse.images:type_name -> fairlead.admin.v1.SearchMatch
+	107, // 93: fairlead.admin.v1.SearchResourcesResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	106, // 94: fairlead.admin.v1.GetResourceResponse.resource:type_name -> fairlead.admin.v1.CachedObject
+	120, // 95: fairlead.admin.v1.GetResourceResponse.containers:type_name -> fairlead.admin.v1.ResourceContainer
+	121, // 96: fairlead.admin.v1.GetResourceResponse.conditions:type_name -> fairlead.admin.v1.ResourceCondition
+	106, // 97: fairlead.admin.v1.GetResourceResponse.dependents:type_name -> fairlead.admin.v1.CachedObject
+	107, // 98: fairlead.admin.v1.GetResourceResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	192, // 99: fairlead.admin.v1.ResourceCondition.changed:type_name -> google.protobuf.Timestamp
+	124, // 100: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
+	192, // 101: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
+	192, // 102: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
+	192, // 103: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
+	167, // 104: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
+	138, // 105: fairlead.admin.v1.ListGroupProblemsResponse.groups:type_name -> fairlead.admin.v1.GroupProblem
+	139, // 106: fairlead.admin.v1.ListGroupProblemsResponse.rollouts:type_name -> fairlead.admin.v1.RolloutProblem
+	137, // 107: fairlead.admin.v1.ListGroupProblemsResponse.behind:type_name -> fairlead.admin.v1.BehindMembers
+	192, // 108: fairlead.admin.v1.RolloutProblem.updated:type_name -> google.protobuf.Timestamp
+	176, // 109: fairlead.admin.v1.ListGroupValuesResponse.values:type_name -> fairlead.admin.v1.ListGroupValuesResponse.Value
+	142, // 110: fairlead.admin.v1.PreviewGroupRequest.change:type_name -> fairlead.admin.v1.SetGroupRequest
+	167, // 111: fairlead.admin.v1.PreviewGroupResponse.group:type_name -> fairlead.admin.v1.Group
+	192, // 112: fairlead.admin.v1.GetGroupDefinitionResponse.since:type_name -> google.protobuf.Timestamp
+	179, // 113: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
+	177, // 114: fairlead.admin.v1.SyncGroupResponse.outdated_causes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
+	178, // 115: fairlead.admin.v1.SyncGroupResponse.outdated_codes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
+	154, // 116: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
+	192, // 117: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
+	192, // 118: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
+	181, // 119: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
+	182, // 120: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
+	155, // 121: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
+	164, // 122: fairlead.admin.v1.Rollout.rollback:type_name -> fairlead.admin.v1.Rollback
+	183, // 123: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
+	184, // 124: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
+	155, // 125: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
+	155, // 126: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
+	186, // 127: fairlead.admin.v1.AbortRolloutsResponse.effects:type_name -> fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
+	154, // 128: fairlead.admin.v1.RollBackRolloutResponse.rollout:type_name -> fairlead.admin.v1.Rollout
+	187, // 129: fairlead.admin.v1.Rollback.members:type_name -> fairlead.admin.v1.Rollback.Member
+	190, // 130: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
+	192, // 131: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
+	189, // 132: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
+	137, // 133: fairlead.admin.v1.Group.behind:type_name -> fairlead.admin.v1.BehindMembers
+	0,   // 134: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
+	180, // 135: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
+	182, // 136: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
+	184, // 137: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
+	185, // 138: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
+	188, // 139: fairlead.admin.v1.Rollback.Member.resources:type_name -> fairlead.admin.v1.Rollback.Resource
+	192, // 140: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
+	191, // 141: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
+	2,   // 142: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
+	9,   // 143: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
+	13,  // 144: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
+	6,   // 145: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
+	26,  // 146: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
+	28,  // 147: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
+	24,  // 148: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
+	30,  // 149: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
+	32,  // 150: fairlead.admin.v1.AdminService.AllowReplacement:input_type -> fairlead.admin.v1.AllowReplacementRequest
+	35,  // 151: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
+	38,  // 152: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
+	40,  // 153: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
+	43,  // 154: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
+	45,  // 155: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
+	47,  // 156: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
+	50,  // 157: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
+	52,  // 158: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
+	55,  // 159: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
+	58,  // 160: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
+	65,  // 161: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
+	69,  // 162: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
+	72,  // 163: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
+	83,  // 164: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
+	89,  // 165: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
+	92,  // 166: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
+	94,  // 167: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
+	79,  // 168: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
+	74,  // 169: fairlead.admin.v1.AdminService.PlanAgentUpgrade:input_type -> fairlead.admin.v1.PlanAgentUpgradeRequest
+	76,  // 170: fairlead.admin.v1.AdminService.UpgradeAgent:input_type -> fairlead.admin.v1.UpgradeAgentRequest
+	61,  // 171: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
+	63,  // 172: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
+	16,  // 173: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
+	19,  // 174: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
+	22,  // 175: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
+	98,  // 176: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
+	101, // 177: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
+	104, // 178: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
+	109, // 179: fairlead.admin.v1.AdminService.ListApplicationHealth:input_type -> fairlead.admin.v1.ListApplicationHealthRequest
+	112, // 180: fairlead.admin.v1.AdminService.GetApplicationVersions:input_type -> fairlead.admin.v1.GetApplicationVersionsRequest
+	115, // 181: fairlead.admin.v1.AdminService.SearchResources:input_type -> fairlead.admin.v1.SearchResourcesRequest
+	118, // 182: fairlead.admin.v1.AdminService.GetResource:input_type -> fairlead.admin.v1.GetResourceRequest
+	122, // 183: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
+	125, // 184: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
+	127, // 185: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
+	129, // 186: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
+	131, // 187: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
+	133, // 188: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
+	135, // 189: fairlead.admin.v1.AdminService.ListGroupProblems:input_type -> fairlead.admin.v1.ListGroupProblemsRequest
+	140, // 190: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
+	165, // 191: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
+	142, // 192: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
+	143, // 193: fairlead.admin.v1.AdminService.PreviewGroup:input_type -> fairlead.admin.v1.PreviewGroupRequest
+	145, // 194: fairlead.admin.v1.AdminService.GetGroupDefinition:input_type -> fairlead.admin.v1.GetGroupDefinitionRequest
+	148, // 195: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
+	150, // 196: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
+	156, // 197: fairlead.admin.v1.AdminService.DiffManifests:input_type -> fairlead.admin.v1.DiffManifestsRequest
+	158, // 198: fairlead.admin.v1.AdminService.GetGroupDrift:input_type -> fairlead.admin.v1.GetGroupDriftRequest
+	152, // 199: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
+	160, // 200: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
+	162, // 201: fairlead.admin.v1.AdminService.RollBackRollout:input_type -> fairlead.admin.v1.RollBackRolloutRequest
+	3,   // 202: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
+	10,  // 203: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
+	14,  // 204: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
+	7,   // 205: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
+	27,  // 206: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
+	29,  // 207: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
+	25,  // 208: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
+	31,  // 209: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
+	33,  // 210: fairlead.admin.v1.AdminService.AllowReplacement:output_type -> fairlead.admin.v1.AllowReplacementResponse
+	36,  // 211: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
+	39,  // 212: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
+	41,  // 213: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
+	44,  // 214: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
+	46,  // 215: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
+	48,  // 216: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
+	51,  // 217: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
+	53,  // 218: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
+	56,  // 219: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
+	59,  // 220: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
+	66,  // 221: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
+	70,  // 222: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
+	73,  // 223: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
+	84,  // 224: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
+	90,  // 225: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
+	93,  // 226: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
+	95,  // 227: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
+	80,  // 228: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
+	75,  // 229: fairlead.admin.v1.AdminService.PlanAgentUpgrade:output_type -> fairlead.admin.v1.PlanAgentUpgradeResponse
+	77,  // 230: fairlead.admin.v1.AdminService.UpgradeAgent:output_type -> fairlead.admin.v1.UpgradeAgentResponse
+	62,  // 231: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
+	64,  // 232: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
+	17,  // 233: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
+	20,  // 234: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
+	23,  // 235: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
+	99,  // 236: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
+	102, // 237: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
+	105, // 238: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
+	110, // 239: fairlead.admin.v1.AdminService.ListApplicationHealth:output_type -> fairlead.admin.v1.ListApplicationHealthResponse
+	113, // 240: fairlead.admin.v1.AdminService.GetApplicationVersions:output_type -> fairlead.admin.v1.GetApplicationVersionsResponse
+	116, // 241: fairlead.admin.v1.AdminService.SearchResources:output_type -> fairlead.admin.v1.SearchResourcesResponse
+	119, // 242: fairlead.admin.v1.AdminService.GetResource:output_type -> fairlead.admin.v1.GetResourceResponse
+	123, // 243: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
+	126, // 244: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
+	128, // 245: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
+	130, // 246: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
+	132, // 247: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
+	134, // 248: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
+	136, // 249: fairlead.admin.v1.AdminService.ListGroupProblems:output_type -> fairlead.admin.v1.ListGroupProblemsResponse
+	141, // 250: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
+	166, // 251: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
+	147, // 252: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
+	144, // 253: fairlead.admin.v1.AdminService.PreviewGroup:output_type -> fairlead.admin.v1.PreviewGroupResponse
+	146, // 254: fairlead.admin.v1.AdminService.GetGroupDefinition:output_type -> fairlead.admin.v1.GetGroupDefinitionResponse
+	149, // 255: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
+	151, // 256: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
+	157, // 257: fairlead.admin.v1.AdminService.DiffManifests:output_type -> fairlead.admin.v1.DiffManifestsResponse
+	159, // 258: fairlead.admin.v1.AdminService.GetGroupDrift:output_type -> fairlead.admin.v1.GetGroupDriftResponse
+	153, // 259: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
+	161, // 260: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
+	163, // 261: fairlead.admin.v1.AdminService.RollBackRollout:output_type -> fairlead.admin.v1.RollBackRolloutResponse
+	202, // [202:262] is the sub-list for method output_type
+	142, // [142:202] is the sub-list for method input_type
+	142, // [142:142] is the sub-list for extension type_name
+	142, // [142:142] is the sub-list for extension extendee
+	0,   // [0:142] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_admin_v1_admin_proto_init() }
@@ -14587,7 +14868,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_admin_v1_admin_proto_rawDesc), len(file_fairlead_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   189,
+			NumMessages:   191,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

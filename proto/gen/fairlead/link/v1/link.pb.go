@@ -94,6 +94,68 @@ func (Problem_Type) EnumDescriptor() ([]byte, []int) {
 	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{19, 0}
 }
 
+type DryRunResult_State int32
+
+const (
+	DryRunResult_STATE_UNSPECIFIED DryRunResult_State = 0
+	DryRunResult_STATE_PASSED      DryRunResult_State = 1
+	// The resource or its kind does not exist.
+	DryRunResult_STATE_NOT_FOUND DryRunResult_State = 2
+	// The agent lacks the access in the denied field.
+	DryRunResult_STATE_DENIED DryRunResult_State = 3
+	// Validation or admission rejected the manifest.
+	DryRunResult_STATE_REJECTED DryRunResult_State = 4
+	// The API server gave no verdict.
+	DryRunResult_STATE_UNKNOWN DryRunResult_State = 5
+)
+
+// Enum value maps for DryRunResult_State.
+var (
+	DryRunResult_State_name = map[int32]string{
+		0: "STATE_UNSPECIFIED",
+		1: "STATE_PASSED",
+		2: "STATE_NOT_FOUND",
+		3: "STATE_DENIED",
+		4: "STATE_REJECTED",
+		5: "STATE_UNKNOWN",
+	}
+	DryRunResult_State_value = map[string]int32{
+		"STATE_UNSPECIFIED": 0,
+		"STATE_PASSED":      1,
+		"STATE_NOT_FOUND":   2,
+		"STATE_DENIED":      3,
+		"STATE_REJECTED":    4,
+		"STATE_UNKNOWN":     5,
+	}
+)
+
+func (x DryRunResult_State) Enum() *DryRunResult_State {
+	p := new(DryRunResult_State)
+	*p = x
+	return p
+}
+
+func (x DryRunResult_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DryRunResult_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_fairlead_link_v1_link_proto_enumTypes[1].Descriptor()
+}
+
+func (DryRunResult_State) Type() protoreflect.EnumType {
+	return &file_fairlead_link_v1_link_proto_enumTypes[1]
+}
+
+func (x DryRunResult_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DryRunResult_State.Descriptor instead.
+func (DryRunResult_State) EnumDescriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37, 0}
+}
+
 type Close_Code int32
 
 const (
@@ -145,11 +207,11 @@ func (x Close_Code) String() string {
 }
 
 func (Close_Code) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_link_v1_link_proto_enumTypes[1].Descriptor()
+	return file_fairlead_link_v1_link_proto_enumTypes[2].Descriptor()
 }
 
 func (Close_Code) Type() protoreflect.EnumType {
-	return &file_fairlead_link_v1_link_proto_enumTypes[1]
+	return &file_fairlead_link_v1_link_proto_enumTypes[2]
 }
 
 func (x Close_Code) Number() protoreflect.EnumNumber {
@@ -158,7 +220,7 @@ func (x Close_Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Close_Code.Descriptor instead.
 func (Close_Code) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40, 0}
 }
 
 type Outcome_State int32
@@ -208,11 +270,11 @@ func (x Outcome_State) String() string {
 }
 
 func (Outcome_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_link_v1_link_proto_enumTypes[2].Descriptor()
+	return file_fairlead_link_v1_link_proto_enumTypes[3].Descriptor()
 }
 
 func (Outcome_State) Type() protoreflect.EnumType {
-	return &file_fairlead_link_v1_link_proto_enumTypes[2]
+	return &file_fairlead_link_v1_link_proto_enumTypes[3]
 }
 
 func (x Outcome_State) Number() protoreflect.EnumNumber {
@@ -221,7 +283,7 @@ func (x Outcome_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Outcome_State.Descriptor instead.
 func (Outcome_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63, 0}
 }
 
 type Cause_Type int32
@@ -293,11 +355,11 @@ func (x Cause_Type) String() string {
 }
 
 func (Cause_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_link_v1_link_proto_enumTypes[3].Descriptor()
+	return file_fairlead_link_v1_link_proto_enumTypes[4].Descriptor()
 }
 
 func (Cause_Type) Type() protoreflect.EnumType {
-	return &file_fairlead_link_v1_link_proto_enumTypes[3]
+	return &file_fairlead_link_v1_link_proto_enumTypes[4]
 }
 
 func (x Cause_Type) Number() protoreflect.EnumNumber {
@@ -306,7 +368,7 @@ func (x Cause_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Cause_Type.Descriptor instead.
 func (Cause_Type) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64, 0}
 }
 
 type Failure_Cause int32
@@ -352,11 +414,11 @@ func (x Failure_Cause) String() string {
 }
 
 func (Failure_Cause) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_link_v1_link_proto_enumTypes[4].Descriptor()
+	return file_fairlead_link_v1_link_proto_enumTypes[5].Descriptor()
 }
 
 func (Failure_Cause) Type() protoreflect.EnumType {
-	return &file_fairlead_link_v1_link_proto_enumTypes[4]
+	return &file_fairlead_link_v1_link_proto_enumTypes[5]
 }
 
 func (x Failure_Cause) Number() protoreflect.EnumNumber {
@@ -365,7 +427,7 @@ func (x Failure_Cause) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failure_Cause.Descriptor instead.
 func (Failure_Cause) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66, 0}
 }
 
 // SessionUp is a frame from the agent on the session stream. The first frame is Hello, preceded by a Proof if the
@@ -385,6 +447,7 @@ type SessionUp struct {
 	//	*SessionUp_Assigned
 	//	*SessionUp_Relisted
 	//	*SessionUp_ProblemReport
+	//	*SessionUp_HandoverCheckResult
 	Frame         isSessionUp_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -526,6 +589,15 @@ func (x *SessionUp) GetProblemReport() *ProblemReport {
 	return nil
 }
 
+func (x *SessionUp) GetHandoverCheckResult() *HandoverCheckResult {
+	if x != nil {
+		if x, ok := x.Frame.(*SessionUp_HandoverCheckResult); ok {
+			return x.HandoverCheckResult
+		}
+	}
+	return nil
+}
+
 type isSessionUp_Frame interface {
 	isSessionUp_Frame()
 }
@@ -574,6 +646,10 @@ type SessionUp_ProblemReport struct {
 	ProblemReport *ProblemReport `protobuf:"bytes,11,opt,name=problem_report,json=problemReport,proto3,oneof"`
 }
 
+type SessionUp_HandoverCheckResult struct {
+	HandoverCheckResult *HandoverCheckResult `protobuf:"bytes,12,opt,name=handover_check_result,json=handoverCheckResult,proto3,oneof"`
+}
+
 func (*SessionUp_Hello) isSessionUp_Frame() {}
 
 func (*SessionUp_Accounts) isSessionUp_Frame() {}
@@ -596,6 +672,8 @@ func (*SessionUp_Relisted) isSessionUp_Frame() {}
 
 func (*SessionUp_ProblemReport) isSessionUp_Frame() {}
 
+func (*SessionUp_HandoverCheckResult) isSessionUp_Frame() {}
+
 // SessionDown is a frame from the bridge on the session stream. The first frame is Welcome or Close, preceded by a
 // Challenge if the agent requested one.
 type SessionDown struct {
@@ -615,6 +693,7 @@ type SessionDown struct {
 	//	*SessionDown_Withdraw
 	//	*SessionDown_Relist
 	//	*SessionDown_ServedElsewhere
+	//	*SessionDown_HandoverCheck
 	Frame isSessionDown_Frame `protobuf_oneof:"frame"`
 	// An opaque value that the agent returns in its next Hello, so that a bridge can detect a restored database. If it is
 	// empty, the agent keeps the previous value.
@@ -777,6 +856,15 @@ func (x *SessionDown) GetServedElsewhere() *ServedElsewhere {
 	return nil
 }
 
+func (x *SessionDown) GetHandoverCheck() *HandoverCheck {
+	if x != nil {
+		if x, ok := x.Frame.(*SessionDown_HandoverCheck); ok {
+			return x.HandoverCheck
+		}
+	}
+	return nil
+}
+
 func (x *SessionDown) GetDatabaseMark() []byte {
 	if x != nil {
 		return x.DatabaseMark
@@ -840,6 +928,10 @@ type SessionDown_ServedElsewhere struct {
 	ServedElsewhere *ServedElsewhere `protobuf:"bytes,14,opt,name=served_elsewhere,json=servedElsewhere,proto3,oneof"`
 }
 
+type SessionDown_HandoverCheck struct {
+	HandoverCheck *HandoverCheck `protobuf:"bytes,15,opt,name=handover_check,json=handoverCheck,proto3,oneof"`
+}
+
 func (*SessionDown_Welcome) isSessionDown_Frame() {}
 
 func (*SessionDown_Verdict) isSessionDown_Frame() {}
@@ -865,6 +957,8 @@ func (*SessionDown_Withdraw) isSessionDown_Frame() {}
 func (*SessionDown_Relist) isSessionDown_Frame() {}
 
 func (*SessionDown_ServedElsewhere) isSessionDown_Frame() {}
+
+func (*SessionDown_HandoverCheck) isSessionDown_Frame() {}
 
 // Challenge authenticates the bridge to the agent, and asks the agent to prove possession of its certificate. It is
 // used when a proxy terminates TLS.
@@ -1310,9 +1404,11 @@ type Account struct {
 	// The labels that groups select by. They come from whoever configures the agent.
 	Labels map[string]string `protobuf:"bytes,21,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The zone of the declaring agent. Set by the bridge.
-	Zone          string `protobuf:"bytes,22,opt,name=zone,proto3" json:"zone,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Zone string `protobuf:"bytes,22,opt,name=zone,proto3" json:"zone,omitempty"`
+	// The namespace of operations that specify none. Agents of 0.5.0 and earlier do not report it.
+	DefaultNamespace string `protobuf:"bytes,23,opt,name=default_namespace,json=defaultNamespace,proto3" json:"default_namespace,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
@@ -1495,6 +1591,13 @@ func (x *Account) GetLabels() map[string]string {
 func (x *Account) GetZone() string {
 	if x != nil {
 		return x.Zone
+	}
+	return ""
+}
+
+func (x *Account) GetDefaultNamespace() string {
+	if x != nil {
+		return x.DefaultNamespace
 	}
 	return ""
 }
@@ -3290,6 +3393,424 @@ func (x *Relisted) GetIncompleteTypes() []string {
 	return nil
 }
 
+// HandoverCheck asks an agent with capability 6 how it would serve an account. The bridge need not have accepted the
+// account. The check changes nothing in the cluster, and no manifest leaves the cluster.
+type HandoverCheck struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	// Identifies the request within the session.
+	Id        uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	TimeoutMs uint32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// The dynamic account to check, which the agent discards afterward. Unset for an account in the agent configuration.
+	Assign *Assign `protobuf:"bytes,4,opt,name=assign,proto3" json:"assign,omitempty"`
+	// The access to review.
+	Access []*Access `protobuf:"bytes,5,rep,name=access,proto3" json:"access,omitempty"`
+	// The resources whose last applied manifests the agent reads and dry-runs.
+	Resources     []*DeployedResource `protobuf:"bytes,6,rep,name=resources,proto3" json:"resources,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandoverCheck) Reset() {
+	*x = HandoverCheck{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandoverCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandoverCheck) ProtoMessage() {}
+
+func (x *HandoverCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandoverCheck.ProtoReflect.Descriptor instead.
+func (*HandoverCheck) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *HandoverCheck) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *HandoverCheck) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *HandoverCheck) GetTimeoutMs() uint32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *HandoverCheck) GetAssign() *Assign {
+	if x != nil {
+		return x.Assign
+	}
+	return nil
+}
+
+func (x *HandoverCheck) GetAccess() []*Access {
+	if x != nil {
+		return x.Access
+	}
+	return nil
+}
+
+func (x *HandoverCheck) GetResources() []*DeployedResource {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+// HandoverCheckResult is the response to a HandoverCheck.
+type HandoverCheckResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Why the check is incomplete. If it is set, the other fields prove nothing.
+	Problem string `protobuf:"bytes,2,opt,name=problem,proto3" json:"problem,omitempty"`
+	// The account as the agent declares it, with the cluster's UID if the agent may read it.
+	Declaration *Account `protobuf:"bytes,3,opt,name=declaration,proto3" json:"declaration,omitempty"`
+	// The reviewed access that the cluster denies.
+	Denied []*Access `protobuf:"bytes,4,rep,name=denied,proto3" json:"denied,omitempty"`
+	// One entry for each resource of the request, in the same order.
+	DryRuns       []*DryRunResult `protobuf:"bytes,5,rep,name=dry_runs,json=dryRuns,proto3" json:"dry_runs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandoverCheckResult) Reset() {
+	*x = HandoverCheckResult{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandoverCheckResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandoverCheckResult) ProtoMessage() {}
+
+func (x *HandoverCheckResult) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandoverCheckResult.ProtoReflect.Descriptor instead.
+func (*HandoverCheckResult) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *HandoverCheckResult) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *HandoverCheckResult) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *HandoverCheckResult) GetDeclaration() *Account {
+	if x != nil {
+		return x.Declaration
+	}
+	return nil
+}
+
+func (x *HandoverCheckResult) GetDenied() []*Access {
+	if x != nil {
+		return x.Denied
+	}
+	return nil
+}
+
+func (x *HandoverCheckResult) GetDryRuns() []*DryRunResult {
+	if x != nil {
+		return x.DryRuns
+	}
+	return nil
+}
+
+// Access is the subject of an access review.
+type Access struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Verb  string                 `protobuf:"bytes,1,opt,name=verb,proto3" json:"verb,omitempty"`
+	// The API group. Empty for the core group.
+	Group string `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	// As in an RBAC rule, such as "deployments" or "pods/log".
+	Resource string `protobuf:"bytes,3,opt,name=resource,proto3" json:"resource,omitempty"`
+	// Empty for a cluster-scoped resource, or for all namespaces.
+	Namespace     string `protobuf:"bytes,4,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Access) Reset() {
+	*x = Access{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Access) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Access) ProtoMessage() {}
+
+func (x *Access) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Access.ProtoReflect.Descriptor instead.
+func (*Access) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *Access) GetVerb() string {
+	if x != nil {
+		return x.Verb
+	}
+	return ""
+}
+
+func (x *Access) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Access) GetResource() string {
+	if x != nil {
+		return x.Resource
+	}
+	return ""
+}
+
+func (x *Access) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+// DeployedResource identifies a resource that Spinnaker has deployed.
+type DeployedResource struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Group   string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Version string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	// The plural name, such as "deployments".
+	Resource      string `protobuf:"bytes,3,opt,name=resource,proto3" json:"resource,omitempty"`
+	Kind          string `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`
+	Namespace     string `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name          string `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`
+	Uid           string `protobuf:"bytes,7,opt,name=uid,proto3" json:"uid,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeployedResource) Reset() {
+	*x = DeployedResource{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeployedResource) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeployedResource) ProtoMessage() {}
+
+func (x *DeployedResource) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeployedResource.ProtoReflect.Descriptor instead.
+func (*DeployedResource) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *DeployedResource) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *DeployedResource) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *DeployedResource) GetResource() string {
+	if x != nil {
+		return x.Resource
+	}
+	return ""
+}
+
+func (x *DeployedResource) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *DeployedResource) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *DeployedResource) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DeployedResource) GetUid() string {
+	if x != nil {
+		return x.Uid
+	}
+	return ""
+}
+
+// DryRunResult is the result of deploying a resource again as a server-side dry run.
+type DryRunResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	State DryRunResult_State     `protobuf:"varint,1,opt,name=state,proto3,enum=fairlead.link.v1.DryRunResult_State" json:"state,omitempty"`
+	// The UID of the resource, if the agent could read it.
+	Uid string `protobuf:"bytes,2,opt,name=uid,proto3" json:"uid,omitempty"`
+	// Why the dry run did not pass. It quotes no value of a Secret.
+	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// Includes "escalate" and "bind" for RBAC resources.
+	Denied []*Access `protobuf:"bytes,4,rep,name=denied,proto3" json:"denied,omitempty"`
+	// The paths of the fields that the API server drops.
+	DroppedFields []string `protobuf:"bytes,5,rep,name=dropped_fields,json=droppedFields,proto3" json:"dropped_fields,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DryRunResult) Reset() {
+	*x = DryRunResult{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DryRunResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DryRunResult) ProtoMessage() {}
+
+func (x *DryRunResult) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DryRunResult.ProtoReflect.Descriptor instead.
+func (*DryRunResult) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *DryRunResult) GetState() DryRunResult_State {
+	if x != nil {
+		return x.State
+	}
+	return DryRunResult_STATE_UNSPECIFIED
+}
+
+func (x *DryRunResult) GetUid() string {
+	if x != nil {
+		return x.Uid
+	}
+	return ""
+}
+
+func (x *DryRunResult) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *DryRunResult) GetDenied() []*Access {
+	if x != nil {
+		return x.Denied
+	}
+	return nil
+}
+
+func (x *DryRunResult) GetDroppedFields() []string {
+	if x != nil {
+		return x.DroppedFields
+	}
+	return nil
+}
+
 // Detached ends this session's responsibility for caching an account.
 type Detached struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3302,7 +3823,7 @@ type Detached struct {
 
 func (x *Detached) Reset() {
 	*x = Detached{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3314,7 +3835,7 @@ func (x *Detached) String() string {
 func (*Detached) ProtoMessage() {}
 
 func (x *Detached) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3327,7 +3848,7 @@ func (x *Detached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Detached.ProtoReflect.Descriptor instead.
 func (*Detached) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Detached) GetAccount() string {
@@ -3364,7 +3885,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3376,7 +3897,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3389,7 +3910,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Drain) GetGraceMs() uint32 {
@@ -3425,7 +3946,7 @@ type Close struct {
 
 func (x *Close) Reset() {
 	*x = Close{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3437,7 +3958,7 @@ func (x *Close) String() string {
 func (*Close) ProtoMessage() {}
 
 func (x *Close) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3450,7 +3971,7 @@ func (x *Close) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Close.ProtoReflect.Descriptor instead.
 func (*Close) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Close) GetCode() Close_Code {
@@ -3493,7 +4014,7 @@ type InventoryUp struct {
 
 func (x *InventoryUp) Reset() {
 	*x = InventoryUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3505,7 +4026,7 @@ func (x *InventoryUp) String() string {
 func (*InventoryUp) ProtoMessage() {}
 
 func (x *InventoryUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3518,7 +4039,7 @@ func (x *InventoryUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryUp.ProtoReflect.Descriptor instead.
 func (*InventoryUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *InventoryUp) GetAccount() string {
@@ -3608,7 +4129,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3620,7 +4141,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3633,7 +4154,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Batch) GetChanges() []*Change {
@@ -3659,7 +4180,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3671,7 +4192,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3684,7 +4205,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Change) GetChange() isChange_Change {
@@ -3773,7 +4294,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3785,7 +4306,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3798,7 +4319,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Key) GetType() string {
@@ -3833,7 +4354,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3845,7 +4366,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3858,7 +4379,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Row) GetKey() *Key {
@@ -3886,7 +4407,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3898,7 +4419,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3911,7 +4432,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Link) GetFrom() *Key {
@@ -3939,7 +4460,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3951,7 +4472,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3964,7 +4485,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Group) GetType() string {
@@ -3994,7 +4515,7 @@ type Digest struct {
 
 func (x *Digest) Reset() {
 	*x = Digest{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4006,7 +4527,7 @@ func (x *Digest) String() string {
 func (*Digest) ProtoMessage() {}
 
 func (x *Digest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4019,7 +4540,7 @@ func (x *Digest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Digest.ProtoReflect.Descriptor instead.
 func (*Digest) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Digest) GetGroup() *Group {
@@ -4057,7 +4578,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4069,7 +4590,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4082,7 +4603,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Page) GetGroup() *Group {
@@ -4126,7 +4647,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4138,7 +4659,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4151,7 +4672,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Entry) GetKey() string {
@@ -4185,7 +4706,7 @@ type InventoryDown struct {
 
 func (x *InventoryDown) Reset() {
 	*x = InventoryDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4197,7 +4718,7 @@ func (x *InventoryDown) String() string {
 func (*InventoryDown) ProtoMessage() {}
 
 func (x *InventoryDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4210,7 +4731,7 @@ func (x *InventoryDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryDown.ProtoReflect.Descriptor instead.
 func (*InventoryDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *InventoryDown) GetFrame() isInventoryDown_Frame {
@@ -4311,7 +4832,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4323,7 +4844,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4336,7 +4857,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Ack) GetAccount() string {
@@ -4370,7 +4891,7 @@ type Credit struct {
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4382,7 +4903,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4395,7 +4916,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Credit) GetBytes() uint64 {
@@ -4423,7 +4944,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4435,7 +4956,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4448,7 +4969,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Verdict) GetAccount() string {
@@ -4506,7 +5027,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4518,7 +5039,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4531,7 +5052,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Want) GetAccount() string {
@@ -4576,7 +5097,7 @@ type Rejected struct {
 
 func (x *Rejected) Reset() {
 	*x = Rejected{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4588,7 +5109,7 @@ func (x *Rejected) String() string {
 func (*Rejected) ProtoMessage() {}
 
 func (x *Rejected) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4601,7 +5122,7 @@ func (x *Rejected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejected.ProtoReflect.Descriptor instead.
 func (*Rejected) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Rejected) GetAccount() string {
@@ -4659,7 +5180,7 @@ type OperationDown struct {
 
 func (x *OperationDown) Reset() {
 	*x = OperationDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4671,7 +5192,7 @@ func (x *OperationDown) String() string {
 func (*OperationDown) ProtoMessage() {}
 
 func (x *OperationDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4684,7 +5205,7 @@ func (x *OperationDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationDown.ProtoReflect.Descriptor instead.
 func (*OperationDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *OperationDown) GetId() string {
@@ -4794,7 +5315,7 @@ type Start struct {
 
 func (x *Start) Reset() {
 	*x = Start{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4806,7 +5327,7 @@ func (x *Start) String() string {
 func (*Start) ProtoMessage() {}
 
 func (x *Start) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4819,7 +5340,7 @@ func (x *Start) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Start.ProtoReflect.Descriptor instead.
 func (*Start) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Start) GetAccount() string {
@@ -4873,7 +5394,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4885,7 +5406,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4898,7 +5419,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Cancel) GetReason() string {
@@ -4916,7 +5437,7 @@ type Received struct {
 
 func (x *Received) Reset() {
 	*x = Received{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4928,7 +5449,7 @@ func (x *Received) String() string {
 func (*Received) ProtoMessage() {}
 
 func (x *Received) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4941,7 +5462,7 @@ func (x *Received) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Received.ProtoReflect.Descriptor instead.
 func (*Received) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
 }
 
 // OperationUp is a frame from the agent about one operation.
@@ -4959,7 +5480,7 @@ type OperationUp struct {
 
 func (x *OperationUp) Reset() {
 	*x = OperationUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4971,7 +5492,7 @@ func (x *OperationUp) String() string {
 func (*OperationUp) ProtoMessage() {}
 
 func (x *OperationUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4984,7 +5505,7 @@ func (x *OperationUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationUp.ProtoReflect.Descriptor instead.
 func (*OperationUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *OperationUp) GetId() string {
@@ -5046,7 +5567,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5058,7 +5579,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5071,7 +5592,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Output) GetOffset() uint64 {
@@ -5127,7 +5648,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5139,7 +5660,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5152,7 +5673,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Outcome) GetState() Outcome_State {
@@ -5274,7 +5795,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5286,7 +5807,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5299,7 +5820,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Cause) GetType() Cause_Type {
@@ -5380,7 +5901,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5392,7 +5913,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5405,7 +5926,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Effect) GetResource() string {
@@ -5458,7 +5979,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5470,7 +5991,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5483,7 +6004,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Failure) GetCause() Failure_Cause {
@@ -5566,7 +6087,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5578,7 +6099,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5591,7 +6112,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Operation) GetOperation() isOperation_Operation {
@@ -5863,7 +6384,7 @@ type Rehearsal struct {
 
 func (x *Rehearsal) Reset() {
 	*x = Rehearsal{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5875,7 +6396,7 @@ func (x *Rehearsal) String() string {
 func (*Rehearsal) ProtoMessage() {}
 
 func (x *Rehearsal) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5888,7 +6409,7 @@ func (x *Rehearsal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rehearsal.ProtoReflect.Descriptor instead.
 func (*Rehearsal) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Rehearsal) GetOperation() *Operation {
@@ -5911,7 +6432,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5923,7 +6444,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5936,7 +6457,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Caller) GetUser() string {
@@ -5980,7 +6501,7 @@ type Get struct {
 
 func (x *Get) Reset() {
 	*x = Get{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5992,7 +6513,7 @@ func (x *Get) String() string {
 func (*Get) ProtoMessage() {}
 
 func (x *Get) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6005,7 +6526,7 @@ func (x *Get) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Get.ProtoReflect.Descriptor instead.
 func (*Get) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Get) GetKind() string {
@@ -6095,7 +6616,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6107,7 +6628,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6120,7 +6641,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *List) GetKinds() []string {
@@ -6198,7 +6719,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6210,7 +6731,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6223,7 +6744,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Apply) GetManifests() []byte {
@@ -6289,7 +6810,7 @@ type Create struct {
 
 func (x *Create) Reset() {
 	*x = Create{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6301,7 +6822,7 @@ func (x *Create) String() string {
 func (*Create) ProtoMessage() {}
 
 func (x *Create) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6314,7 +6835,7 @@ func (x *Create) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Create.ProtoReflect.Descriptor instead.
 func (*Create) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Create) GetManifests() []byte {
@@ -6365,7 +6886,7 @@ type Replace struct {
 
 func (x *Replace) Reset() {
 	*x = Replace{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6377,7 +6898,7 @@ func (x *Replace) String() string {
 func (*Replace) ProtoMessage() {}
 
 func (x *Replace) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6390,7 +6911,7 @@ func (x *Replace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replace.ProtoReflect.Descriptor instead.
 func (*Replace) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Replace) GetManifests() []byte {
@@ -6446,7 +6967,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6458,7 +6979,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6471,7 +6992,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Delete) GetKind() string {
@@ -6571,7 +7092,7 @@ type Logs struct {
 
 func (x *Logs) Reset() {
 	*x = Logs{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6583,7 +7104,7 @@ func (x *Logs) String() string {
 func (*Logs) ProtoMessage() {}
 
 func (x *Logs) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6596,7 +7117,7 @@ func (x *Logs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Logs.ProtoReflect.Descriptor instead.
 func (*Logs) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Logs) GetKind() string {
@@ -6692,7 +7213,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6704,7 +7225,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6717,7 +7238,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Scale) GetKind() string {
@@ -6780,7 +7301,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6792,7 +7313,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6805,7 +7326,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Patch) GetKind() string {
@@ -6871,7 +7392,7 @@ type RolloutHistory struct {
 
 func (x *RolloutHistory) Reset() {
 	*x = RolloutHistory{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6883,7 +7404,7 @@ func (x *RolloutHistory) String() string {
 func (*RolloutHistory) ProtoMessage() {}
 
 func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6896,7 +7417,7 @@ func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutHistory.ProtoReflect.Descriptor instead.
 func (*RolloutHistory) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{74}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RolloutHistory) GetKind() string {
@@ -6941,7 +7462,7 @@ type RolloutUndo struct {
 
 func (x *RolloutUndo) Reset() {
 	*x = RolloutUndo{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6953,7 +7474,7 @@ func (x *RolloutUndo) String() string {
 func (*RolloutUndo) ProtoMessage() {}
 
 func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6966,7 +7487,7 @@ func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutUndo.ProtoReflect.Descriptor instead.
 func (*RolloutUndo) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{75}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RolloutUndo) GetKind() string {
@@ -7009,7 +7530,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7021,7 +7542,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7034,7 +7555,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{76}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Rollout) GetKind() string {
@@ -7072,7 +7593,7 @@ type Top struct {
 
 func (x *Top) Reset() {
 	*x = Top{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7084,7 +7605,7 @@ func (x *Top) String() string {
 func (*Top) ProtoMessage() {}
 
 func (x *Top) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7097,7 +7618,7 @@ func (x *Top) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Top.ProtoReflect.Descriptor instead.
 func (*Top) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{77}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Top) GetNamespace() string {
@@ -7132,7 +7653,7 @@ var File_fairlead_link_v1_link_proto protoreflect.FileDescriptor
 
 const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfairlead/link/v1/link.proto\x12\x10fairlead.link.v1\"\x84\x05\n" +
+	"\x1bfairlead/link/v1/link.proto\x12\x10fairlead.link.v1\"\xe1\x05\n" +
 	"\tSessionUp\x12/\n" +
 	"\x05hello\x18\x01 \x01(\v2\x17.fairlead.link.v1.HelloH\x00R\x05hello\x128\n" +
 	"\baccounts\x18\x02 \x01(\v2\x1a.fairlead.link.v1.AccountsH\x00R\baccounts\x12/\n" +
@@ -7145,8 +7666,9 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\bassigned\x18\t \x01(\v2\x1a.fairlead.link.v1.AssignedH\x00R\bassigned\x128\n" +
 	"\brelisted\x18\n" +
 	" \x01(\v2\x1a.fairlead.link.v1.RelistedH\x00R\brelisted\x12H\n" +
-	"\x0eproblem_report\x18\v \x01(\v2\x1f.fairlead.link.v1.ProblemReportH\x00R\rproblemReportB\a\n" +
-	"\x05frame\"\xa6\x06\n" +
+	"\x0eproblem_report\x18\v \x01(\v2\x1f.fairlead.link.v1.ProblemReportH\x00R\rproblemReport\x12[\n" +
+	"\x15handover_check_result\x18\f \x01(\v2%.fairlead.link.v1.HandoverCheckResultH\x00R\x13handoverCheckResultB\a\n" +
+	"\x05frame\"\xf0\x06\n" +
 	"\vSessionDown\x125\n" +
 	"\awelcome\x18\x01 \x01(\v2\x19.fairlead.link.v1.WelcomeH\x00R\awelcome\x12<\n" +
 	"\averdict\x18\x02 \x01(\v2 .fairlead.link.v1.AccountVerdictH\x00R\averdict\x128\n" +
@@ -7161,7 +7683,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	" \x01(\v2\x18.fairlead.link.v1.AssignH\x00R\x06assign\x128\n" +
 	"\bwithdraw\x18\v \x01(\v2\x1a.fairlead.link.v1.WithdrawH\x00R\bwithdraw\x122\n" +
 	"\x06relist\x18\f \x01(\v2\x18.fairlead.link.v1.RelistH\x00R\x06relist\x12N\n" +
-	"\x10served_elsewhere\x18\x0e \x01(\v2!.fairlead.link.v1.ServedElsewhereH\x00R\x0fservedElsewhere\x12#\n" +
+	"\x10served_elsewhere\x18\x0e \x01(\v2!.fairlead.link.v1.ServedElsewhereH\x00R\x0fservedElsewhere\x12H\n" +
+	"\x0ehandover_check\x18\x0f \x01(\v2\x1f.fairlead.link.v1.HandoverCheckH\x00R\rhandoverCheck\x12#\n" +
 	"\rdatabase_mark\x18\r \x01(\fR\fdatabaseMarkB\a\n" +
 	"\x05frame\"}\n" +
 	"\tChallenge\x12\x14\n" +
@@ -7198,7 +7721,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x06Resume\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04anew\x18\x03 \x01(\bR\x04anew\"\xe8\b\n" +
+	"\x04anew\x18\x03 \x01(\bR\x04anew\"\x95\t\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\venvironment\x18\x02 \x01(\tR\venvironment\x12!\n" +
@@ -7225,7 +7748,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x0eformer_cluster\x18\x13 \x03(\tR\rformerCluster\x12C\n" +
 	"\rraw_resources\x18\x14 \x01(\v2\x1e.fairlead.link.v1.RawResourcesR\frawResources\x12=\n" +
 	"\x06labels\x18\x15 \x03(\v2%.fairlead.link.v1.Account.LabelsEntryR\x06labels\x12\x12\n" +
-	"\x04zone\x18\x16 \x01(\tR\x04zone\x1aW\n" +
+	"\x04zone\x18\x16 \x01(\tR\x04zone\x12+\n" +
+	"\x11default_namespace\x18\x17 \x01(\tR\x10defaultNamespace\x1aW\n" +
 	"\x10PermissionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
 	"\x05value\x18\x02 \x01(\v2\x17.fairlead.link.v1.RolesR\x05value:\x028\x01\x1a9\n" +
@@ -7385,7 +7909,47 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x129\n" +
 	"\bfailures\x18\x03 \x03(\v2\x1d.fairlead.link.v1.ListFailureR\bfailures\x12#\n" +
 	"\rchanged_types\x18\x04 \x03(\tR\fchangedTypes\x12)\n" +
-	"\x10incomplete_types\x18\x05 \x03(\tR\x0fincompleteTypes\"R\n" +
+	"\x10incomplete_types\x18\x05 \x03(\tR\x0fincompleteTypes\"\xfe\x01\n" +
+	"\rHandoverCheck\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x03 \x01(\rR\ttimeoutMs\x120\n" +
+	"\x06assign\x18\x04 \x01(\v2\x18.fairlead.link.v1.AssignR\x06assign\x120\n" +
+	"\x06access\x18\x05 \x03(\v2\x18.fairlead.link.v1.AccessR\x06access\x12@\n" +
+	"\tresources\x18\x06 \x03(\v2\".fairlead.link.v1.DeployedResourceR\tresources\"\xe9\x01\n" +
+	"\x13HandoverCheckResult\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\x12;\n" +
+	"\vdeclaration\x18\x03 \x01(\v2\x19.fairlead.link.v1.AccountR\vdeclaration\x120\n" +
+	"\x06denied\x18\x04 \x03(\v2\x18.fairlead.link.v1.AccessR\x06denied\x129\n" +
+	"\bdry_runs\x18\x05 \x03(\v2\x1e.fairlead.link.v1.DryRunResultR\adryRuns\"l\n" +
+	"\x06Access\x12\x12\n" +
+	"\x04verb\x18\x01 \x01(\tR\x04verb\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x12\x1a\n" +
+	"\bresource\x18\x03 \x01(\tR\bresource\x12\x1c\n" +
+	"\tnamespace\x18\x04 \x01(\tR\tnamespace\"\xb6\x01\n" +
+	"\x10DeployedResource\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1a\n" +
+	"\bresource\x18\x03 \x01(\tR\bresource\x12\x12\n" +
+	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x1c\n" +
+	"\tnamespace\x18\x05 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04name\x18\x06 \x01(\tR\x04name\x12\x10\n" +
+	"\x03uid\x18\a \x01(\tR\x03uid\"\xcf\x02\n" +
+	"\fDryRunResult\x12:\n" +
+	"\x05state\x18\x01 \x01(\x0e2$.fairlead.link.v1.DryRunResult.StateR\x05state\x12\x10\n" +
+	"\x03uid\x18\x02 \x01(\tR\x03uid\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x120\n" +
+	"\x06denied\x18\x04 \x03(\v2\x18.fairlead.link.v1.AccessR\x06denied\x12%\n" +
+	"\x0edropped_fields\x18\x05 \x03(\tR\rdroppedFields\"~\n" +
+	"\x05State\x12\x15\n" +
+	"\x11STATE_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fSTATE_PASSED\x10\x01\x12\x13\n" +
+	"\x0fSTATE_NOT_FOUND\x10\x02\x12\x10\n" +
+	"\fSTATE_DENIED\x10\x03\x12\x12\n" +
+	"\x0eSTATE_REJECTED\x10\x04\x12\x11\n" +
+	"\rSTATE_UNKNOWN\x10\x05\"R\n" +
 	"\bDetached\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
@@ -7726,202 +8290,218 @@ func file_fairlead_link_v1_link_proto_rawDescGZIP() []byte {
 	return file_fairlead_link_v1_link_proto_rawDescData
 }
 
-var file_fairlead_link_v1_link_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
+var file_fairlead_link_v1_link_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_fairlead_link_v1_link_proto_goTypes = []any{
-	(Problem_Type)(0),       // 0: fairlead.link.v1.Problem.Type
-	(Close_Code)(0),         // 1: fairlead.link.v1.Close.Code
-	(Outcome_State)(0),      // 2: fairlead.link.v1.Outcome.State
-	(Cause_Type)(0),         // 3: fairlead.link.v1.Cause.Type
-	(Failure_Cause)(0),      // 4: fairlead.link.v1.Failure.Cause
-	(*SessionUp)(nil),       // 5: fairlead.link.v1.SessionUp
-	(*SessionDown)(nil),     // 6: fairlead.link.v1.SessionDown
-	(*Challenge)(nil),       // 7: fairlead.link.v1.Challenge
-	(*Proof)(nil),           // 8: fairlead.link.v1.Proof
-	(*Hello)(nil),           // 9: fairlead.link.v1.Hello
-	(*Agent)(nil),           // 10: fairlead.link.v1.Agent
-	(*Resume)(nil),          // 11: fairlead.link.v1.Resume
-	(*Account)(nil),         // 12: fairlead.link.v1.Account
-	(*RawResources)(nil),    // 13: fairlead.link.v1.RawResources
-	(*Roles)(nil),           // 14: fairlead.link.v1.Roles
-	(*CustomResource)(nil),  // 15: fairlead.link.v1.CustomResource
-	(*CachingPolicy)(nil),   // 16: fairlead.link.v1.CachingPolicy
-	(*Accounts)(nil),        // 17: fairlead.link.v1.Accounts
-	(*Facts)(nil),           // 18: fairlead.link.v1.Facts
-	(*ListFailure)(nil),     // 19: fairlead.link.v1.ListFailure
-	(*Compared)(nil),        // 20: fairlead.link.v1.Compared
-	(*Heartbeat)(nil),       // 21: fairlead.link.v1.Heartbeat
-	(*Metrics)(nil),         // 22: fairlead.link.v1.Metrics
-	(*ProblemReport)(nil),   // 23: fairlead.link.v1.ProblemReport
-	(*Problem)(nil),         // 24: fairlead.link.v1.Problem
-	(*ServedElsewhere)(nil), // 25: fairlead.link.v1.ServedElsewhere
-	(*Goodbye)(nil),         // 26: fairlead.link.v1.Goodbye
-	(*Welcome)(nil),         // 27: fairlead.link.v1.Welcome
-	(*AccountVerdict)(nil),  // 28: fairlead.link.v1.AccountVerdict
-	(*AccountSettings)(nil), // 29: fairlead.link.v1.AccountSettings
-	(*CachePolicy)(nil),     // 30: fairlead.link.v1.CachePolicy
-	(*Assign)(nil),          // 31: fairlead.link.v1.Assign
-	(*Assigned)(nil),        // 32: fairlead.link.v1.Assigned
-	(*Withdraw)(nil),        // 33: fairlead.link.v1.Withdraw
-	(*Attached)(nil),        // 34: fairlead.link.v1.Attached
-	(*Survey)(nil),          // 35: fairlead.link.v1.Survey
-	(*Relist)(nil),          // 36: fairlead.link.v1.Relist
-	(*Relisted)(nil),        // 37: fairlead.link.v1.Relisted
-	(*Detached)(nil),        // 38: fairlead.link.v1.Detached
-	(*Drain)(nil),           // 39: fairlead.link.v1.Drain
-	(*Close)(nil),           // 40: fairlead.link.v1.Close
-	(*InventoryUp)(nil),     // 41: fairlead.link.v1.InventoryUp
-	(*Batch)(nil),           // 42: fairlead.link.v1.Batch
-	(*Change)(nil),          // 43: fairlead.link.v1.Change
-	(*Key)(nil),             // 44: fairlead.link.v1.Key
-	(*Row)(nil),             // 45: fairlead.link.v1.Row
-	(*Link)(nil),            // 46: fairlead.link.v1.Link
-	(*Group)(nil),           // 47: fairlead.link.v1.Group
-	(*Digest)(nil),          // 48: fairlead.link.v1.Digest
-	(*Page)(nil),            // 49: fairlead.link.v1.Page
-	(*Entry)(nil),           // 50: fairlead.link.v1.Entry
-	(*InventoryDown)(nil),   // 51: fairlead.link.v1.InventoryDown
-	(*Ack)(nil),             // 52: fairlead.link.v1.Ack
-	(*Credit)(nil),          // 53: fairlead.link.v1.Credit
-	(*Verdict)(nil),         // 54: fairlead.link.v1.Verdict
-	(*Want)(nil),            // 55: fairlead.link.v1.Want
-	(*Rejected)(nil),        // 56: fairlead.link.v1.Rejected
-	(*OperationDown)(nil),   // 57: fairlead.link.v1.OperationDown
-	(*Start)(nil),           // 58: fairlead.link.v1.Start
-	(*Cancel)(nil),          // 59: fairlead.link.v1.Cancel
-	(*Received)(nil),        // 60: fairlead.link.v1.Received
-	(*OperationUp)(nil),     // 61: fairlead.link.v1.OperationUp
-	(*Output)(nil),          // 62: fairlead.link.v1.Output
-	(*Outcome)(nil),         // 63: fairlead.link.v1.Outcome
-	(*Cause)(nil),           // 64: fairlead.link.v1.Cause
-	(*Effect)(nil),          // 65: fairlead.link.v1.Effect
-	(*Failure)(nil),         // 66: fairlead.link.v1.Failure
-	(*Operation)(nil),       // 67: fairlead.link.v1.Operation
-	(*Rehearsal)(nil),       // 68: fairlead.link.v1.Rehearsal
-	(*Caller)(nil),          // 69: fairlead.link.v1.Caller
-	(*Get)(nil),             // 70: fairlead.link.v1.Get
-	(*List)(nil),            // 71: fairlead.link.v1.List
-	(*Apply)(nil),           // 72: fairlead.link.v1.Apply
-	(*Create)(nil),          // 73: fairlead.link.v1.Create
-	(*Replace)(nil),         // 74: fairlead.link.v1.Replace
-	(*Delete)(nil),          // 75: fairlead.link.v1.Delete
-	(*Logs)(nil),            // 76: fairlead.link.v1.Logs
-	(*Scale)(nil),           // 77: fairlead.link.v1.Scale
-	(*Patch)(nil),           // 78: fairlead.link.v1.Patch
-	(*RolloutHistory)(nil),  // 79: fairlead.link.v1.RolloutHistory
-	(*RolloutUndo)(nil),     // 80: fairlead.link.v1.RolloutUndo
-	(*Rollout)(nil),         // 81: fairlead.link.v1.Rollout
-	(*Top)(nil),             // 82: fairlead.link.v1.Top
-	nil,                     // 83: fairlead.link.v1.Account.PermissionsEntry
-	nil,                     // 84: fairlead.link.v1.Account.LabelsEntry
-	nil,                     // 85: fairlead.link.v1.ServedElsewhere.AccountsEntry
+	(Problem_Type)(0),           // 0: fairlead.link.v1.Problem.Type
+	(DryRunResult_State)(0),     // 1: fairlead.link.v1.DryRunResult.State
+	(Close_Code)(0),             // 2: fairlead.link.v1.Close.Code
+	(Outcome_State)(0),          // 3: fairlead.link.v1.Outcome.State
+	(Cause_Type)(0),             // 4: fairlead.link.v1.Cause.Type
+	(Failure_Cause)(0),          // 5: fairlead.link.v1.Failure.Cause
+	(*SessionUp)(nil),           // 6: fairlead.link.v1.SessionUp
+	(*SessionDown)(nil),         // 7: fairlead.link.v1.SessionDown
+	(*Challenge)(nil),           // 8: fairlead.link.v1.Challenge
+	(*Proof)(nil),               // 9: fairlead.link.v1.Proof
+	(*Hello)(nil),               // 10: fairlead.link.v1.Hello
+	(*Agent)(nil),               // 11: fairlead.link.v1.Agent
+	(*Resume)(nil),              // 12: fairlead.link.v1.Resume
+	(*Account)(nil),             // 13: fairlead.link.v1.Account
+	(*RawResources)(nil),        // 14: fairlead.link.v1.RawResources
+	(*Roles)(nil),               // 15: fairlead.link.v1.Roles
+	(*CustomResource)(nil),      // 16: fairlead.link.v1.CustomResource
+	(*CachingPolicy)(nil),       // 17: fairlead.link.v1.CachingPolicy
+	(*Accounts)(nil),            // 18: fairlead.link.v1.Accounts
+	(*Facts)(nil),               // 19: fairlead.link.v1.Facts
+	(*ListFailure)(nil),         // 20: fairlead.link.v1.ListFailure
+	(*Compared)(nil),            // 21: fairlead.link.v1.Compared
+	(*Heartbeat)(nil),           // 22: fairlead.link.v1.Heartbeat
+	(*Metrics)(nil),             // 23: fairlead.link.v1.Metrics
+	(*ProblemReport)(nil),       // 24: fairlead.link.v1.ProblemReport
+	(*Problem)(nil),             // 25: fairlead.link.v1.Problem
+	(*ServedElsewhere)(nil),     // 26: fairlead.link.v1.ServedElsewhere
+	(*Goodbye)(nil),             // 27: fairlead.link.v1.Goodbye
+	(*Welcome)(nil),             // 28: fairlead.link.v1.Welcome
+	(*AccountVerdict)(nil),      // 29: fairlead.link.v1.AccountVerdict
+	(*AccountSettings)(nil),     // 30: fairlead.link.v1.AccountSettings
+	(*CachePolicy)(nil),         // 31: fairlead.link.v1.CachePolicy
+	(*Assign)(nil),              // 32: fairlead.link.v1.Assign
+	(*Assigned)(nil),            // 33: fairlead.link.v1.Assigned
+	(*Withdraw)(nil),            // 34: fairlead.link.v1.Withdraw
+	(*Attached)(nil),            // 35: fairlead.link.v1.Attached
+	(*Survey)(nil),              // 36: fairlead.link.v1.Survey
+	(*Relist)(nil),              // 37: fairlead.link.v1.Relist
+	(*Relisted)(nil),            // 38: fairlead.link.v1.Relisted
+	(*HandoverCheck)(nil),       // 39: fairlead.link.v1.HandoverCheck
+	(*HandoverCheckResult)(nil), // 40: fairlead.link.v1.HandoverCheckResult
+	(*Access)(nil),              // 41: fairlead.link.v1.Access
+	(*DeployedResource)(nil),    // 42: fairlead.link.v1.DeployedResource
+	(*DryRunResult)(nil),        // 43: fairlead.link.v1.DryRunResult
+	(*Detached)(nil),            // 44: fairlead.link.v1.Detached
+	(*Drain)(nil),               // 45: fairlead.link.v1.Drain
+	(*Close)(nil),               // 46: fairlead.link.v1.Close
+	(*InventoryUp)(nil),         // 47: fairlead.link.v1.InventoryUp
+	(*Batch)(nil),               // 48: fairlead.link.v1.Batch
+	(*Change)(nil),              // 49: fairlead.link.v1.Change
+	(*Key)(nil),                 // 50: fairlead.link.v1.Key
+	(*Row)(nil),                 // 51: fairlead.link.v1.Row
+	(*Link)(nil),                // 52: fairlead.link.v1.Link
+	(*Group)(nil),               // 53: fairlead.link.v1.Group
+	(*Digest)(nil),              // 54: fairlead.link.v1.Digest
+	(*Page)(nil),                // 55: fairlead.link.v1.Page
+	(*Entry)(nil),               // 56: fairlead.link.v1.Entry
+	(*InventoryDown)(nil),       // 57: fairlead.link.v1.InventoryDown
+	(*Ack)(nil),                 // 58: fairlead.link.v1.Ack
+	(*Credit)(nil),              // 59: fairlead.link.v1.Credit
+	(*Verdict)(nil),             // 60: fairlead.link.v1.Verdict
+	(*Want)(nil),                // 61: fairlead.link.v1.Want
+	(*Rejected)(nil),            // 62: fairlead.link.v1.Rejected
+	(*OperationDown)(nil),       // 63: fairlead.link.v1.OperationDown
+	(*Start)(nil),               // 64: fairlead.link.v1.Start
+	(*Cancel)(nil),              // 65: fairlead.link.v1.Cancel
+	(*Received)(nil),            // 66: fairlead.link.v1.Received
+	(*OperationUp)(nil),         // 67: fairlead.link.v1.OperationUp
+	(*Output)(nil),              // 68: fairlead.link.v1.Output
+	(*Outcome)(nil),             // 69: fairlead.link.v1.Outcome
+	(*Cause)(nil),               // 70: fairlead.link.v1.Cause
+	(*Effect)(nil),              // 71: fairlead.link.v1.Effect
+	(*Failure)(nil),             // 72: fairlead.link.v1.Failure
+	(*Operation)(nil),           // 73: fairlead.link.v1.Operation
+	(*Rehearsal)(nil),           // 74: fairlead.link.v1.Rehearsal
+	(*Caller)(nil),              // 75: fairlead.link.v1.Caller
+	(*Get)(nil),                 // 76: fairlead.link.v1.Get
+	(*List)(nil),                // 77: fairlead.link.v1.List
+	(*Apply)(nil),               // 78: fairlead.link.v1.Apply
+	(*Create)(nil),              // 79: fairlead.link.v1.Create
+	(*Replace)(nil),             // 80: fairlead.link.v1.Replace
+	(*Delete)(nil),              // 81: fairlead.link.v1.Delete
+	(*Logs)(nil),                // 82: fairlead.link.v1.Logs
+	(*Scale)(nil),               // 83: fairlead.link.v1.Scale
+	(*Patch)(nil),               // 84: fairlead.link.v1.Patch
+	(*RolloutHistory)(nil),      // 85: fairlead.link.v1.RolloutHistory
+	(*RolloutUndo)(nil),         // 86: fairlead.link.v1.RolloutUndo
+	(*Rollout)(nil),             // 87: fairlead.link.v1.Rollout
+	(*Top)(nil),                 // 88: fairlead.link.v1.Top
+	nil,                         // 89: fairlead.link.v1.Account.PermissionsEntry
+	nil,                         // 90: fairlead.link.v1.Account.LabelsEntry
+	nil,                         // 91: fairlead.link.v1.ServedElsewhere.AccountsEntry
 }
 var file_fairlead_link_v1_link_proto_depIdxs = []int32{
-	9,   // 0: fairlead.link.v1.SessionUp.hello:type_name -> fairlead.link.v1.Hello
-	17,  // 1: fairlead.link.v1.SessionUp.accounts:type_name -> fairlead.link.v1.Accounts
-	18,  // 2: fairlead.link.v1.SessionUp.facts:type_name -> fairlead.link.v1.Facts
-	21,  // 3: fairlead.link.v1.SessionUp.heartbeat:type_name -> fairlead.link.v1.Heartbeat
-	26,  // 4: fairlead.link.v1.SessionUp.goodbye:type_name -> fairlead.link.v1.Goodbye
-	8,   // 5: fairlead.link.v1.SessionUp.proof:type_name -> fairlead.link.v1.Proof
-	20,  // 6: fairlead.link.v1.SessionUp.compared:type_name -> fairlead.link.v1.Compared
-	22,  // 7: fairlead.link.v1.SessionUp.metrics:type_name -> fairlead.link.v1.Metrics
-	32,  // 8: fairlead.link.v1.SessionUp.assigned:type_name -> fairlead.link.v1.Assigned
-	37,  // 9: fairlead.link.v1.SessionUp.relisted:type_name -> fairlead.link.v1.Relisted
-	23,  // 10: fairlead.link.v1.SessionUp.problem_report:type_name -> fairlead.link.v1.ProblemReport
-	27,  // 11: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
-	28,  // 12: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
-	34,  // 13: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
-	38,  // 14: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
-	21,  // 15: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
-	39,  // 16: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
-	40,  // 17: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
-	7,   // 18: fairlead.link.v1.SessionDown.challenge:type_name -> fairlead.link.v1.Challenge
-	35,  // 19: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
-	31,  // 20: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
-	33,  // 21: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
-	36,  // 22: fairlead.link.v1.SessionDown.relist:type_name -> fairlead.link.v1.Relist
-	25,  // 23: fairlead.link.v1.SessionDown.served_elsewhere:type_name -> fairlead.link.v1.ServedElsewhere
-	10,  // 24: fairlead.link.v1.Hello.agent:type_name -> fairlead.link.v1.Agent
-	12,  // 25: fairlead.link.v1.Hello.accounts:type_name -> fairlead.link.v1.Account
-	11,  // 26: fairlead.link.v1.Hello.resumes:type_name -> fairlead.link.v1.Resume
-	15,  // 27: fairlead.link.v1.Account.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	83,  // 28: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
-	16,  // 29: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	13,  // 30: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
-	84,  // 31: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
-	12,  // 32: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
-	15,  // 33: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	19,  // 34: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
-	47,  // 35: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
-	47,  // 36: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
-	10,  // 37: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
-	24,  // 38: fairlead.link.v1.ProblemReport.problems:type_name -> fairlead.link.v1.Problem
-	0,   // 39: fairlead.link.v1.Problem.type:type_name -> fairlead.link.v1.Problem.Type
-	85,  // 40: fairlead.link.v1.ServedElsewhere.accounts:type_name -> fairlead.link.v1.ServedElsewhere.AccountsEntry
-	30,  // 41: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
-	29,  // 42: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
-	16,  // 43: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	47,  // 44: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
-	19,  // 45: fairlead.link.v1.Relisted.failures:type_name -> fairlead.link.v1.ListFailure
-	1,   // 46: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
-	42,  // 47: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
-	48,  // 48: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
-	49,  // 49: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
-	43,  // 50: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
-	45,  // 51: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
-	44,  // 52: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
-	46,  // 53: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
-	46,  // 54: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
-	44,  // 55: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
-	44,  // 56: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
-	44,  // 57: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
-	47,  // 58: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
-	47,  // 59: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
-	50,  // 60: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
-	52,  // 61: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
-	53,  // 62: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
-	54,  // 63: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
-	55,  // 64: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
-	56,  // 65: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
-	47,  // 66: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
-	47,  // 67: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
-	47,  // 68: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
-	58,  // 69: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
-	59,  // 70: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
-	60,  // 71: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
-	67,  // 72: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
-	62,  // 73: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
-	63,  // 74: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
-	2,   // 75: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
-	66,  // 76: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
-	65,  // 77: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
-	64,  // 78: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
-	3,   // 79: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
-	4,   // 80: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
-	70,  // 81: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
-	71,  // 82: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
-	72,  // 83: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
-	73,  // 84: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
-	74,  // 85: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
-	75,  // 86: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
-	76,  // 87: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
-	77,  // 88: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
-	78,  // 89: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
-	79,  // 90: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
-	80,  // 91: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
-	81,  // 92: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
-	81,  // 93: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
-	81,  // 94: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
-	82,  // 95: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
-	68,  // 96: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
-	69,  // 97: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
-	67,  // 98: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
-	14,  // 99: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
-	100, // [100:100] is the sub-list for method output_type
-	100, // [100:100] is the sub-list for method input_type
-	100, // [100:100] is the sub-list for extension type_name
-	100, // [100:100] is the sub-list for extension extendee
-	0,   // [0:100] is the sub-list for field type_name
+	10,  // 0: fairlead.link.v1.SessionUp.hello:type_name -> fairlead.link.v1.Hello
+	18,  // 1: fairlead.link.v1.SessionUp.accounts:type_name -> fairlead.link.v1.Accounts
+	19,  // 2: fairlead.link.v1.SessionUp.facts:type_name -> fairlead.link.v1.Facts
+	22,  // 3: fairlead.link.v1.SessionUp.heartbeat:type_name -> fairlead.link.v1.Heartbeat
+	27,  // 4: fairlead.link.v1.SessionUp.goodbye:type_name -> fairlead.link.v1.Goodbye
+	9,   // 5: fairlead.link.v1.SessionUp.proof:type_name -> fairlead.link.v1.Proof
+	21,  // 6: fairlead.link.v1.SessionUp.compared:type_name -> fairlead.link.v1.Compared
+	23,  // 7: fairlead.link.v1.SessionUp.metrics:type_name -> fairlead.link.v1.Metrics
+	33,  // 8: fairlead.link.v1.SessionUp.assigned:type_name -> fairlead.link.v1.Assigned
+	38,  // 9: fairlead.link.v1.SessionUp.relisted:type_name -> fairlead.link.v1.Relisted
+	24,  // 10: fairlead.link.v1.SessionUp.problem_report:type_name -> fairlead.link.v1.ProblemReport
+	40,  // 11: fairlead.link.v1.SessionUp.handover_check_result:type_name -> fairlead.link.v1.HandoverCheckResult
+	28,  // 12: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
+	29,  // 13: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
+	35,  // 14: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
+	44,  // 15: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
+	22,  // 16: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
+	45,  // 17: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
+	46,  // 18: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
+	8,   // 19: fairlead.link.v1.SessionDown.challenge:type_name -> fairlead.link.v1.Challenge
+	36,  // 20: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
+	32,  // 21: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
+	34,  // 22: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
+	37,  // 23: fairlead.link.v1.SessionDown.relist:type_name -> fairlead.link.v1.Relist
+	26,  // 24: fairlead.link.v1.SessionDown.served_elsewhere:type_name -> fairlead.link.v1.ServedElsewhere
+	39,  // 25: fairlead.link.v1.SessionDown.handover_check:type_name -> fairlead.link.v1.HandoverCheck
+	11,  // 26: fairlead.link.v1.Hello.agent:type_name -> fairlead.link.v1.Agent
+	13,  // 27: fairlead.link.v1.Hello.accounts:type_name -> fairlead.link.v1.Account
+	12,  // 28: fairlead.link.v1.Hello.resumes:type_name -> fairlead.link.v1.Resume
+	16,  // 29: fairlead.link.v1.Account.custom_resources:type_name -> fairlead.link.v1.CustomResource
+	89,  // 30: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
+	17,  // 31: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	14,  // 32: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
+	90,  // 33: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
+	13,  // 34: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
+	16,  // 35: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
+	20,  // 36: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
+	53,  // 37: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
+	53,  // 38: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
+	11,  // 39: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
+	25,  // 40: fairlead.link.v1.ProblemReport.problems:type_name -> fairlead.link.v1.Problem
+	0,   // 41: fairlead.link.v1.Problem.type:type_name -> fairlead.link.v1.Problem.Type
+	91,  // 42: fairlead.link.v1.ServedElsewhere.accounts:type_name -> fairlead.link.v1.ServedElsewhere.AccountsEntry
+	31,  // 43: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
+	30,  // 44: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
+	17,  // 45: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	53,  // 46: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
+	20,  // 47: fairlead.link.v1.Relisted.failures:type_name -> fairlead.link.v1.ListFailure
+	32,  // 48: fairlead.link.v1.HandoverCheck.assign:type_name -> fairlead.link.v1.Assign
+	41,  // 49: fairlead.link.v1.HandoverCheck.access:type_name -> fairlead.link.v1.Access
+	42,  // 50: fairlead.link.v1.HandoverCheck.resources:type_name -> fairlead.link.v1.DeployedResource
+	13,  // 51: fairlead.link.v1.HandoverCheckResult.declaration:type_name -> fairlead.link.v1.Account
+	41,  // 52: fairlead.link.v1.HandoverCheckResult.denied:type_name -> fairlead.link.v1.Access
+	43,  // 53: fairlead.link.v1.HandoverCheckResult.dry_runs:type_name -> fairlead.link.v1.DryRunResult
+	1,   // 54: fairlead.link.v1.DryRunResult.state:type_name -> fairlead.link.v1.DryRunResult.State
+	41,  // 55: fairlead.link.v1.DryRunResult.denied:type_name -> fairlead.link.v1.Access
+	2,   // 56: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
+	48,  // 57: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
+	54,  // 58: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
+	55,  // 59: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
+	49,  // 60: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
+	51,  // 61: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
+	50,  // 62: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
+	52,  // 63: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
+	52,  // 64: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
+	50,  // 65: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
+	50,  // 66: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
+	50,  // 67: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
+	53,  // 68: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
+	53,  // 69: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
+	56,  // 70: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
+	58,  // 71: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
+	59,  // 72: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
+	60,  // 73: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
+	61,  // 74: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
+	62,  // 75: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
+	53,  // 76: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
+	53,  // 77: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
+	53,  // 78: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
+	64,  // 79: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
+	65,  // 80: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
+	66,  // 81: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
+	73,  // 82: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
+	68,  // 83: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
+	69,  // 84: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
+	3,   // 85: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
+	72,  // 86: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
+	71,  // 87: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
+	70,  // 88: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
+	4,   // 89: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
+	5,   // 90: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
+	76,  // 91: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
+	77,  // 92: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
+	78,  // 93: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
+	79,  // 94: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
+	80,  // 95: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
+	81,  // 96: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
+	82,  // 97: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
+	83,  // 98: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
+	84,  // 99: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
+	85,  // 100: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
+	86,  // 101: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
+	87,  // 102: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
+	87,  // 103: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
+	87,  // 104: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
+	88,  // 105: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
+	74,  // 106: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
+	75,  // 107: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
+	73,  // 108: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
+	15,  // 109: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
+	110, // [110:110] is the sub-list for method output_type
+	110, // [110:110] is the sub-list for method input_type
+	110, // [110:110] is the sub-list for extension type_name
+	110, // [110:110] is the sub-list for extension extendee
+	0,   // [0:110] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_link_v1_link_proto_init() }
@@ -7941,6 +8521,7 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*SessionUp_Assigned)(nil),
 		(*SessionUp_Relisted)(nil),
 		(*SessionUp_ProblemReport)(nil),
+		(*SessionUp_HandoverCheckResult)(nil),
 	}
 	file_fairlead_link_v1_link_proto_msgTypes[1].OneofWrappers = []any{
 		(*SessionDown_Welcome)(nil),
@@ -7956,37 +8537,38 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*SessionDown_Withdraw)(nil),
 		(*SessionDown_Relist)(nil),
 		(*SessionDown_ServedElsewhere)(nil),
+		(*SessionDown_HandoverCheck)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[36].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[41].OneofWrappers = []any{
 		(*InventoryUp_Batch)(nil),
 		(*InventoryUp_Digest)(nil),
 		(*InventoryUp_Page)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[38].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[43].OneofWrappers = []any{
 		(*Change_PutRow)(nil),
 		(*Change_DeleteRow)(nil),
 		(*Change_PutLink)(nil),
 		(*Change_DeleteLink)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[46].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[51].OneofWrappers = []any{
 		(*InventoryDown_Ack)(nil),
 		(*InventoryDown_Credit)(nil),
 		(*InventoryDown_Verdict)(nil),
 		(*InventoryDown_Want)(nil),
 		(*InventoryDown_Rejected)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[52].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[57].OneofWrappers = []any{
 		(*OperationDown_Start)(nil),
 		(*OperationDown_Cancel)(nil),
 		(*OperationDown_Received)(nil),
 		(*OperationDown_OutputCredit)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[56].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[61].OneofWrappers = []any{
 		(*OperationUp_Output)(nil),
 		(*OperationUp_Outcome)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[58].OneofWrappers = []any{}
-	file_fairlead_link_v1_link_proto_msgTypes[62].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[63].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[67].OneofWrappers = []any{
 		(*Operation_Get)(nil),
 		(*Operation_List)(nil),
 		(*Operation_Apply)(nil),
@@ -8004,15 +8586,15 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*Operation_Top)(nil),
 		(*Operation_Rehearsal)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[71].OneofWrappers = []any{}
-	file_fairlead_link_v1_link_proto_msgTypes[72].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[76].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[77].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_link_v1_link_proto_rawDesc), len(file_fairlead_link_v1_link_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   81,
+			NumEnums:      6,
+			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
