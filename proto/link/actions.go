@@ -58,6 +58,10 @@ type CatchUp struct {
 // Agent.Relisted.
 type StartRelist struct{ Request *linkv1.Relist }
 
+// StartHandoverCheck asks the host program to check how it would serve an account, and to respond with
+// Agent.FinishHandoverCheck.
+type StartHandoverCheck struct{ Check *linkv1.HandoverCheck }
+
 // Configure passes an account's settings from the bridge configuration to the host program. Settings is never nil. The
 // action is emitted each time the bridge accepts the account, even if the settings have not changed.
 type Configure struct {
@@ -119,6 +123,10 @@ type Unassigned struct{ Assigned *linkv1.Assigned }
 // RelistDone delivers the agent's response to Bridge.Relist. The host program must ignore a response whose ID it is not
 // waiting for.
 type RelistDone struct{ Response *linkv1.Relisted }
+
+// HandoverCheckDone delivers the agent's response to Bridge.CheckHandover. The host program must ignore a result whose
+// ID it is not waiting for.
+type HandoverCheckDone struct{ Result *linkv1.HandoverCheckResult }
 
 // StoreFacts asks the host program to store the cluster information that the agent reported for an accepted account.
 type StoreFacts struct{ Facts *linkv1.Facts }
@@ -303,3 +311,6 @@ func (ReadGroups) action()      {}
 func (Sweep) action()           {}
 func (Hangup) action()          {}
 func (Note) action()            {}
+
+func (StartHandoverCheck) action() {}
+func (HandoverCheckDone) action()  {}

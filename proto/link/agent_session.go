@@ -33,6 +33,10 @@ type agentSession struct {
 	pendingAssignmentRejections []*linkv1.Assigned
 	// pendingRelisted holds the unsent responses to Relist frames, at most one for each account.
 	pendingRelisted []*linkv1.Relisted
+	// runningHandoverChecks holds the checks that the host program has not finished, and pendingHandoverResults holds
+	// the unsent results.
+	runningHandoverChecks  []*linkv1.HandoverCheck
+	pendingHandoverResults queue[*linkv1.HandoverCheckResult]
 }
 
 func (s *agentSession) isOpen() bool { return s != nil && s.welcome != nil && !s.ended }
@@ -118,6 +122,8 @@ func (a *Agent) ReceivedSession(now time.Time, frame *linkv1.SessionDown) {
 		if a.declaredAccount(f.Relist.GetAccount()) != nil {
 			a.emit(StartRelist{Request: f.Relist})
 		}
+	case *linkv1.SessionDown_HandoverCheck:
+		a.receiveHandoverCheck(f.HandoverCheck)
 	case *linkv1.SessionDown_Assign:
 		a.handleAssign(f.Assign)
 	case *linkv1.SessionDown_Withdraw:
@@ -289,6 +295,9 @@ func (a *Agent) NextSession() *linkv1.SessionUp {
 		var response *linkv1.Relisted
 		response, s.pendingRelisted = s.pendingRelisted[0], s.pendingRelisted[1:]
 		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Relisted{Relisted: response}}
+	case s.pendingHandoverResults.len() > 0 && !s.ended:
+		result, _ := s.pendingHandoverResults.pop()
+		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_HandoverCheckResult{HandoverCheckResult: result}}
 	case s.goodbyePending:
 		s.goodbyePending = false
 		reason := a.shutdownReason

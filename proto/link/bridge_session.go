@@ -39,6 +39,8 @@ func (b *Bridge) ReceivedSession(now time.Time, frame *linkv1.SessionUp) {
 		b.receiveSyncStatus(f.Compared)
 	case *linkv1.SessionUp_Relisted:
 		b.receiveRelisted(f.Relisted)
+	case *linkv1.SessionUp_HandoverCheckResult:
+		b.emit(HandoverCheckDone{Result: f.HandoverCheckResult})
 	case *linkv1.SessionUp_Assigned:
 		b.emit(Unassigned{Assigned: f.Assigned})
 	case *linkv1.SessionUp_Heartbeat:

@@ -10,11 +10,12 @@ import "github.com/fairlead/fairlead/internal/limits"
 //	3 2026-12 agents generate tokens for dynamic accounts on EKS, GKE and AKS
 //	4 2026-12 agents dry-run operations (Rehearsal)
 //	5 2026-12 agents list resources again for a resync (Relist), and delete with preconditions
+//	6 2027-01 agents check an account before a handover (HandoverCheck), and accept defaultNamespace
 type Capability uint32
 
 const (
 	// Current is this build's capability.
-	Current Capability = 5
+	Current Capability = 6
 	// Dynamic is the level that an agent needs to serve dynamic accounts. Every supported agent has it.
 	Dynamic Capability = 2
 	// CloudTokens is the level that an agent needs to serve a dynamic account whose kubeconfig has an exec section.
@@ -23,6 +24,8 @@ const (
 	Relists Capability = 5
 	// DeletePreconditions is the level that an agent needs to honor the UID and the resourceVersion of a delete.
 	DeletePreconditions Capability = 5
+	// HandoverChecks is the level that an agent needs to respond to a HandoverCheck.
+	HandoverChecks Capability = 6
 	// Oldest is the lowest peer capability that this build supports. It is the level of the first release, 0.1.0.
 	Oldest Capability = 2
 )

@@ -68,6 +68,8 @@ func (sess *session) dispatchActions() {
 			sess.applyEvent(act)
 		case link.RelistDone:
 			sess.continueResync(act.Response)
+		case link.HandoverCheckDone:
+			sess.deliverHandoverResult(act.Result)
 		case link.Unassigned:
 			if len(sess.assignFailures) < maxPendingEvents {
 				sess.assignFailures = append(sess.assignFailures, act.Assigned)

@@ -140,6 +140,10 @@ var rejectionCases = []rejectionCase{
 			f.attacker.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Relisted{Relisted: &linkv1.Relisted{
 				Account: "yours", Id: 1, Failures: []*linkv1.ListFailure{{Type: "pod", Reason: "forged"}}}}})
 		}},
+	{message: "SessionUp.handover_check_result", name: "HandoverCheckResult without a check", outcome: "dropped",
+		run: func(_ *testing.T, f *authzFixture) {
+			f.attacker.sendHandoverResult(&linkv1.HandoverCheck{Account: "yours", Id: 1})
+		}},
 	{message: "SessionUp.problem_report", name: "ProblemReport for another's account",
 		outcome: "dropped, the response reveals nothing", run: func(t *testing.T, f *authzFixture) {
 			f.attacker.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_ProblemReport{

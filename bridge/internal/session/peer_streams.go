@@ -12,9 +12,11 @@ import (
 // acceptedMetadataKey is the response header with which the session's bridge confirms the secret of a relayed stream.
 const acceptedMetadataKey = "fairlead-accepted"
 
-// RegisterPeer registers the service that accepts relayed streams. The server must admit only other bridges.
+// RegisterPeer registers the services that accept relayed streams and handover checks. The server must admit only other
+// bridges.
 func (s *Service) RegisterPeer(server grpc.ServiceRegistrar) {
 	peerv1.RegisterStreamServiceServer(server, peerStreamServer{service: s})
+	peerv1.RegisterHandoverServiceServer(server, peerHandoverServer{service: s})
 }
 
 // peerStreamServer implements fairlead.peer.v1.StreamService, which accepts the streams that other bridges relay. It

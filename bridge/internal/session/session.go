@@ -87,6 +87,9 @@ type session struct {
 	repairs map[string]*cacheRepair
 	// lastRelistID is the ID of the last linkv1.Relist frame.
 	lastRelistID uint64
+	// handoverResults has a channel for each handover check that a caller is waiting for, by ID.
+	handoverResults     map[uint64]chan *linkv1.HandoverCheckResult
+	lastHandoverCheckID uint64
 	// rowGroupsInSync records, per account, whether each row group matches the cluster.
 	rowGroupsInSync  map[string]map[cats.Group]bool
 	acceptedAccounts map[string]bool
@@ -126,6 +129,7 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 		attachEpochs:         map[string]uint64{},
 		repairs:              map[string]*cacheRepair{},
 		resyncs:              map[string]*resyncRequest{},
+		handoverResults:      map[uint64]chan *linkv1.HandoverCheckResult{},
 		wakeSessionWriter:    make(chan struct{}, 1),
 		wakeInventoryWriter:  make(chan struct{}, 1),
 	}

@@ -10,8 +10,8 @@
 package peerv1
 
 import (
-	v1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
-	v11 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	v11 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	v1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -26,6 +26,103 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type CheckHandoverRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The session ID, as stored in fairlead_session.
+	Session       string            `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
+	Check         *v1.HandoverCheck `protobuf:"bytes,2,opt,name=check,proto3" json:"check,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckHandoverRequest) Reset() {
+	*x = CheckHandoverRequest{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckHandoverRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckHandoverRequest) ProtoMessage() {}
+
+func (x *CheckHandoverRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckHandoverRequest.ProtoReflect.Descriptor instead.
+func (*CheckHandoverRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *CheckHandoverRequest) GetSession() string {
+	if x != nil {
+		return x.Session
+	}
+	return ""
+}
+
+func (x *CheckHandoverRequest) GetCheck() *v1.HandoverCheck {
+	if x != nil {
+		return x.Check
+	}
+	return nil
+}
+
+type CheckHandoverResponse struct {
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	Result        *v1.HandoverCheckResult `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckHandoverResponse) Reset() {
+	*x = CheckHandoverResponse{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckHandoverResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckHandoverResponse) ProtoMessage() {}
+
+func (x *CheckHandoverResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckHandoverResponse.ProtoReflect.Descriptor instead.
+func (*CheckHandoverResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *CheckHandoverResponse) GetResult() *v1.HandoverCheckResult {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
 type ProbeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -34,7 +131,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -46,7 +143,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -59,19 +156,19 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{2}
 }
 
 type ProbeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Problems      []*v1.Finding          `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	Problems      []*v11.Finding         `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProbeResponse) Reset() {
 	*x = ProbeResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -83,7 +180,7 @@ func (x *ProbeResponse) String() string {
 func (*ProbeResponse) ProtoMessage() {}
 
 func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -96,10 +193,10 @@ func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{1}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *ProbeResponse) GetProblems() []*v1.Finding {
+func (x *ProbeResponse) GetProblems() []*v11.Finding {
 	if x != nil {
 		return x.Problems
 	}
@@ -114,7 +211,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -126,7 +223,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -139,7 +236,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 type DrainResponse struct {
@@ -150,7 +247,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -162,7 +259,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -175,7 +272,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 type ResyncRequest struct {
@@ -189,7 +286,7 @@ type ResyncRequest struct {
 
 func (x *ResyncRequest) Reset() {
 	*x = ResyncRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -201,7 +298,7 @@ func (x *ResyncRequest) String() string {
 func (*ResyncRequest) ProtoMessage() {}
 
 func (x *ResyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -214,7 +311,7 @@ func (x *ResyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncRequest.ProtoReflect.Descriptor instead.
 func (*ResyncRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ResyncRequest) GetAccount() string {
@@ -234,14 +331,14 @@ func (x *ResyncRequest) GetKind() string {
 type ResyncResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unset if the called bridge does not cache the account.
-	Result        *v1.ResyncAccountResponse `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
+	Result        *v11.ResyncAccountResponse `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResyncResponse) Reset() {
 	*x = ResyncResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -253,7 +350,7 @@ func (x *ResyncResponse) String() string {
 func (*ResyncResponse) ProtoMessage() {}
 
 func (x *ResyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -266,10 +363,10 @@ func (x *ResyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncResponse.ProtoReflect.Descriptor instead.
 func (*ResyncResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
-func (x *ResyncResponse) GetResult() *v1.ResyncAccountResponse {
+func (x *ResyncResponse) GetResult() *v11.ResyncAccountResponse {
 	if x != nil {
 		return x.Result
 	}
@@ -284,7 +381,7 @@ type PollsRequest struct {
 
 func (x *PollsRequest) Reset() {
 	*x = PollsRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -296,7 +393,7 @@ func (x *PollsRequest) String() string {
 func (*PollsRequest) ProtoMessage() {}
 
 func (x *PollsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -309,7 +406,7 @@ func (x *PollsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollsRequest.ProtoReflect.Descriptor instead.
 func (*PollsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 type PollsResponse struct {
@@ -324,7 +421,7 @@ type PollsResponse struct {
 
 func (x *PollsResponse) Reset() {
 	*x = PollsResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -336,7 +433,7 @@ func (x *PollsResponse) String() string {
 func (*PollsResponse) ProtoMessage() {}
 
 func (x *PollsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -349,7 +446,7 @@ func (x *PollsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollsResponse.ProtoReflect.Descriptor instead.
 func (*PollsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PollsResponse) GetLastPollAgeMs() map[string]int64 {
@@ -376,7 +473,7 @@ type AccountPolls struct {
 
 func (x *AccountPolls) Reset() {
 	*x = AccountPolls{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -388,7 +485,7 @@ func (x *AccountPolls) String() string {
 func (*AccountPolls) ProtoMessage() {}
 
 func (x *AccountPolls) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -401,7 +498,7 @@ func (x *AccountPolls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountPolls.ProtoReflect.Descriptor instead.
 func (*AccountPolls) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AccountPolls) GetAccount() string {
@@ -434,7 +531,7 @@ type PolledList struct {
 
 func (x *PolledList) Reset() {
 	*x = PolledList{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -446,7 +543,7 @@ func (x *PolledList) String() string {
 func (*PolledList) ProtoMessage() {}
 
 func (x *PolledList) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -459,7 +556,7 @@ func (x *PolledList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolledList.ProtoReflect.Descriptor instead.
 func (*PolledList) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PolledList) GetHash() uint64 {
@@ -499,7 +596,7 @@ type KindsRequest struct {
 
 func (x *KindsRequest) Reset() {
 	*x = KindsRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -511,7 +608,7 @@ func (x *KindsRequest) String() string {
 func (*KindsRequest) ProtoMessage() {}
 
 func (x *KindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -524,7 +621,7 @@ func (x *KindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindsRequest.ProtoReflect.Descriptor instead.
 func (*KindsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *KindsRequest) GetAccounts() []string {
@@ -544,7 +641,7 @@ type KindsResponse struct {
 
 func (x *KindsResponse) Reset() {
 	*x = KindsResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -556,7 +653,7 @@ func (x *KindsResponse) String() string {
 func (*KindsResponse) ProtoMessage() {}
 
 func (x *KindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -569,7 +666,7 @@ func (x *KindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindsResponse.ProtoReflect.Descriptor instead.
 func (*KindsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *KindsResponse) GetAccounts() []*AccountKinds {
@@ -591,7 +688,7 @@ type AccountKinds struct {
 
 func (x *AccountKinds) Reset() {
 	*x = AccountKinds{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -603,7 +700,7 @@ func (x *AccountKinds) String() string {
 func (*AccountKinds) ProtoMessage() {}
 
 func (x *AccountKinds) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -616,7 +713,7 @@ func (x *AccountKinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountKinds.ProtoReflect.Descriptor instead.
 func (*AccountKinds) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AccountKinds) GetAccount() string {
@@ -649,7 +746,7 @@ type ServingRequest struct {
 
 func (x *ServingRequest) Reset() {
 	*x = ServingRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -661,7 +758,7 @@ func (x *ServingRequest) String() string {
 func (*ServingRequest) ProtoMessage() {}
 
 func (x *ServingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -674,7 +771,7 @@ func (x *ServingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingRequest.ProtoReflect.Descriptor instead.
 func (*ServingRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ServingRequest) GetAccounts() []string {
@@ -694,7 +791,7 @@ type ServingResponse struct {
 
 func (x *ServingResponse) Reset() {
 	*x = ServingResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -706,7 +803,7 @@ func (x *ServingResponse) String() string {
 func (*ServingResponse) ProtoMessage() {}
 
 func (x *ServingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -719,7 +816,7 @@ func (x *ServingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingResponse.ProtoReflect.Descriptor instead.
 func (*ServingResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ServingResponse) GetSessions() []*ServingSession {
@@ -739,7 +836,7 @@ type ServingSession struct {
 
 func (x *ServingSession) Reset() {
 	*x = ServingSession{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -751,7 +848,7 @@ func (x *ServingSession) String() string {
 func (*ServingSession) ProtoMessage() {}
 
 func (x *ServingSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -764,7 +861,7 @@ func (x *ServingSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSession.ProtoReflect.Descriptor instead.
 func (*ServingSession) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ServingSession) GetAccount() string {
@@ -794,7 +891,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -806,7 +903,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -819,7 +916,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RelayRequest) GetRequest() isRelayRequest_Request {
@@ -838,7 +935,7 @@ func (x *RelayRequest) GetOpen() *OpenRelay {
 	return nil
 }
 
-func (x *RelayRequest) GetFrame() *v11.OperationDown {
+func (x *RelayRequest) GetFrame() *v1.OperationDown {
 	if x != nil {
 		if x, ok := x.Request.(*RelayRequest_Frame); ok {
 			return x.Frame
@@ -857,7 +954,7 @@ type RelayRequest_Open struct {
 }
 
 type RelayRequest_Frame struct {
-	Frame *v11.OperationDown `protobuf:"bytes,2,opt,name=frame,proto3,oneof"`
+	Frame *v1.OperationDown `protobuf:"bytes,2,opt,name=frame,proto3,oneof"`
 }
 
 func (*RelayRequest_Open) isRelayRequest_Request() {}
@@ -878,7 +975,7 @@ type OpenRelay struct {
 
 func (x *OpenRelay) Reset() {
 	*x = OpenRelay{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -890,7 +987,7 @@ func (x *OpenRelay) String() string {
 func (*OpenRelay) ProtoMessage() {}
 
 func (x *OpenRelay) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -903,7 +1000,7 @@ func (x *OpenRelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRelay.ProtoReflect.Descriptor instead.
 func (*OpenRelay) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *OpenRelay) GetSession() string {
@@ -942,7 +1039,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -954,7 +1051,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -967,7 +1064,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RelayResponse) GetResponse() isRelayResponse_Response {
@@ -986,7 +1083,7 @@ func (x *RelayResponse) GetOpened() *RelayOpened {
 	return nil
 }
 
-func (x *RelayResponse) GetFrame() *v11.OperationUp {
+func (x *RelayResponse) GetFrame() *v1.OperationUp {
 	if x != nil {
 		if x, ok := x.Response.(*RelayResponse_Frame); ok {
 			return x.Frame
@@ -1023,7 +1120,7 @@ type RelayResponse_Opened struct {
 }
 
 type RelayResponse_Frame struct {
-	Frame *v11.OperationUp `protobuf:"bytes,2,opt,name=frame,proto3,oneof"`
+	Frame *v1.OperationUp `protobuf:"bytes,2,opt,name=frame,proto3,oneof"`
 }
 
 type RelayResponse_Returned struct {
@@ -1054,7 +1151,7 @@ type RelayClosing struct {
 
 func (x *RelayClosing) Reset() {
 	*x = RelayClosing{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1163,7 @@ func (x *RelayClosing) String() string {
 func (*RelayClosing) ProtoMessage() {}
 
 func (x *RelayClosing) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1176,7 @@ func (x *RelayClosing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayClosing.ProtoReflect.Descriptor instead.
 func (*RelayClosing) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 type RelayOpened struct {
@@ -1094,7 +1191,7 @@ type RelayOpened struct {
 
 func (x *RelayOpened) Reset() {
 	*x = RelayOpened{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1203,7 @@ func (x *RelayOpened) String() string {
 func (*RelayOpened) ProtoMessage() {}
 
 func (x *RelayOpened) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1216,7 @@ func (x *RelayOpened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayOpened.ProtoReflect.Descriptor instead.
 func (*RelayOpened) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RelayOpened) GetInstance() string {
@@ -1140,7 +1237,12 @@ var File_fairlead_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfairlead/peer/v1/peer.proto\x12\x10fairlead.peer.v1\x1a\x1dfairlead/admin/v1/admin.proto\x1a\x1bfairlead/link/v1/link.proto\"\x0e\n" +
+	"\x1bfairlead/peer/v1/peer.proto\x12\x10fairlead.peer.v1\x1a\x1dfairlead/admin/v1/admin.proto\x1a\x1bfairlead/link/v1/link.proto\"g\n" +
+	"\x14CheckHandoverRequest\x12\x18\n" +
+	"\asession\x18\x01 \x01(\tR\asession\x125\n" +
+	"\x05check\x18\x02 \x01(\v2\x1f.fairlead.link.v1.HandoverCheckR\x05check\"V\n" +
+	"\x15CheckHandoverResponse\x12=\n" +
+	"\x06result\x18\x01 \x01(\v2%.fairlead.link.v1.HandoverCheckResultR\x06result\"\x0e\n" +
 	"\fProbeRequest\"G\n" +
 	"\rProbeResponse\x126\n" +
 	"\bproblems\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.FindingR\bproblems\"\x0e\n" +
@@ -1214,7 +1316,9 @@ const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\tInventory\x12\x1d.fairlead.link.v1.InventoryUp\x1a\x1f.fairlead.link.v1.InventoryDown(\x010\x01\x12P\n" +
 	"\n" +
 	"Operations\x12\x1d.fairlead.link.v1.OperationUp\x1a\x1f.fairlead.link.v1.OperationDown(\x010\x01\x12H\n" +
-	"\x05Drain\x12\x1e.fairlead.peer.v1.DrainRequest\x1a\x1f.fairlead.peer.v1.DrainResponseB@Z>github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1;peerv1b\x06proto3"
+	"\x05Drain\x12\x1e.fairlead.peer.v1.DrainRequest\x1a\x1f.fairlead.peer.v1.DrainResponse2s\n" +
+	"\x0fHandoverService\x12`\n" +
+	"\rCheckHandover\x12&.fairlead.peer.v1.CheckHandoverRequest\x1a'.fairlead.peer.v1.CheckHandoverResponseB@Z>github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1;peerv1b\x06proto3"
 
 var (
 	file_fairlead_peer_v1_peer_proto_rawDescOnce sync.Once
@@ -1228,73 +1332,81 @@ func file_fairlead_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_fairlead_peer_v1_peer_proto_rawDescData
 }
 
-var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_fairlead_peer_v1_peer_proto_goTypes = []any{
-	(*ProbeRequest)(nil),             // 0: fairlead.peer.v1.ProbeRequest
-	(*ProbeResponse)(nil),            // 1: fairlead.peer.v1.ProbeResponse
-	(*DrainRequest)(nil),             // 2: fairlead.peer.v1.DrainRequest
-	(*DrainResponse)(nil),            // 3: fairlead.peer.v1.DrainResponse
-	(*ResyncRequest)(nil),            // 4: fairlead.peer.v1.ResyncRequest
-	(*ResyncResponse)(nil),           // 5: fairlead.peer.v1.ResyncResponse
-	(*PollsRequest)(nil),             // 6: fairlead.peer.v1.PollsRequest
-	(*PollsResponse)(nil),            // 7: fairlead.peer.v1.PollsResponse
-	(*AccountPolls)(nil),             // 8: fairlead.peer.v1.AccountPolls
-	(*PolledList)(nil),               // 9: fairlead.peer.v1.PolledList
-	(*KindsRequest)(nil),             // 10: fairlead.peer.v1.KindsRequest
-	(*KindsResponse)(nil),            // 11: fairlead.peer.v1.KindsResponse
-	(*AccountKinds)(nil),             // 12: fairlead.peer.v1.AccountKinds
-	(*ServingRequest)(nil),           // 13: fairlead.peer.v1.ServingRequest
-	(*ServingResponse)(nil),          // 14: fairlead.peer.v1.ServingResponse
-	(*ServingSession)(nil),           // 15: fairlead.peer.v1.ServingSession
-	(*RelayRequest)(nil),             // 16: fairlead.peer.v1.RelayRequest
-	(*OpenRelay)(nil),                // 17: fairlead.peer.v1.OpenRelay
-	(*RelayResponse)(nil),            // 18: fairlead.peer.v1.RelayResponse
-	(*RelayClosing)(nil),             // 19: fairlead.peer.v1.RelayClosing
-	(*RelayOpened)(nil),              // 20: fairlead.peer.v1.RelayOpened
-	nil,                              // 21: fairlead.peer.v1.PollsResponse.LastPollAgeMsEntry
-	(*v1.Finding)(nil),               // 22: fairlead.admin.v1.Finding
-	(*v1.ResyncAccountResponse)(nil), // 23: fairlead.admin.v1.ResyncAccountResponse
-	(*v11.OperationDown)(nil),        // 24: fairlead.link.v1.OperationDown
-	(*v11.OperationUp)(nil),          // 25: fairlead.link.v1.OperationUp
-	(*v11.InventoryUp)(nil),          // 26: fairlead.link.v1.InventoryUp
-	(*v11.InventoryDown)(nil),        // 27: fairlead.link.v1.InventoryDown
+	(*CheckHandoverRequest)(nil),      // 0: fairlead.peer.v1.CheckHandoverRequest
+	(*CheckHandoverResponse)(nil),     // 1: fairlead.peer.v1.CheckHandoverResponse
+	(*ProbeRequest)(nil),              // 2: fairlead.peer.v1.ProbeRequest
+	(*ProbeResponse)(nil),             // 3: fairlead.peer.v1.ProbeResponse
+	(*DrainRequest)(nil),              // 4: fairlead.peer.v1.DrainRequest
+	(*DrainResponse)(nil),             // 5: fairlead.peer.v1.DrainResponse
+	(*ResyncRequest)(nil),             // 6: fairlead.peer.v1.ResyncRequest
+	(*ResyncResponse)(nil),            // 7: fairlead.peer.v1.ResyncResponse
+	(*PollsRequest)(nil),              // 8: fairlead.peer.v1.PollsRequest
+	(*PollsResponse)(nil),             // 9: fairlead.peer.v1.PollsResponse
+	(*AccountPolls)(nil),              // 10: fairlead.peer.v1.AccountPolls
+	(*PolledList)(nil),                // 11: fairlead.peer.v1.PolledList
+	(*KindsRequest)(nil),              // 12: fairlead.peer.v1.KindsRequest
+	(*KindsResponse)(nil),             // 13: fairlead.peer.v1.KindsResponse
+	(*AccountKinds)(nil),              // 14: fairlead.peer.v1.AccountKinds
+	(*ServingRequest)(nil),            // 15: fairlead.peer.v1.ServingRequest
+	(*ServingResponse)(nil),           // 16: fairlead.peer.v1.ServingResponse
+	(*ServingSession)(nil),            // 17: fairlead.peer.v1.ServingSession
+	(*RelayRequest)(nil),              // 18: fairlead.peer.v1.RelayRequest
+	(*OpenRelay)(nil),                 // 19: fairlead.peer.v1.OpenRelay
+	(*RelayResponse)(nil),             // 20: fairlead.peer.v1.RelayResponse
+	(*RelayClosing)(nil),              // 21: fairlead.peer.v1.RelayClosing
+	(*RelayOpened)(nil),               // 22: fairlead.peer.v1.RelayOpened
+	nil,                               // 23: fairlead.peer.v1.PollsResponse.LastPollAgeMsEntry
+	(*v1.HandoverCheck)(nil),          // 24: fairlead.link.v1.HandoverCheck
+	(*v1.HandoverCheckResult)(nil),    // 25: fairlead.link.v1.HandoverCheckResult
+	(*v11.Finding)(nil),               // 26: fairlead.admin.v1.Finding
+	(*v11.ResyncAccountResponse)(nil), // 27: fairlead.admin.v1.ResyncAccountResponse
+	(*v1.OperationDown)(nil),          // 28: fairlead.link.v1.OperationDown
+	(*v1.OperationUp)(nil),            // 29: fairlead.link.v1.OperationUp
+	(*v1.InventoryUp)(nil),            // 30: fairlead.link.v1.InventoryUp
+	(*v1.InventoryDown)(nil),          // 31: fairlead.link.v1.InventoryDown
 }
 var file_fairlead_peer_v1_peer_proto_depIdxs = []int32{
-	22, // 0: fairlead.peer.v1.ProbeResponse.problems:type_name -> fairlead.admin.v1.Finding
-	23, // 1: fairlead.peer.v1.ResyncResponse.result:type_name -> fairlead.admin.v1.ResyncAccountResponse
-	21, // 2: fairlead.peer.v1.PollsResponse.last_poll_age_ms:type_name -> fairlead.peer.v1.PollsResponse.LastPollAgeMsEntry
-	8,  // 3: fairlead.peer.v1.PollsResponse.accounts:type_name -> fairlead.peer.v1.AccountPolls
-	9,  // 4: fairlead.peer.v1.AccountPolls.lists:type_name -> fairlead.peer.v1.PolledList
-	12, // 5: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
-	15, // 6: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
-	17, // 7: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
-	24, // 8: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
-	20, // 9: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
-	25, // 10: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
-	19, // 11: fairlead.peer.v1.RelayResponse.closing:type_name -> fairlead.peer.v1.RelayClosing
-	16, // 12: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
-	13, // 13: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
-	10, // 14: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
-	4,  // 15: fairlead.peer.v1.PeerService.Resync:input_type -> fairlead.peer.v1.ResyncRequest
-	6,  // 16: fairlead.peer.v1.PeerService.Polls:input_type -> fairlead.peer.v1.PollsRequest
-	0,  // 17: fairlead.peer.v1.PeerService.Probe:input_type -> fairlead.peer.v1.ProbeRequest
-	26, // 18: fairlead.peer.v1.StreamService.Inventory:input_type -> fairlead.link.v1.InventoryUp
-	25, // 19: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
-	2,  // 20: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
-	18, // 21: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
-	14, // 22: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
-	11, // 23: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
-	5,  // 24: fairlead.peer.v1.PeerService.Resync:output_type -> fairlead.peer.v1.ResyncResponse
-	7,  // 25: fairlead.peer.v1.PeerService.Polls:output_type -> fairlead.peer.v1.PollsResponse
-	1,  // 26: fairlead.peer.v1.PeerService.Probe:output_type -> fairlead.peer.v1.ProbeResponse
-	27, // 27: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
-	24, // 28: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
-	3,  // 29: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
-	21, // [21:30] is the sub-list for method output_type
-	12, // [12:21] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	24, // 0: fairlead.peer.v1.CheckHandoverRequest.check:type_name -> fairlead.link.v1.HandoverCheck
+	25, // 1: fairlead.peer.v1.CheckHandoverResponse.result:type_name -> fairlead.link.v1.HandoverCheckResult
+	26, // 2: fairlead.peer.v1.ProbeResponse.problems:type_name -> fairlead.admin.v1.Finding
+	27, // 3: fairlead.peer.v1.ResyncResponse.result:type_name -> fairlead.admin.v1.ResyncAccountResponse
+	23, // 4: fairlead.peer.v1.PollsResponse.last_poll_age_ms:type_name -> fairlead.peer.v1.PollsResponse.LastPollAgeMsEntry
+	10, // 5: fairlead.peer.v1.PollsResponse.accounts:type_name -> fairlead.peer.v1.AccountPolls
+	11, // 6: fairlead.peer.v1.AccountPolls.lists:type_name -> fairlead.peer.v1.PolledList
+	14, // 7: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
+	17, // 8: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
+	19, // 9: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
+	28, // 10: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
+	22, // 11: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
+	29, // 12: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
+	21, // 13: fairlead.peer.v1.RelayResponse.closing:type_name -> fairlead.peer.v1.RelayClosing
+	18, // 14: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
+	15, // 15: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
+	12, // 16: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
+	6,  // 17: fairlead.peer.v1.PeerService.Resync:input_type -> fairlead.peer.v1.ResyncRequest
+	8,  // 18: fairlead.peer.v1.PeerService.Polls:input_type -> fairlead.peer.v1.PollsRequest
+	2,  // 19: fairlead.peer.v1.PeerService.Probe:input_type -> fairlead.peer.v1.ProbeRequest
+	30, // 20: fairlead.peer.v1.StreamService.Inventory:input_type -> fairlead.link.v1.InventoryUp
+	29, // 21: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
+	4,  // 22: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
+	0,  // 23: fairlead.peer.v1.HandoverService.CheckHandover:input_type -> fairlead.peer.v1.CheckHandoverRequest
+	20, // 24: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
+	16, // 25: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
+	13, // 26: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
+	7,  // 27: fairlead.peer.v1.PeerService.Resync:output_type -> fairlead.peer.v1.ResyncResponse
+	9,  // 28: fairlead.peer.v1.PeerService.Polls:output_type -> fairlead.peer.v1.PollsResponse
+	3,  // 29: fairlead.peer.v1.PeerService.Probe:output_type -> fairlead.peer.v1.ProbeResponse
+	31, // 30: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
+	28, // 31: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
+	5,  // 32: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
+	1,  // 33: fairlead.peer.v1.HandoverService.CheckHandover:output_type -> fairlead.peer.v1.CheckHandoverResponse
+	24, // [24:34] is the sub-list for method output_type
+	14, // [14:24] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_peer_v1_peer_proto_init() }
@@ -1302,11 +1414,11 @@ func file_fairlead_peer_v1_peer_proto_init() {
 	if File_fairlead_peer_v1_peer_proto != nil {
 		return
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[16].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[18].OneofWrappers = []any{
 		(*RelayRequest_Open)(nil),
 		(*RelayRequest_Frame)(nil),
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[18].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[20].OneofWrappers = []any{
 		(*RelayResponse_Opened)(nil),
 		(*RelayResponse_Frame)(nil),
 		(*RelayResponse_Returned)(nil),
@@ -1318,9 +1430,9 @@ func file_fairlead_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_peer_v1_peer_proto_rawDesc), len(file_fairlead_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   24,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_fairlead_peer_v1_peer_proto_goTypes,
 		DependencyIndexes: file_fairlead_peer_v1_peer_proto_depIdxs,

@@ -543,3 +543,117 @@ var StreamService_ServiceDesc = grpc.ServiceDesc{
 	},
 	Metadata: "fairlead/peer/v1/peer.proto",
 }
+
+const (
+	HandoverService_CheckHandover_FullMethodName = "/fairlead.peer.v1.HandoverService/CheckHandover"
+)
+
+// HandoverServiceClient is the client API for HandoverService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// HandoverService forwards handover checks to the agents of another bridge.
+type HandoverServiceClient interface {
+	// CheckHandover sends a check to a session of the called bridge, and waits for the result. The calling bridge has
+	// already authorized the user.
+	//
+	// Errors: FAILED_PRECONDITION (there is no result), UNIMPLEMENTED (the called bridge is version 0.5.0 or earlier).
+	CheckHandover(ctx context.Context, in *CheckHandoverRequest, opts ...grpc.CallOption) (*CheckHandoverResponse, error)
+}
+
+type handoverServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewHandoverServiceClient(cc grpc.ClientConnInterface) HandoverServiceClient {
+	return &handoverServiceClient{cc}
+}
+
+func (c *handoverServiceClient) CheckHandover(ctx context.Context, in *CheckHandoverRequest, opts ...grpc.CallOption) (*CheckHandoverResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckHandoverResponse)
+	err := c.cc.Invoke(ctx, HandoverService_CheckHandover_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// HandoverServiceServer is the server API for HandoverService service.
+// All implementations must embed UnimplementedHandoverServiceServer
+// for forward compatibility.
+//
+// HandoverService forwards handover checks to the agents of another bridge.
+type HandoverServiceServer interface {
+	// CheckHandover sends a check to a session of the called bridge, and waits for the result. The calling bridge has
+	// already authorized the user.
+	//
+	// Errors: FAILED_PRECONDITION (there is no result), UNIMPLEMENTED (the called bridge is version 0.5.0 or earlier).
+	CheckHandover(context.Context, *CheckHandoverRequest) (*CheckHandoverResponse, error)
+	mustEmbedUnimplementedHandoverServiceServer()
+}
+
+// UnimplementedHandoverServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedHandoverServiceServer struct{}
+
+func (UnimplementedHandoverServiceServer) CheckHandover(context.Context, *CheckHandoverRequest) (*CheckHandoverResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckHandover not implemented")
+}
+func (UnimplementedHandoverServiceServer) mustEmbedUnimplementedHandoverServiceServer() {}
+func (UnimplementedHandoverServiceServer) testEmbeddedByValue()                         {}
+
+// UnsafeHandoverServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to HandoverServiceServer will
+// result in compilation errors.
+type UnsafeHandoverServiceServer interface {
+	mustEmbedUnimplementedHandoverServiceServer()
+}
+
+func RegisterHandoverServiceServer(s grpc.ServiceRegistrar, srv HandoverServiceServer) {
+	// If the following call panics, it indicates UnimplementedHandoverServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&HandoverService_ServiceDesc, srv)
+}
+
+func _HandoverService_CheckHandover_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckHandoverRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(HandoverServiceServer).CheckHandover(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: HandoverService_CheckHandover_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(HandoverServiceServer).CheckHandover(ctx, req.(*CheckHandoverRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// HandoverService_ServiceDesc is the grpc.ServiceDesc for HandoverService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var HandoverService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "fairlead.peer.v1.HandoverService",
+	HandlerType: (*HandoverServiceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "CheckHandover",
+			Handler:    _HandoverService_CheckHandover_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "fairlead/peer/v1/peer.proto",
+}

@@ -1,0 +1,98 @@
+package session_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc"
+
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+// connectWaitingAgent opens a session that serves no account.
+func (w *fixture) connectWaitingAgent(token identity.TokenSpec, capability link.Capability) (*fakeAgent, store.Agent) {
+	id, secret, err := w.tokens.CreateFromSpec(w.t.Context(), token)
+	must.NoError(w.t, err)
+	a := w.open("Bearer " + secret)
+	a.listen()
+	hello := helloFrame(id, nil)
+	hello.GetHello().Capability = uint32(capability)
+	a.mustSend(hello)
+	welcome := a.awaitFrame("welcome", func(f *linkv1.SessionDown) bool { return f.GetWelcome() != nil }).GetWelcome()
+	go a.sendHeartbeats()
+	return a, store.Agent{Name: "waiting", SessionID: welcome.GetSession(), BridgeName: welcome.GetBridge()}
+}
+
+func (w *fixture) startHandoverCheck(ctx context.Context, agent store.Agent, check *linkv1.HandoverCheck) <-chan error {
+	done := make(chan error, 1)
+	go func() {
+		_, err := w.service.CheckHandover(ctx, agent, check)
+		done <- err
+	}()
+	return done
+}
+
+func (a *fakeAgent) awaitHandoverCheck() *linkv1.HandoverCheck {
+	isCheck := func(f *linkv1.SessionDown) bool { return f.GetHandoverCheck() != nil }
+	return a.awaitFrame("the handover check", isCheck).GetHandoverCheck()
+}
+
+func (a *fakeAgent) sendHandoverResult(check *linkv1.HandoverCheck) {
+	result := &linkv1.HandoverCheckResult{Id: check.GetId(), Declaration: &linkv1.Account{Name: check.GetAccount()}}
+	a.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_HandoverCheckResult{HandoverCheckResult: result}})
+}
+
+func TestCheckHandover_ReachesAgentOfAnyBridge(t *testing.T) {
+	t.Parallel()
+	p := newRelayPair(t, storetest.Start(t).NewDatabase(t))
+	p.relay.waitFor("the other bridge", func() bool { return len(p.relay.directory.OtherBridges()) == 1 })
+	ctx := t.Context()
+	token := identity.TokenSpec{Patterns: []string{"prod"}}
+	teamToken := identity.TokenSpec{Patterns: []string{"prod"}, IssuerPatterns: []string{"prod"}}
+	prod := &linkv1.HandoverCheck{Account: "prod"}
+	expectError := func(done <-chan error, want string) {
+		t.Helper()
+		if err := must.Receive(t, waitTimeout, want, done); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+
+	for _, caller := range []*fixture{p.home, p.relay} {
+		a, agent := p.home.connectWaitingAgent(token, link.Current)
+		first := caller.startHandoverCheck(must.Context(t, waitTimeout), agent, prod)
+		firstCheck := a.awaitHandoverCheck()
+		if timeout := int64(firstCheck.GetTimeoutMs()); timeout == 0 || timeout >= waitTimeout.Milliseconds() {
+			t.Errorf("the timeout is %d ms, want slightly less than %s", timeout, waitTimeout)
+		}
+		second := caller.startHandoverCheck(ctx, agent,
+			&linkv1.HandoverCheck{Account: "prod", Resources: []*linkv1.DeployedResource{{}}})
+		a.sendHandoverResult(a.awaitHandoverCheck())
+		expectError(second, "0 dry runs instead of 1")
+		a.sendHandoverResult(firstCheck)
+		must.NoError(t, must.Receive(t, waitTimeout, "the result", first))
+
+		expectError(caller.startHandoverCheck(ctx, agent, &linkv1.HandoverCheck{Account: "other"}), "not authorized")
+
+		interrupted := caller.startHandoverCheck(ctx, agent, prod)
+		a.awaitHandoverCheck()
+		a.disconnect()
+		expectError(interrupted, "the agent disconnected")
+
+		_, agent = p.home.connectWaitingAgent(token, link.HandoverChecks-1)
+		expectError(caller.startHandoverCheck(ctx, agent, prod), "the agent is too old")
+
+		_, agent = p.home.connectWaitingAgent(teamToken, link.Current)
+		withKubeconfig := &linkv1.HandoverCheck{Account: "prod", Assign: &linkv1.Assign{Account: "prod"}}
+		expectError(caller.startHandoverCheck(ctx, agent, withKubeconfig), "a team issued")
+	}
+
+	expectError(p.relay.startHandoverCheck(ctx, store.Agent{BridgeName: "gone"}, prod), "bridge gone is not running")
+	p.peers.replace(t, func(grpc.ServiceRegistrar) {})
+	expectError(p.relay.startHandoverCheck(ctx, store.Agent{BridgeName: "home"}, prod), "bridge home is too old")
+}
