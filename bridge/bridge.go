@@ -37,6 +37,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
@@ -95,6 +96,8 @@ type Bridge struct {
 	peerClient     *peer.Client
 	sessionService *session.Service
 	pluginServer   *plugin.Server
+	inspections    *inspect.Dispatcher
+	inspector      *inspect.Inspector
 	// pluginCallTracker tracks the calls that Clouddriver's plugin makes to pluginServer.
 	pluginCallTracker *plugin.CallTracker
 	pollTracker       *polls.Tracker

@@ -27,6 +27,7 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 		HealthChecker: b.groups.Reader,
 		Scanner:       b.accountScanner,
 		BuiltIn:       b.accountRegistry.BuiltIn(),
+		Inspections:   b.inspections,
 		CallTracker:   b.pluginCallTracker,
 		Status:        b.statusMonitor.PluginStatus,
 		Metrics:       b.metricsRegistry,

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
@@ -32,5 +33,7 @@ func (b *Bridge) buildOperations() error {
 		BridgeName: b.cfg.Name,
 		Log:        b.log,
 	})
+	b.inspections = &inspect.Dispatcher{Local: inspect.NewQueue(), Peers: b.peerClient}
+	b.inspector = inspect.New(b.inspections)
 	return nil
 }

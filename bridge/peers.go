@@ -52,6 +52,7 @@ func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
 	relays := peer.NewServer(b.countingRunner.Router, b.directory, b.sessionService.KindStatus,
 		b.sessionService.ResyncIfAttached, b.pollTracker.Report, b.statusMonitor.PeerReport)
 	peerv1.RegisterPeerServiceServer(server, relays)
+	peerv1.RegisterInspectionServiceServer(server, &peer.InspectionServer{Queue: b.inspections.Local})
 	b.sessionService.RegisterPeer(server)
 	serveErr := make(chan error, 1)
 	go func() { serveErr <- server.Serve(listener) }()

@@ -2,16 +2,11 @@ package cluster
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/x509"
-	"encoding/hex"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,6 +14,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/credentials"
+	"github.com/fairlead/fairlead/internal/clusterid"
 	"github.com/fairlead/fairlead/internal/netproxy"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
@@ -242,18 +238,7 @@ func clusterIdentity(c *rest.Config, server string) []string {
 		// Ignore the error, because newCredentialedTransport has just read the same file.
 		content, _ = os.ReadFile(c.CAFile)
 	}
-	var list []string
-	for block, rest := pem.Decode(content); block != nil; block, rest = pem.Decode(rest) {
-		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
-			sum := sha256.Sum256(certificate.RawSubjectPublicKeyInfo)
-			list = append(list, "ca:"+hex.EncodeToString(sum[:]))
-		}
-	}
-	if len(list) == 0 {
-		return []string{"host:" + server}
-	}
-	slices.Sort(list)
-	return slices.Compact(list)
+	return clusterid.FromEndpoint(server, content)
 }
 
 // UpdateCredentials switches to new credentials without affecting requests in flight. It clears any problem with the

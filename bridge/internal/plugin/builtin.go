@@ -29,14 +29,6 @@ func (s *Server) ReportBuiltInAccounts(ctx context.Context,
 	if !complete || s.opts.BuiltIn == nil {
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("the bridge has not loaded all accounts yet"))
 	}
-	var accounts []builtin.Account
-	for _, a := range r.Msg.GetAccounts() {
-		account := builtin.Account{Name: a.GetName(), Provider: a.GetProvider()}
-		if access, err := json.Marshal(a.GetAccess().AsMap()); err == nil && a.GetAccess() != nil {
-			account.Permissions = permission.Parse(access)
-		}
-		accounts = append(accounts, account)
-	}
 	var loaded []store.ClaimKey
 	names := slices.Sorted(slices.Values(r.Msg.GetLoaded()))
 	for _, a := range all {
@@ -44,8 +36,49 @@ func (s *Server) ReportBuiltInAccounts(ctx context.Context,
 			loaded = append(loaded, store.ClaimKey{Name: a.Declaration.GetName(), IsGroup: a.IsGroup})
 		}
 	}
-	if err := s.opts.BuiltIn.Record(ctx, r.Msg.GetReplica(), accounts, loaded); err != nil {
-		return nil, connect.NewError(connect.CodeUnavailable, err)
+	digest, err := s.opts.BuiltIn.Record(ctx, r.Msg.GetReplica(), s.toBuiltInReport(r.Msg), loaded)
+	return responseOrUnavailable(&clouddriverv1.ReportBuiltInAccountsResponse{Digest: digest}, err)
+}
+
+// RenewBuiltInReport records that the last report of a Clouddriver replica is still true.
+func (s *Server) RenewBuiltInReport(ctx context.Context, r *connect.Request[clouddriverv1.RenewBuiltInReportRequest],
+) (*connect.Response[clouddriverv1.RenewBuiltInReportResponse], error) {
+	if s.opts.BuiltIn == nil {
+		return connect.NewResponse(&clouddriverv1.RenewBuiltInReportResponse{}), nil
 	}
-	return connect.NewResponse(&clouddriverv1.ReportBuiltInAccountsResponse{}), nil
+	renewed, err := s.opts.BuiltIn.Renew(ctx, r.Msg.GetReplica(), r.Msg.GetDigest())
+	return responseOrUnavailable(&clouddriverv1.RenewBuiltInReportResponse{Renewed: renewed}, err)
+}
+
+func (s *Server) toBuiltInReport(m *clouddriverv1.ReportBuiltInAccountsRequest) builtin.Report {
+	report := builtin.Report{Host: m.GetHost()}
+	for _, a := range m.GetAccounts() {
+		report.Accounts = append(report.Accounts, s.toBuiltInAccount(a))
+		names := builtin.PropertyNames(a.GetProperties().AsMap())
+		report.PropertyNames = sortedUnique(append(report.PropertyNames, names...))
+	}
+	return report
+}
+
+func (s *Server) toBuiltInAccount(a *clouddriverv1.BuiltInAccount) builtin.Account {
+	account := builtin.Account{Name: a.GetName(), Provider: a.GetProvider()}
+	if access, err := json.Marshal(a.GetAccess().AsMap()); err == nil && a.GetAccess() != nil {
+		account.Permissions = permission.Parse(access)
+	}
+	switch a.GetOwner() {
+	case clouddriverv1.BuiltInAccount_OWNER_AGENT:
+		account.Owner = builtin.OwnerAgent
+	case clouddriverv1.BuiltInAccount_OWNER_BUILT_IN:
+		account.Owner = builtin.OwnerBuiltIn
+	}
+	if a.GetProperties() == nil {
+		return account
+	}
+
+	settings, err := builtin.EncodeSettings(a.GetProperties().AsMap())
+	if err != nil {
+		s.opts.Log.Warn("cannot read the settings of a built-in account", "account", a.GetName(), "error", err)
+	}
+	account.Settings = settings
+	return account
 }

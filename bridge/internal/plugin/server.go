@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
 	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -77,6 +78,8 @@ type Options struct {
 	Scanner AccountScanner
 	// BuiltIn decides which accounts may replace Clouddriver's own. If it is nil, none may.
 	BuiltIn *builtin.Index
+	// Inspections holds the commands that the plugin runs for built-in accounts.
+	Inspections *inspect.Dispatcher
 	// CallTracker tracks the plugin's calls to the server. If it is nil, the server creates its own tracker.
 	CallTracker *CallTracker
 	Status      func() Status

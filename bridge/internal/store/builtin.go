@@ -16,7 +16,7 @@ func (s *Store) PutBuiltInReport(ctx context.Context, replica, accountsJSON stri
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_builtin (replica, digest, reported_at, accounts)
  VALUES (?, ?, `+nowExpression+`, ?)
  ON DUPLICATE KEY UPDATE digest = VALUES(digest), reported_at = VALUES(reported_at), accounts = VALUES(accounts)`,
-		replica, fmt.Sprintf("%x", sha256.Sum256([]byte(accountsJSON))), accountsJSON)
+		replica, BuiltInReportDigest(accountsJSON), accountsJSON)
 	if err == nil {
 		_, err = s.db.ExecContext(ctx, `DELETE FROM fairlead_builtin WHERE reported_at < `+nowExpression+` - ?`,
 			ttl.Milliseconds())
@@ -25,6 +25,59 @@ func (s *Store) PutBuiltInReport(ctx context.Context, replica, accountsJSON stri
 		return fmt.Errorf("cannot store Clouddriver's built-in accounts: %w", err)
 	}
 	return nil
+}
+
+// BuiltInReportDigest returns the digest with which a report is stored.
+func BuiltInReportDigest(accountsJSON string) string {
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(accountsJSON)))
+}
+
+// RenewBuiltInReport updates the time of a replica's report, and reports whether a report with this digest is stored.
+// It uses the primary key.
+func (s *Store) RenewBuiltInReport(ctx context.Context, replica, digest string) (bool, error) {
+	result, err := s.db.ExecContext(ctx, `UPDATE fairlead_builtin SET reported_at = `+nowExpression+`
+ WHERE replica = ? AND digest = ?`, replica, digest)
+	if err != nil {
+		return false, fmt.Errorf("cannot renew the report of Clouddriver's built-in accounts: %w", err)
+	}
+	count, err := result.RowsAffected()
+	return count > 0, err
+}
+
+// BuiltInReplica is the last report of a Clouddriver replica. Its times are those of the database.
+type BuiltInReplica struct {
+	ID           string
+	Digest       string
+	AccountsJSON string
+	ReportedAt   time.Time
+	ReadAt       time.Time
+}
+
+// BuiltInReplicas returns all reports. It reads AccountsJSON only if withAccounts is true.
+func (s *Store) BuiltInReplicas(ctx context.Context, withAccounts bool) ([]BuiltInReplica, error) {
+	accounts := "''"
+	if withAccounts {
+		accounts = "accounts"
+	}
+	rows, err := s.db.QueryContext(ctx, `SELECT replica, digest, `+accounts+`, reported_at, `+nowExpression+`
+ FROM fairlead_builtin ORDER BY replica`)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read Clouddriver's built-in accounts: %w", err)
+	}
+	defer rows.Close()
+
+	var replicas []BuiltInReplica
+	for rows.Next() {
+		var r BuiltInReplica
+		var reportedAt, readAt int64
+		if err := rows.Scan(&r.ID, &r.Digest, &r.AccountsJSON, &reportedAt, &readAt); err != nil {
+			return nil, err
+		}
+		r.ReportedAt = time.UnixMilli(reportedAt)
+		r.ReadAt = time.UnixMilli(readAt)
+		replicas = append(replicas, r)
+	}
+	return replicas, rows.Err()
 }
 
 // BuiltInReportsDigest returns a text that changes whenever the reported accounts change. It is empty if there is no

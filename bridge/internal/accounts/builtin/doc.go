@@ -9,6 +9,8 @@
 //     that Clouddriver loaded the account while the name was free. An agent cannot request one.
 //   - A replacement gains no permission that the built-in account lacks, unless a user stated that permission.
 //   - The reported accounts stay known while Clouddriver is down.
+//   - Only a report that was sent or renewed during a wait confirms an owner.
+//   - A stored report has the values of inherited properties only.
 //   - The rows that an agent cached are no evidence of a built-in account, even after a database restore.
 //
 // The plugin's reports are stored in fairlead_builtin, and the claims in fairlead_claim.

@@ -40,6 +40,10 @@ type Account struct {
 	Name        string         `json:"name"`
 	Provider    string         `json:"provider"`
 	Permissions permission.Set `json:"permissions"`
+	// Owner is who serves the name in the reporting replica. It is empty if the name is not loaded.
+	Owner Owner `json:"owner,omitempty"`
+	// Settings is the result of EncodeSettings. It is empty if the settings are unknown.
+	Settings json.RawMessage `json:"settings,omitempty"`
 }
 
 func (a Account) String() string { return fmt.Sprintf("built-in account %q (%s)", a.Name, a.Provider) }
@@ -63,7 +67,8 @@ type Options struct {
 
 // Index holds the built-in accounts and the claims. It is safe for concurrent use.
 type Index struct {
-	opts Options
+	opts     Options
+	replicas *replicaReader
 	// hasRejected is true if an agent was rejected since the last call of OnChange.
 	hasRejected atomic.Bool
 	// updateLock serializes updates, so that an older result cannot replace a newer one. It is a channel so that
@@ -79,7 +84,8 @@ type Index struct {
 
 // New returns an empty index. Load must succeed before accounts are listed or admitted.
 func New(opts Options) *Index {
-	return &Index{opts: opts, updateLock: make(chan struct{}, 1), claims: map[store.ClaimKey]string{}}
+	return &Index{opts: opts, updateLock: make(chan struct{}, 1), claims: map[store.ClaimKey]string{},
+		replicas: newReplicaReader(opts.Store.BuiltInReplicas)}
 }
 
 // Load reads the database. After an upgrade, it also gives the configured groups their claims, which the migration
@@ -139,12 +145,12 @@ func (x *Index) refreshReports(ctx context.Context) (bool, error) {
 			return false, err
 		}
 		reported := map[string][]Account{}
-		for _, report := range slices.Compact(reports) {
-			var accounts []Account
-			if err := json.Unmarshal([]byte(report), &accounts); err != nil {
-				return false, fmt.Errorf("cannot decode Clouddriver's built-in accounts: %w", err)
+		for _, text := range slices.Compact(reports) {
+			report, err := decodeReport(text)
+			if err != nil {
+				return false, err
 			}
-			for _, a := range accounts {
+			for _, a := range report.Accounts {
 				key := accountname.Fold(a.Name)
 				reported[key] = append(reported[key], a)
 			}
@@ -184,14 +190,25 @@ func (x *Index) cacheClaim(ctx context.Context, key store.ClaimKey, reason strin
 
 // Record stores the report of a Clouddriver replica. loaded lists the tentative accounts and groups that the replica
 // has loaded. They get a claim, unless another replica or the account storage has a built-in account with their name.
-func (x *Index) Record(ctx context.Context, replica string, accounts []Account, loaded []store.ClaimKey) error {
-	text, err := json.Marshal(accounts)
+// Record returns the digest for Renew.
+func (x *Index) Record(ctx context.Context, replica string, report Report, loaded []store.ClaimKey) (string, error) {
+	text, err := report.encode()
 	if err != nil {
-		return err
+		return "", err
 	}
-	if err := x.opts.Store.PutBuiltInReport(ctx, replica, string(text), reportTTL); err != nil {
-		return err
+	if err := x.opts.Store.PutBuiltInReport(ctx, replica, text, reportTTL); err != nil {
+		return "", err
 	}
+	return store.BuiltInReportDigest(text), x.reconcileClaims(ctx, loaded)
+}
+
+// Renew records that a replica's report is still true. It returns false if that report is no longer stored.
+func (x *Index) Renew(ctx context.Context, replica, digest string) (bool, error) {
+	return x.opts.Store.RenewBuiltInReport(ctx, replica, digest)
+}
+
+// reconcileClaims claims the loaded names that are free, and deletes the claims of deleted groups.
+func (x *Index) reconcileClaims(ctx context.Context, loaded []store.ClaimKey) error {
 	if err := x.Refresh(ctx); err != nil {
 		return err
 	}
@@ -248,6 +265,22 @@ func (x *Index) copyClaims() map[store.ClaimKey]string {
 
 // IsReported reports whether a Clouddriver has reported a built-in account whose name conflicts with name.
 func (x *Index) IsReported(name string) bool { return len(x.findReported(name)) > 0 }
+
+// Names returns the sorted names of the reported Kubernetes accounts, including those that agents replace.
+func (x *Index) Names() []string {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	var names []string
+	for _, accounts := range x.reported {
+		for _, a := range accounts {
+			if a.Provider == kubernetes {
+				names = append(names, a.Name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
 
 func (x *Index) findReported(name string) []Account {
 	x.mu.Lock()

@@ -11,6 +11,7 @@ package peerv1
 
 import (
 	v11 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	v12 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	v1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -1237,7 +1238,7 @@ var File_fairlead_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfairlead/peer/v1/peer.proto\x12\x10fairlead.peer.v1\x1a\x1dfairlead/admin/v1/admin.proto\x1a\x1bfairlead/link/v1/link.proto\"g\n" +
+	"\x1bfairlead/peer/v1/peer.proto\x12\x10fairlead.peer.v1\x1a\x1dfairlead/admin/v1/admin.proto\x1a)fairlead/clouddriver/v1/clouddriver.proto\x1a\x1bfairlead/link/v1/link.proto\"g\n" +
 	"\x14CheckHandoverRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x125\n" +
 	"\x05check\x18\x02 \x01(\v2\x1f.fairlead.link.v1.HandoverCheckR\x05check\"V\n" +
@@ -1318,7 +1319,10 @@ const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"Operations\x12\x1d.fairlead.link.v1.OperationUp\x1a\x1f.fairlead.link.v1.OperationDown(\x010\x01\x12H\n" +
 	"\x05Drain\x12\x1e.fairlead.peer.v1.DrainRequest\x1a\x1f.fairlead.peer.v1.DrainResponse2s\n" +
 	"\x0fHandoverService\x12`\n" +
-	"\rCheckHandover\x12&.fairlead.peer.v1.CheckHandoverRequest\x1a'.fairlead.peer.v1.CheckHandoverResponseB@Z>github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1;peerv1b\x06proto3"
+	"\rCheckHandover\x12&.fairlead.peer.v1.CheckHandoverRequest\x1a'.fairlead.peer.v1.CheckHandoverResponse2\xd4\x01\n" +
+	"\x11InspectionService\x12U\n" +
+	"\x03Run\x12#.fairlead.clouddriver.v1.Inspection\x1a).fairlead.clouddriver.v1.InspectionResult\x12h\n" +
+	"\bComplete\x12).fairlead.clouddriver.v1.InspectionResult\x1a1.fairlead.clouddriver.v1.ReportInspectionResponseB@Z>github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1;peerv1b\x06proto3"
 
 var (
 	file_fairlead_peer_v1_peer_proto_rawDescOnce sync.Once
@@ -1334,38 +1338,41 @@ func file_fairlead_peer_v1_peer_proto_rawDescGZIP() []byte {
 
 var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_fairlead_peer_v1_peer_proto_goTypes = []any{
-	(*CheckHandoverRequest)(nil),      // 0: fairlead.peer.v1.CheckHandoverRequest
-	(*CheckHandoverResponse)(nil),     // 1: fairlead.peer.v1.CheckHandoverResponse
-	(*ProbeRequest)(nil),              // 2: fairlead.peer.v1.ProbeRequest
-	(*ProbeResponse)(nil),             // 3: fairlead.peer.v1.ProbeResponse
-	(*DrainRequest)(nil),              // 4: fairlead.peer.v1.DrainRequest
-	(*DrainResponse)(nil),             // 5: fairlead.peer.v1.DrainResponse
-	(*ResyncRequest)(nil),             // 6: fairlead.peer.v1.ResyncRequest
-	(*ResyncResponse)(nil),            // 7: fairlead.peer.v1.ResyncResponse
-	(*PollsRequest)(nil),              // 8: fairlead.peer.v1.PollsRequest
-	(*PollsResponse)(nil),             // 9: fairlead.peer.v1.PollsResponse
-	(*AccountPolls)(nil),              // 10: fairlead.peer.v1.AccountPolls
-	(*PolledList)(nil),                // 11: fairlead.peer.v1.PolledList
-	(*KindsRequest)(nil),              // 12: fairlead.peer.v1.KindsRequest
-	(*KindsResponse)(nil),             // 13: fairlead.peer.v1.KindsResponse
-	(*AccountKinds)(nil),              // 14: fairlead.peer.v1.AccountKinds
-	(*ServingRequest)(nil),            // 15: fairlead.peer.v1.ServingRequest
-	(*ServingResponse)(nil),           // 16: fairlead.peer.v1.ServingResponse
-	(*ServingSession)(nil),            // 17: fairlead.peer.v1.ServingSession
-	(*RelayRequest)(nil),              // 18: fairlead.peer.v1.RelayRequest
-	(*OpenRelay)(nil),                 // 19: fairlead.peer.v1.OpenRelay
-	(*RelayResponse)(nil),             // 20: fairlead.peer.v1.RelayResponse
-	(*RelayClosing)(nil),              // 21: fairlead.peer.v1.RelayClosing
-	(*RelayOpened)(nil),               // 22: fairlead.peer.v1.RelayOpened
-	nil,                               // 23: fairlead.peer.v1.PollsResponse.LastPollAgeMsEntry
-	(*v1.HandoverCheck)(nil),          // 24: fairlead.link.v1.HandoverCheck
-	(*v1.HandoverCheckResult)(nil),    // 25: fairlead.link.v1.HandoverCheckResult
-	(*v11.Finding)(nil),               // 26: fairlead.admin.v1.Finding
-	(*v11.ResyncAccountResponse)(nil), // 27: fairlead.admin.v1.ResyncAccountResponse
-	(*v1.OperationDown)(nil),          // 28: fairlead.link.v1.OperationDown
-	(*v1.OperationUp)(nil),            // 29: fairlead.link.v1.OperationUp
-	(*v1.InventoryUp)(nil),            // 30: fairlead.link.v1.InventoryUp
-	(*v1.InventoryDown)(nil),          // 31: fairlead.link.v1.InventoryDown
+	(*CheckHandoverRequest)(nil),         // 0: fairlead.peer.v1.CheckHandoverRequest
+	(*CheckHandoverResponse)(nil),        // 1: fairlead.peer.v1.CheckHandoverResponse
+	(*ProbeRequest)(nil),                 // 2: fairlead.peer.v1.ProbeRequest
+	(*ProbeResponse)(nil),                // 3: fairlead.peer.v1.ProbeResponse
+	(*DrainRequest)(nil),                 // 4: fairlead.peer.v1.DrainRequest
+	(*DrainResponse)(nil),                // 5: fairlead.peer.v1.DrainResponse
+	(*ResyncRequest)(nil),                // 6: fairlead.peer.v1.ResyncRequest
+	(*ResyncResponse)(nil),               // 7: fairlead.peer.v1.ResyncResponse
+	(*PollsRequest)(nil),                 // 8: fairlead.peer.v1.PollsRequest
+	(*PollsResponse)(nil),                // 9: fairlead.peer.v1.PollsResponse
+	(*AccountPolls)(nil),                 // 10: fairlead.peer.v1.AccountPolls
+	(*PolledList)(nil),                   // 11: fairlead.peer.v1.PolledList
+	(*KindsRequest)(nil),                 // 12: fairlead.peer.v1.KindsRequest
+	(*KindsResponse)(nil),                // 13: fairlead.peer.v1.KindsResponse
+	(*AccountKinds)(nil),                 // 14: fairlead.peer.v1.AccountKinds
+	(*ServingRequest)(nil),               // 15: fairlead.peer.v1.ServingRequest
+	(*ServingResponse)(nil),              // 16: fairlead.peer.v1.ServingResponse
+	(*ServingSession)(nil),               // 17: fairlead.peer.v1.ServingSession
+	(*RelayRequest)(nil),                 // 18: fairlead.peer.v1.RelayRequest
+	(*OpenRelay)(nil),                    // 19: fairlead.peer.v1.OpenRelay
+	(*RelayResponse)(nil),                // 20: fairlead.peer.v1.RelayResponse
+	(*RelayClosing)(nil),                 // 21: fairlead.peer.v1.RelayClosing
+	(*RelayOpened)(nil),                  // 22: fairlead.peer.v1.RelayOpened
+	nil,                                  // 23: fairlead.peer.v1.PollsResponse.LastPollAgeMsEntry
+	(*v1.HandoverCheck)(nil),             // 24: fairlead.link.v1.HandoverCheck
+	(*v1.HandoverCheckResult)(nil),       // 25: fairlead.link.v1.HandoverCheckResult
+	(*v11.Finding)(nil),                  // 26: fairlead.admin.v1.Finding
+	(*v11.ResyncAccountResponse)(nil),    // 27: fairlead.admin.v1.ResyncAccountResponse
+	(*v1.OperationDown)(nil),             // 28: fairlead.link.v1.OperationDown
+	(*v1.OperationUp)(nil),               // 29: fairlead.link.v1.OperationUp
+	(*v1.InventoryUp)(nil),               // 30: fairlead.link.v1.InventoryUp
+	(*v12.Inspection)(nil),               // 31: fairlead.clouddriver.v1.Inspection
+	(*v12.InspectionResult)(nil),         // 32: fairlead.clouddriver.v1.InspectionResult
+	(*v1.InventoryDown)(nil),             // 33: fairlead.link.v1.InventoryDown
+	(*v12.ReportInspectionResponse)(nil), // 34: fairlead.clouddriver.v1.ReportInspectionResponse
 }
 var file_fairlead_peer_v1_peer_proto_depIdxs = []int32{
 	24, // 0: fairlead.peer.v1.CheckHandoverRequest.check:type_name -> fairlead.link.v1.HandoverCheck
@@ -1392,18 +1399,22 @@ var file_fairlead_peer_v1_peer_proto_depIdxs = []int32{
 	29, // 21: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
 	4,  // 22: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
 	0,  // 23: fairlead.peer.v1.HandoverService.CheckHandover:input_type -> fairlead.peer.v1.CheckHandoverRequest
-	20, // 24: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
-	16, // 25: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
-	13, // 26: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
-	7,  // 27: fairlead.peer.v1.PeerService.Resync:output_type -> fairlead.peer.v1.ResyncResponse
-	9,  // 28: fairlead.peer.v1.PeerService.Polls:output_type -> fairlead.peer.v1.PollsResponse
-	3,  // 29: fairlead.peer.v1.PeerService.Probe:output_type -> fairlead.peer.v1.ProbeResponse
-	31, // 30: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
-	28, // 31: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
-	5,  // 32: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
-	1,  // 33: fairlead.peer.v1.HandoverService.CheckHandover:output_type -> fairlead.peer.v1.CheckHandoverResponse
-	24, // [24:34] is the sub-list for method output_type
-	14, // [14:24] is the sub-list for method input_type
+	31, // 24: fairlead.peer.v1.InspectionService.Run:input_type -> fairlead.clouddriver.v1.Inspection
+	32, // 25: fairlead.peer.v1.InspectionService.Complete:input_type -> fairlead.clouddriver.v1.InspectionResult
+	20, // 26: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
+	16, // 27: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
+	13, // 28: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
+	7,  // 29: fairlead.peer.v1.PeerService.Resync:output_type -> fairlead.peer.v1.ResyncResponse
+	9,  // 30: fairlead.peer.v1.PeerService.Polls:output_type -> fairlead.peer.v1.PollsResponse
+	3,  // 31: fairlead.peer.v1.PeerService.Probe:output_type -> fairlead.peer.v1.ProbeResponse
+	33, // 32: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
+	28, // 33: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
+	5,  // 34: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
+	1,  // 35: fairlead.peer.v1.HandoverService.CheckHandover:output_type -> fairlead.peer.v1.CheckHandoverResponse
+	32, // 36: fairlead.peer.v1.InspectionService.Run:output_type -> fairlead.clouddriver.v1.InspectionResult
+	34, // 37: fairlead.peer.v1.InspectionService.Complete:output_type -> fairlead.clouddriver.v1.ReportInspectionResponse
+	26, // [26:38] is the sub-list for method output_type
+	14, // [14:26] is the sub-list for method input_type
 	14, // [14:14] is the sub-list for extension type_name
 	14, // [14:14] is the sub-list for extension extendee
 	0,  // [0:14] is the sub-list for field type_name
@@ -1432,7 +1443,7 @@ func file_fairlead_peer_v1_peer_proto_init() {
 			NumEnums:      0,
 			NumMessages:   24,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   4,
 		},
 		GoTypes:           file_fairlead_peer_v1_peer_proto_goTypes,
 		DependencyIndexes: file_fairlead_peer_v1_peer_proto_depIdxs,

@@ -11,6 +11,7 @@ package peerv1
 
 import (
 	context "context"
+	v11 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	v1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
@@ -652,6 +653,162 @@ var HandoverService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CheckHandover",
 			Handler:    _HandoverService_CheckHandover_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "fairlead/peer/v1/peer.proto",
+}
+
+const (
+	InspectionService_Run_FullMethodName      = "/fairlead.peer.v1.InspectionService/Run"
+	InspectionService_Complete_FullMethodName = "/fairlead.peer.v1.InspectionService/Complete"
+)
+
+// InspectionServiceClient is the client API for InspectionService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// InspectionService gives a bridge access to the plugin of another bridge. No call is forwarded to a third bridge.
+//
+// Errors: UNIMPLEMENTED (the called bridge is version 0.5.0 or earlier).
+type InspectionServiceClient interface {
+	// Run runs an inspection.
+	//
+	// Errors: FAILED_PRECONDITION (no current plugin is connected to the called bridge).
+	Run(ctx context.Context, in *v11.Inspection, opts ...grpc.CallOption) (*v11.InspectionResult, error)
+	// Complete delivers a result that a load balancer sent to the calling bridge. An unknown ID is ignored.
+	Complete(ctx context.Context, in *v11.InspectionResult, opts ...grpc.CallOption) (*v11.ReportInspectionResponse, error)
+}
+
+type inspectionServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewInspectionServiceClient(cc grpc.ClientConnInterface) InspectionServiceClient {
+	return &inspectionServiceClient{cc}
+}
+
+func (c *inspectionServiceClient) Run(ctx context.Context, in *v11.Inspection, opts ...grpc.CallOption) (*v11.InspectionResult, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(v11.InspectionResult)
+	err := c.cc.Invoke(ctx, InspectionService_Run_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *inspectionServiceClient) Complete(ctx context.Context, in *v11.InspectionResult, opts ...grpc.CallOption) (*v11.ReportInspectionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(v11.ReportInspectionResponse)
+	err := c.cc.Invoke(ctx, InspectionService_Complete_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// InspectionServiceServer is the server API for InspectionService service.
+// All implementations must embed UnimplementedInspectionServiceServer
+// for forward compatibility.
+//
+// InspectionService gives a bridge access to the plugin of another bridge. No call is forwarded to a third bridge.
+//
+// Errors: UNIMPLEMENTED (the called bridge is version 0.5.0 or earlier).
+type InspectionServiceServer interface {
+	// Run runs an inspection.
+	//
+	// Errors: FAILED_PRECONDITION (no current plugin is connected to the called bridge).
+	Run(context.Context, *v11.Inspection) (*v11.InspectionResult, error)
+	// Complete delivers a result that a load balancer sent to the calling bridge. An unknown ID is ignored.
+	Complete(context.Context, *v11.InspectionResult) (*v11.ReportInspectionResponse, error)
+	mustEmbedUnimplementedInspectionServiceServer()
+}
+
+// UnimplementedInspectionServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedInspectionServiceServer struct{}
+
+func (UnimplementedInspectionServiceServer) Run(context.Context, *v11.Inspection) (*v11.InspectionResult, error) {
+	return nil, status.Error(codes.Unimplemented, "method Run not implemented")
+}
+func (UnimplementedInspectionServiceServer) Complete(context.Context, *v11.InspectionResult) (*v11.ReportInspectionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Complete not implemented")
+}
+func (UnimplementedInspectionServiceServer) mustEmbedUnimplementedInspectionServiceServer() {}
+func (UnimplementedInspectionServiceServer) testEmbeddedByValue()                           {}
+
+// UnsafeInspectionServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to InspectionServiceServer will
+// result in compilation errors.
+type UnsafeInspectionServiceServer interface {
+	mustEmbedUnimplementedInspectionServiceServer()
+}
+
+func RegisterInspectionServiceServer(s grpc.ServiceRegistrar, srv InspectionServiceServer) {
+	// If the following call panics, it indicates UnimplementedInspectionServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&InspectionService_ServiceDesc, srv)
+}
+
+func _InspectionService_Run_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(v11.Inspection)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(InspectionServiceServer).Run(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: InspectionService_Run_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(InspectionServiceServer).Run(ctx, req.(*v11.Inspection))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _InspectionService_Complete_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(v11.InspectionResult)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(InspectionServiceServer).Complete(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: InspectionService_Complete_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(InspectionServiceServer).Complete(ctx, req.(*v11.InspectionResult))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// InspectionService_ServiceDesc is the grpc.ServiceDesc for InspectionService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var InspectionService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "fairlead.peer.v1.InspectionService",
+	HandlerType: (*InspectionServiceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Run",
+			Handler:    _InspectionService_Run_Handler,
+		},
+		{
+			MethodName: "Complete",
+			Handler:    _InspectionService_Complete_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

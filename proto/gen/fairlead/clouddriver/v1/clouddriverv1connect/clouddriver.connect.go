@@ -93,6 +93,15 @@ const (
 	// ClouddriverServiceReportBuiltInAccountsProcedure is the fully-qualified name of the
 	// ClouddriverService's ReportBuiltInAccounts RPC.
 	ClouddriverServiceReportBuiltInAccountsProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ReportBuiltInAccounts"
+	// ClouddriverServiceRenewBuiltInReportProcedure is the fully-qualified name of the
+	// ClouddriverService's RenewBuiltInReport RPC.
+	ClouddriverServiceRenewBuiltInReportProcedure = "/fairlead.clouddriver.v1.ClouddriverService/RenewBuiltInReport"
+	// ClouddriverServiceClaimInspectionProcedure is the fully-qualified name of the
+	// ClouddriverService's ClaimInspection RPC.
+	ClouddriverServiceClaimInspectionProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ClaimInspection"
+	// ClouddriverServiceReportInspectionProcedure is the fully-qualified name of the
+	// ClouddriverService's ReportInspection RPC.
+	ClouddriverServiceReportInspectionProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ReportInspection"
 	// ClouddriverServiceListNamespacesProcedure is the fully-qualified name of the ClouddriverService's
 	// ListNamespaces RPC.
 	ClouddriverServiceListNamespacesProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ListNamespaces"
@@ -153,6 +162,12 @@ type ClouddriverServiceClient interface {
 	ReportAccounts(context.Context, *connect.Request[v1.ReportAccountsRequest]) (*connect.Response[v1.ReportAccountsResponse], error)
 	// ReportBuiltInAccounts reports the names that Clouddriver's own accounts use, after each change and every minute.
 	ReportBuiltInAccounts(context.Context, *connect.Request[v1.ReportBuiltInAccountsRequest]) (*connect.Response[v1.ReportBuiltInAccountsResponse], error)
+	// RenewBuiltInReport confirms that the replica's last report is still true. The plugin calls it every 2 s.
+	RenewBuiltInReport(context.Context, *connect.Request[v1.RenewBuiltInReportRequest]) (*connect.Response[v1.RenewBuiltInReportResponse], error)
+	// ClaimInspection waits up to 10 s for an inspection. The plugin keeps one call open for each idle worker.
+	ClaimInspection(context.Context, *connect.Request[v1.ClaimInspectionRequest]) (*connect.Response[v1.ClaimInspectionResponse], error)
+	// ReportInspection returns the result of a claimed inspection to any bridge.
+	ReportInspection(context.Context, *connect.Request[v1.InspectionResult]) (*connect.Response[v1.ReportInspectionResponse], error)
 	// ListNamespaces returns the namespaces of all accounts, as their agents last reported them. It contacts no cluster.
 	ListNamespaces(context.Context, *connect.Request[v1.ListNamespacesRequest]) (*connect.Response[v1.ListNamespacesResponse], error)
 	// GetStatus returns the status that the plugin's health indicator shows.
@@ -272,6 +287,24 @@ func NewClouddriverServiceClient(httpClient connect.HTTPClient, baseURL string, 
 			connect.WithSchema(clouddriverServiceMethods.ByName("ReportBuiltInAccounts")),
 			connect.WithClientOptions(opts...),
 		),
+		renewBuiltInReport: connect.NewClient[v1.RenewBuiltInReportRequest, v1.RenewBuiltInReportResponse](
+			httpClient,
+			baseURL+ClouddriverServiceRenewBuiltInReportProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("RenewBuiltInReport")),
+			connect.WithClientOptions(opts...),
+		),
+		claimInspection: connect.NewClient[v1.ClaimInspectionRequest, v1.ClaimInspectionResponse](
+			httpClient,
+			baseURL+ClouddriverServiceClaimInspectionProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("ClaimInspection")),
+			connect.WithClientOptions(opts...),
+		),
+		reportInspection: connect.NewClient[v1.InspectionResult, v1.ReportInspectionResponse](
+			httpClient,
+			baseURL+ClouddriverServiceReportInspectionProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("ReportInspection")),
+			connect.WithClientOptions(opts...),
+		),
 		listNamespaces: connect.NewClient[v1.ListNamespacesRequest, v1.ListNamespacesResponse](
 			httpClient,
 			baseURL+ClouddriverServiceListNamespacesProcedure,
@@ -306,6 +339,9 @@ type clouddriverServiceClient struct {
 	noticeAccount         *connect.Client[v1.NoticeAccountRequest, v1.NoticeAccountResponse]
 	reportAccounts        *connect.Client[v1.ReportAccountsRequest, v1.ReportAccountsResponse]
 	reportBuiltInAccounts *connect.Client[v1.ReportBuiltInAccountsRequest, v1.ReportBuiltInAccountsResponse]
+	renewBuiltInReport    *connect.Client[v1.RenewBuiltInReportRequest, v1.RenewBuiltInReportResponse]
+	claimInspection       *connect.Client[v1.ClaimInspectionRequest, v1.ClaimInspectionResponse]
+	reportInspection      *connect.Client[v1.InspectionResult, v1.ReportInspectionResponse]
 	listNamespaces        *connect.Client[v1.ListNamespacesRequest, v1.ListNamespacesResponse]
 	getStatus             *connect.Client[v1.GetStatusRequest, v1.GetStatusResponse]
 }
@@ -395,6 +431,21 @@ func (c *clouddriverServiceClient) ReportBuiltInAccounts(ctx context.Context, re
 	return c.reportBuiltInAccounts.CallUnary(ctx, req)
 }
 
+// RenewBuiltInReport calls fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport.
+func (c *clouddriverServiceClient) RenewBuiltInReport(ctx context.Context, req *connect.Request[v1.RenewBuiltInReportRequest]) (*connect.Response[v1.RenewBuiltInReportResponse], error) {
+	return c.renewBuiltInReport.CallUnary(ctx, req)
+}
+
+// ClaimInspection calls fairlead.clouddriver.v1.ClouddriverService.ClaimInspection.
+func (c *clouddriverServiceClient) ClaimInspection(ctx context.Context, req *connect.Request[v1.ClaimInspectionRequest]) (*connect.Response[v1.ClaimInspectionResponse], error) {
+	return c.claimInspection.CallUnary(ctx, req)
+}
+
+// ReportInspection calls fairlead.clouddriver.v1.ClouddriverService.ReportInspection.
+func (c *clouddriverServiceClient) ReportInspection(ctx context.Context, req *connect.Request[v1.InspectionResult]) (*connect.Response[v1.ReportInspectionResponse], error) {
+	return c.reportInspection.CallUnary(ctx, req)
+}
+
 // ListNamespaces calls fairlead.clouddriver.v1.ClouddriverService.ListNamespaces.
 func (c *clouddriverServiceClient) ListNamespaces(ctx context.Context, req *connect.Request[v1.ListNamespacesRequest]) (*connect.Response[v1.ListNamespacesResponse], error) {
 	return c.listNamespaces.CallUnary(ctx, req)
@@ -458,6 +509,12 @@ type ClouddriverServiceHandler interface {
 	ReportAccounts(context.Context, *connect.Request[v1.ReportAccountsRequest]) (*connect.Response[v1.ReportAccountsResponse], error)
 	// ReportBuiltInAccounts reports the names that Clouddriver's own accounts use, after each change and every minute.
 	ReportBuiltInAccounts(context.Context, *connect.Request[v1.ReportBuiltInAccountsRequest]) (*connect.Response[v1.ReportBuiltInAccountsResponse], error)
+	// RenewBuiltInReport confirms that the replica's last report is still true. The plugin calls it every 2 s.
+	RenewBuiltInReport(context.Context, *connect.Request[v1.RenewBuiltInReportRequest]) (*connect.Response[v1.RenewBuiltInReportResponse], error)
+	// ClaimInspection waits up to 10 s for an inspection. The plugin keeps one call open for each idle worker.
+	ClaimInspection(context.Context, *connect.Request[v1.ClaimInspectionRequest]) (*connect.Response[v1.ClaimInspectionResponse], error)
+	// ReportInspection returns the result of a claimed inspection to any bridge.
+	ReportInspection(context.Context, *connect.Request[v1.InspectionResult]) (*connect.Response[v1.ReportInspectionResponse], error)
 	// ListNamespaces returns the namespaces of all accounts, as their agents last reported them. It contacts no cluster.
 	ListNamespaces(context.Context, *connect.Request[v1.ListNamespacesRequest]) (*connect.Response[v1.ListNamespacesResponse], error)
 	// GetStatus returns the status that the plugin's health indicator shows.
@@ -573,6 +630,24 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 		connect.WithSchema(clouddriverServiceMethods.ByName("ReportBuiltInAccounts")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clouddriverServiceRenewBuiltInReportHandler := connect.NewUnaryHandler(
+		ClouddriverServiceRenewBuiltInReportProcedure,
+		svc.RenewBuiltInReport,
+		connect.WithSchema(clouddriverServiceMethods.ByName("RenewBuiltInReport")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clouddriverServiceClaimInspectionHandler := connect.NewUnaryHandler(
+		ClouddriverServiceClaimInspectionProcedure,
+		svc.ClaimInspection,
+		connect.WithSchema(clouddriverServiceMethods.ByName("ClaimInspection")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clouddriverServiceReportInspectionHandler := connect.NewUnaryHandler(
+		ClouddriverServiceReportInspectionProcedure,
+		svc.ReportInspection,
+		connect.WithSchema(clouddriverServiceMethods.ByName("ReportInspection")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clouddriverServiceListNamespacesHandler := connect.NewUnaryHandler(
 		ClouddriverServiceListNamespacesProcedure,
 		svc.ListNamespaces,
@@ -621,6 +696,12 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 			clouddriverServiceReportAccountsHandler.ServeHTTP(w, r)
 		case ClouddriverServiceReportBuiltInAccountsProcedure:
 			clouddriverServiceReportBuiltInAccountsHandler.ServeHTTP(w, r)
+		case ClouddriverServiceRenewBuiltInReportProcedure:
+			clouddriverServiceRenewBuiltInReportHandler.ServeHTTP(w, r)
+		case ClouddriverServiceClaimInspectionProcedure:
+			clouddriverServiceClaimInspectionHandler.ServeHTTP(w, r)
+		case ClouddriverServiceReportInspectionProcedure:
+			clouddriverServiceReportInspectionHandler.ServeHTTP(w, r)
 		case ClouddriverServiceListNamespacesProcedure:
 			clouddriverServiceListNamespacesHandler.ServeHTTP(w, r)
 		case ClouddriverServiceGetStatusProcedure:
@@ -700,6 +781,18 @@ func (UnimplementedClouddriverServiceHandler) ReportAccounts(context.Context, *c
 
 func (UnimplementedClouddriverServiceHandler) ReportBuiltInAccounts(context.Context, *connect.Request[v1.ReportBuiltInAccountsRequest]) (*connect.Response[v1.ReportBuiltInAccountsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) RenewBuiltInReport(context.Context, *connect.Request[v1.RenewBuiltInReportRequest]) (*connect.Response[v1.RenewBuiltInReportResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) ClaimInspection(context.Context, *connect.Request[v1.ClaimInspectionRequest]) (*connect.Response[v1.ClaimInspectionResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ClaimInspection is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) ReportInspection(context.Context, *connect.Request[v1.InspectionResult]) (*connect.Response[v1.ReportInspectionResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ReportInspection is not implemented"))
 }
 
 func (UnimplementedClouddriverServiceHandler) ListNamespaces(context.Context, *connect.Request[v1.ListNamespacesRequest]) (*connect.Response[v1.ListNamespacesResponse], error) {

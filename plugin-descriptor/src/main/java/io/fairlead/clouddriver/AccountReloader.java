@@ -103,6 +103,7 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
           reload(loader, parser, changed);
         }
         unloaded.listError = "";
+        accounts.builtIn.notifyReloaded();
         loadNamespaces(loader);
       } catch (InterruptedException e) {
         return;

@@ -62,7 +62,7 @@ final class AccountStorageProxy implements BeanFactoryAware, SmartInitializingSi
   private final Set<String> warnedAccounts = ConcurrentHashMap.newKeySet();
   /** Returns a stored account with its secret references resolved. Null until the repository is wrapped. */
   private volatile Function<String, Object> accountLookup;
-  private volatile Supplier<List<?>> otherProviders = List::of;
+  private volatile Runnable pollBuiltInAccounts = () -> {};
   // Only the background thread uses the fields below.
   private JsonNode lastReport;
   private long reportedAt;
@@ -92,7 +92,7 @@ final class AccountStorageProxy implements BeanFactoryAware, SmartInitializingSi
 
   @Override
   public void setBeanFactory(BeanFactory beans) {
-    otherProviders = () -> Clouddriver.otherProviderAccounts(beans);
+    pollBuiltInAccounts = beans.getBean(BuiltInReporter.class)::poll;
   }
 
   /** Returns a proxy for the repository bean. Methods are matched by name, because {@code save} was added in 1.29. */
@@ -213,7 +213,7 @@ final class AccountStorageProxy implements BeanFactoryAware, SmartInitializingSi
     return remaining;
   }
 
-  private static boolean isSealed(Object definition) {
+  static boolean isSealed(Object definition) {
     return BridgeClient.JSON.valueToTree(definition).path("kubeconfigContents").asText().startsWith(SEALED_PREFIX);
   }
 
@@ -244,12 +244,11 @@ final class AccountStorageProxy implements BeanFactoryAware, SmartInitializingSi
   @Override
   public void run() {
     Capture capture = accounts.capture();
-    BuiltInReporter reporter = new BuiltInReporter(bridge, accounts, isLoaded, otherAccounts, otherProviders);
-    reporter.poll();
+    pollBuiltInAccounts.run();
     while (!stopped) {
       capture = accounts.awaitCaptureChange(capture, pollInterval);
       try {
-        reporter.poll();
+        pollBuiltInAccounts.run();
         if (accounts.problem() == null) {
           reconcilePending();
           sendReport(capture);

@@ -5,6 +5,8 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import com.netflix.spinnaker.credentials.Credentials;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import java.text.Normalizer;
+import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.EnumMap;
@@ -12,16 +14,23 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /** The accounts that Clouddriver defines itself. The bridge's tentative accounts never replace them. */
 final class BuiltInAccounts {
   private static final Pattern ACCENTS = Pattern.compile("\\p{InCombiningDiacriticalMarks}");
+  private static final List<String> CREDENTIAL_PROPERTIES =
+      List.of("kubeconfigContents", "kubeconfigFile", "oauthServiceAccount");
 
+  /** In Clouddriver's order of precedence. */
   enum Source { STORED, CONFIGURED, OTHER_SOURCES, OTHER_PROVIDERS }
 
+  private final Semaphore reloads = new Semaphore(0);
   // The fields below are guarded by this.
+  private final Map<Source, List<?>> definitions = new EnumMap<>(Source.class);
   private final Map<Source, List<JsonNode>> messages = new EnumMap<>(Source.class);
   private final Map<Source, Set<String>> foldedNames = new EnumMap<>(Source.class);
 
@@ -36,6 +45,9 @@ final class BuiltInAccounts {
       boolean changed = !names.equals(foldedNames.getOrDefault(source, Set.of()));
       messages.put(source, list);
       foldedNames.put(source, names);
+      if (source != Source.OTHER_PROVIDERS) {
+        definitions.put(source, new ArrayList<>(accounts));
+      }
       return changed;
     }
   }
@@ -47,6 +59,23 @@ final class BuiltInAccounts {
     }
     String name = foldName(account.path("name").asText());
     return foldedNames.values().stream().anyMatch(names -> names.contains(name));
+  }
+
+  /** Returns the definition of a Kubernetes account, even if an agent replaces it, or null. */
+  synchronized CredentialsDefinition findDefinition(String name) {
+    return definitions.values().stream().flatMap(List::stream).map(CredentialsDefinition.class::cast)
+        .filter(definition -> name.equals(definition.getName())).findFirst().orElse(null);
+  }
+
+  /** Signals that the owners of names may have changed. */
+  void notifyReloaded() {
+    reloads.release();
+  }
+
+  void awaitReload(Duration timeout) throws InterruptedException {
+    if (reloads.tryAcquire(timeout.toMillis(), TimeUnit.MILLISECONDS)) {
+      reloads.drainPermits();
+    }
   }
 
   static boolean isTentative(JsonNode account) {
@@ -71,7 +100,10 @@ final class BuiltInAccounts {
     }
     message.put("name", ((CredentialsDefinition) account).getName()).put("provider", Clouddriver.PROVIDER_NAME);
     try {
-      return message.set("access", BridgeClient.JSON.valueToTree(Clouddriver.accessOf(account)));
+      message.set("access", BridgeClient.JSON.valueToTree(Clouddriver.accessOf(account)));
+      ObjectNode properties = BridgeClient.JSON.valueToTree(account);
+      CREDENTIAL_PROPERTIES.stream().filter(properties::has).forEach(properties::putNull);
+      return message.set("properties", properties);
     } catch (RuntimeException e) {
       return message; // Unknown permissions allow no replacement to grant anything.
     }

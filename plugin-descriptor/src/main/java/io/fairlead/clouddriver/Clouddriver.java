@@ -29,6 +29,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jooq.DSLContext;
 import org.jooq.SQLDialect;
+import org.springframework.beans.BeanUtils;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.core.ResolvableType;
 import org.springframework.core.env.Environment;
@@ -52,14 +53,15 @@ import org.springframework.util.ReflectionUtils;
  *          others       Jackson's ObjectMapper, slf4j with its MDC, jOOQ's DSLContext and execute listeners, OkHttp,
  *                       Caffeine
  * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its
- *                       ManagedAccount (created by Jackson; getPermissions, getRequiredGroupMembership),
+ *                       ManagedAccount (created by Jackson; getPermissions, getRequiredGroupMembership, setName),
  *                       KubernetesNamedAccountCredentials (created with
  *                       KubernetesCredentials.Factory up to 1.27), SqlUnknownAgentCleanupAgent (run),
  *                       AccountDefinitionRepository (create, save, update, delete, listByType, getByName),
  *                       AccountDefinitionSource, OperationsController (its fields orchestrationProcessor and
  *                       taskRepository), the Kubernetes operations (their field description, and its getCredentials),
  *                       AccountCredentialsProvider (getAll), KubernetesCredentials (getDeclaredNamespaces,
- *                       getKubectlExecutable), KubernetesCachingAgentDispatcher (buildAllCachingAgents),
+ *                       getKubectlExecutable, its field jobExecutor), KubectlJobExecutor (kubectlAuthPrefix),
+ *                       KubernetesCachingAgentDispatcher (buildAllCachingAgents),
  *                       KubernetesCredentials.Factory, KubernetesKindRegistry, ResourcePropertyRegistry,
  *                       KubernetesKind, KubernetesKindProperties, KubernetesResourceProperties, KubernetesHandler and
  *                       CustomKubernetesResource (see the constructor of {@link AccountKinds}),
@@ -455,6 +457,48 @@ final class Clouddriver {
   boolean serves(String name) {
     AbstractCredentialsLoader<Credentials> loader = loader();
     return loader != null && loader.getCredentialsRepository().has(name);
+  }
+
+  /** Returns who serves a name now. */
+  BuiltInReporter.Owner ownerOf(String name) {
+    Credentials account = findLoaded(name);
+    if (account == null) {
+      return BuiltInReporter.Owner.OWNER_UNSPECIFIED;
+    }
+    return usesAgent(account) ? BuiltInReporter.Owner.OWNER_AGENT : BuiltInReporter.Owner.OWNER_BUILT_IN;
+  }
+
+  private Credentials findLoaded(String name) {
+    return serves(name) ? loader().getCredentialsRepository().getOne(name) : null;
+  }
+
+  /** Returns the executable and the flags with which Clouddriver starts each command of a built-in account. */
+  @SuppressWarnings("unchecked")
+  List<String> kubectlPrefix(CredentialsDefinition definition) {
+    Credentials account = findLoaded(definition.getName());
+    if (account == null || usesAgent(account)) {
+      account = createParser().parse(copyForThread(definition));
+    }
+    Object kubernetes = callGetter(account, "getCredentials");
+    Object executor = readField(kubernetes, "jobExecutor");
+    Method prefix = ReflectionUtils.findMethod(executor.getClass(), "kubectlAuthPrefix", (Class<?>[]) null);
+    if (prefix == null) {
+      throw new MissingMethodException(executor.getClass().getName() + ".kubectlAuthPrefix");
+    }
+    ReflectionUtils.makeAccessible(prefix);
+    return (List<String>) ReflectionUtils.invokeMethod(prefix, executor, kubernetes);
+  }
+
+  /**
+   * Returns a copy that is safe to parse. Parsing modifies rawResourcesEndpointConfig, and rewrites a kubeconfig file
+   * that is named after the account, which another command could be reading.
+   */
+  private CredentialsDefinition copyForThread(CredentialsDefinition definition) {
+    Object copy = BeanUtils.instantiateClass(managedAccount);
+    BeanUtils.copyProperties(definition, copy, "rawResourcesEndpointConfig");
+    String name = "fairlead-inspection-" + ProcessHandle.current().pid() + "-" + Thread.currentThread().getId();
+    ReflectionUtils.invokeMethod(ClassUtils.getMethod(managedAccount, "setName", String.class), copy, name);
+    return (CredentialsDefinition) copy;
   }
 
   /**

@@ -33,7 +33,7 @@ final class CredentialResolver {
 
   private final Function<String, String> localPath;
   private final Path serviceAccount;
-  private final Function<String, String> environment;
+  private final InClusterConfig inCluster;
   // The fields below are guarded by this.
   private final Map<String, CacheEntry> cache = new HashMap<>();
   private final Map<String, Set<String>> requestedFiles = new HashMap<>();
@@ -45,7 +45,7 @@ final class CredentialResolver {
   CredentialResolver(Function<String, String> localPath, Path serviceAccount, Function<String, String> environment) {
     this.localPath = localPath;
     this.serviceAccount = serviceAccount;
-    this.environment = environment;
+    this.inCluster = new InClusterConfig(serviceAccount, environment);
   }
 
   /** Reports whether a definition, as parsed by Clouddriver, references its credentials instead of containing them. */
@@ -72,7 +72,7 @@ final class CredentialResolver {
       Path directory = null;
       byte[] kubeconfig;
       if (account.path("serviceAccount").asBoolean()) {
-        kubeconfig = inClusterKubeconfig();
+        kubeconfig = inCluster.toKubeconfig();
         directory = serviceAccount;
       } else if (hasExternalCredentials(account)) {
         Path file = Path.of(localPath.apply(account.path("kubeconfigFile").asText()));
@@ -123,24 +123,5 @@ final class CredentialResolver {
       }
       return content;
     }
-  }
-
-  /** Returns a kubeconfig equivalent to kubectl's in-cluster configuration. */
-  private byte[] inClusterKubeconfig() throws IOException {
-    String host = environment.apply("KUBERNETES_SERVICE_HOST");
-    String port = environment.apply("KUBERNETES_SERVICE_PORT");
-    if (host == null || port == null) {
-      throw new IOException("Clouddriver is not running in a pod (KUBERNETES_SERVICE_HOST is not set)");
-    }
-    ObjectNode config = BridgeClient.JSON.createObjectNode().put("apiVersion", "v1").put("kind", "Config")
-        .put("current-context", "pod");
-    config.putArray("clusters").addObject().put("name", "pod").putObject("cluster")
-        .put("server", "https://" + (host.contains(":") ? "[" + host + "]" : host) + ":" + port)
-        .put("certificate-authority", serviceAccount.resolve("ca.crt").toString());
-    config.putArray("users").addObject().put("name", "pod").putObject("user")
-        .put("tokenFile", serviceAccount.resolve("token").toString());
-    config.putArray("contexts").addObject().put("name", "pod").putObject("context").put("cluster", "pod")
-        .put("user", "pod");
-    return config.toString().getBytes(StandardCharsets.UTF_8);
   }
 }

@@ -77,6 +77,13 @@ final class Hooks implements BeanPostProcessor {
         () -> new AccountSource(accounts(), clouddriver.managedAccount, clouddriver::configuredAccounts));
     registerBean("fairleadReloader", AccountReloader.class, this::createReloader);
     registerBean("fairleadTaskLeases", TaskLeases.class, () -> leases);
+    registerBean("fairleadBuiltInReporter", BuiltInReporter.class,
+        () -> new BuiltInReporter(bridge, accounts(), clouddriver::ownerOf, clouddriver::otherAccounts,
+            () -> Clouddriver.otherProviderAccounts(beans)));
+    // The other services of a split Clouddriver can have other service accounts, and deploy nothing.
+    if (SplitService.runsOperations(beans.getBean(Environment.class))) {
+      registerBean("fairleadInspections", Inspections.class, this::createInspections);
+    }
     registerBean("fairleadStorage", AccountStorageProxy.class,
         () -> new AccountStorageProxy(bridge, accounts(), clouddriver.managedAccount, clouddriver::serves,
             clouddriver::otherAccounts,
@@ -133,6 +140,13 @@ final class Hooks implements BeanPostProcessor {
     selfCheck.addSection(monitor::toMessage);
     selfCheck.addSection(() -> Map.of("fiatFallback", userAccess.isFallbackEnabled()));
     return monitor;
+  }
+
+  private Inspections createInspections() {
+    AccountWatcher accounts = accounts();
+    return new Inspections(bridge, () -> accounts.problem() == null, accounts.builtIn::findDefinition,
+        clouddriver::kubectlPrefix, new InClusterConfig(SERVICE_ACCOUNT_DIR, System::getenv),
+        beans.getBean(Environment.class).getProperty("kubernetes.v2.apply-app-labels", Boolean.class, true));
   }
 
   private AccountReloader createReloader() {

@@ -12,6 +12,7 @@ import com.netflix.spinnaker.credentials.Credentials;
 import com.netflix.spinnaker.credentials.MapBackedCredentialsRepository;
 import com.netflix.spinnaker.credentials.definition.AbstractCredentialsLoader;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
+import io.fairlead.clouddriver.BuiltInReporter.Owner;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -204,13 +205,14 @@ class AccountStorageProxyTest {
     };
     sendListAndAwait(FakeBridge.tentativeList("cloud", "free", "prod", "waiting"), () -> accounts.problem() == null);
     BuiltInReporter reporter = new BuiltInReporter(new BridgeClient(bridge.settings()), accounts,
-        Set.of("cloud", "free", "prod")::contains, List::of, () -> List.of(aws));
+        name -> Set.of("cloud", "free", "prod").contains(name) ? Owner.OWNER_AGENT : Owner.OWNER_UNSPECIFIED,
+        List::of, () -> List.of(aws));
     reporter.poll();
     assertEquals(0, bridge.builtInReports.size(), "reported before Clouddriver loaded its accounts");
     assertEquals("prod free waiting", namesLoadedDuring(() -> {}));
     reporter.poll();
     JsonNode report = bridge.builtInReports.remove();
-    assertEquals("[{'name':'cloud','provider':'aws'},{'name':'prod','provider':'kubernetes'}] ['free']",
+    assertEquals("[{'name':'cloud','provider':'aws'},{'name':'prod','provider':'kubernetes','owner':'OWNER_AGENT'}] ['free']",
         (report.get("accounts") + " " + report.get("loaded")).replace('"', '\''));
   }
 

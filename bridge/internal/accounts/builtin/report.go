@@ -1,0 +1,65 @@
+package builtin
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+)
+
+// Report lists the built-in accounts of one Clouddriver replica.
+type Report struct {
+	// Host names the replica in messages. It is empty if the plugin or its bridge is too old to report owners.
+	Host string
+	// PropertyNames lists the properties that the replica's Kubernetes accounts have, including unknown properties.
+	PropertyNames []string
+	Accounts      []Account
+}
+
+// reportEntry is an element of a stored report. Older bridges decode a report as a list of accounts, so the replica's
+// own fields are in an entry without a name, which conflicts with no account.
+type reportEntry struct {
+	Account
+
+	Host          string   `json:"host,omitempty"`
+	PropertyNames []string `json:"propertyNames,omitempty"`
+}
+
+func (r Report) encode() (string, error) {
+	var entries []reportEntry
+	if r.hasOwners() {
+		entries = append(entries, reportEntry{Host: r.Host, PropertyNames: r.PropertyNames})
+	}
+	for _, a := range r.Accounts {
+		entries = append(entries, reportEntry{Account: a})
+	}
+	text, err := json.Marshal(entries)
+	return string(text), err
+}
+
+func decodeReport(text string) (Report, error) {
+	var entries []reportEntry
+	if err := json.Unmarshal([]byte(text), &entries); err != nil {
+		return Report{}, fmt.Errorf("cannot decode Clouddriver's built-in accounts: %w", err)
+	}
+	var report Report
+	for _, entry := range entries {
+		if entry.Host == "" {
+			report.Accounts = append(report.Accounts, entry.Account)
+			continue
+		}
+		report.Host = entry.Host
+		report.PropertyNames = entry.PropertyNames
+	}
+	return report, nil
+}
+
+func (r Report) hasOwners() bool { return r.Host != "" }
+
+// findKubernetesAccount returns the definition that Clouddriver uses for a name, or nil.
+func (r Report) findKubernetesAccount(name string) *Account {
+	i := slices.IndexFunc(r.Accounts, func(a Account) bool { return a.isReplaceableBy(name) })
+	if i < 0 {
+		return nil
+	}
+	return &r.Accounts[i]
+}

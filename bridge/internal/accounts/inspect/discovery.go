@@ -1,0 +1,80 @@
+package inspect
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// failedGroupPattern captures the API groups in kubectl's error for an incomplete discovery.
+var failedGroupPattern = regexp.MustCompile(`(?:APIs:|,) (?:([a-z0-9.-]+)/)?v\d\w*: `)
+
+// apiResource is a line of "kubectl api-resources".
+type apiResource struct {
+	schema.GroupVersionResource
+
+	kind         string
+	isNamespaced bool
+}
+
+// argument returns the name that kubectl cannot confuse with a resource of another group.
+func (r apiResource) argument() string { return r.Resource + "." + r.Version + "." + r.Group }
+
+// isSelectedBy reports whether an account includes the kind.
+func (r apiResource) isSelectedBy(settings *linkv1.Account) bool {
+	own := cats.TypeOf(r.GroupVersion().String(), r.kind)
+	matches := func(kind string) bool { return cats.ParseType(kind).Equal(own) }
+	if len(settings.GetKinds()) > 0 {
+		return slices.ContainsFunc(settings.GetKinds(), matches)
+	}
+	return !slices.ContainsFunc(settings.GetOmitKinds(), matches)
+}
+
+// isEvent reports whether the resources are events, which are numerous and never deployed.
+func (r apiResource) isEvent() bool {
+	return r.kind == "Event" && (r.Group == "" || r.Group == "events.k8s.io")
+}
+
+// parseAPIResources parses the columns NAME, SHORTNAMES (which can be empty), APIVERSION, NAMESPACED and KIND.
+func parseAPIResources(out output) ([]apiResource, error) {
+	if err := out.check(isMetricsDiscoveryError); err != nil {
+		return nil, err
+	}
+	var resources []apiResource
+	for line := range strings.Lines(out.text()) {
+		fields := strings.Fields(line)
+		if len(fields) < 4 {
+			return nil, errUnexpectedOutput
+		}
+		last := fields[len(fields)-3:]
+		version, err := schema.ParseGroupVersion(last[0])
+		if err != nil {
+			return nil, errUnexpectedOutput
+		}
+		resources = append(resources, apiResource{GroupVersionResource: version.WithResource(fields[0]),
+			isNamespaced: last[1] == "true", kind: last[2]})
+	}
+	if len(resources) == 0 {
+		return nil, errUnexpectedOutput
+	}
+	return resources, nil
+}
+
+// isMetricsDiscoveryError reports whether discovery failed only for metrics APIs, to which nothing can be deployed.
+func isMetricsDiscoveryError(line string) bool {
+	if !strings.Contains(line, "unable to retrieve the complete list of server APIs") {
+		return false
+	}
+	failures := failedGroupPattern.FindAllStringSubmatch(line, -1)
+	for _, failure := range failures {
+		if !strings.HasSuffix("."+failure[1], ".metrics.k8s.io") {
+			return false
+		}
+	}
+	return len(failures) > 0
+}
