@@ -72,6 +72,7 @@ func New(cfg *config.Config, o Options) (*Agent, error) {
 	registry := prometheus.NewRegistry()
 	sessionCfg.GatherMetrics = func() ([]byte, error) { return metrics.EncodeForBridge(registry) }
 	sessionCfg.AssignmentHandler = f
+	sessionCfg.CheckHandover = f.CheckHandover
 	var r *fleet.Reloader
 	sessionCfg.Trust.ReloadedCAPin = func() string { return r.CAPin() }
 	sessionCfg.ListProblems = func() []*linkv1.Problem { return r.Problems() }

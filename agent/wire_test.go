@@ -418,8 +418,8 @@ func newClusterFixture(t *testing.T, name string) (p *clusterFixture, kubeconfig
 }
 
 // startAgent runs an agent with one account for the fixture's namespace, and connects it to bridge.
-func (p *clusterFixture) startAgent(t *testing.T, kubeconfig string, bridge *fakeBridge) (*recordingProxy,
-	*logbuffer.Buffer) {
+func (p *clusterFixture) startAgent(t *testing.T, kubeconfig string,
+	bridge agentv1.AgentServiceServer) (*recordingProxy, *logbuffer.Buffer) {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {

@@ -40,8 +40,7 @@ type Client struct {
 
 // Client returns a client for one operation.
 func (c *Cluster) Client(ctx context.Context) *Client {
-	client := &Client{cluster: c, ctx: ctx, namespace: c.connection.transports.current.Load().namespace,
-		seenWarnings: map[string]bool{}}
+	client := &Client{cluster: c, ctx: ctx, namespace: c.DefaultNamespace(), seenWarnings: map[string]bool{}}
 	client.transport = &transport.Transport{
 		Context:            ctx,
 		Next:               successObserver{next: c.connection.transports, cluster: c},

@@ -155,6 +155,9 @@ func (c *Cluster) Name() string { return c.account.Name }
 // Server returns the API server's URL.
 func (c *Cluster) Server() string { return c.connection.server }
 
+// DefaultNamespace returns the namespace of operations that specify none.
+func (c *Cluster) DefaultNamespace() string { return c.connection.transports.current.Load().namespace }
+
 // ReleaseResources removes the account's request limits from the limiters that it shares with other accounts, and
 // closes idle connections. Call it when the account is removed or moves to another Cluster. Operations in flight run to
 // completion.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,7 @@ type credentialedTransport struct {
 	// clusterIdentity holds the hashes of the cluster's CA keys, or the server address if no CA is configured. These
 	// values distinguish the cluster from other clusters.
 	clusterIdentity []string
-	// namespace is the default namespace, which comes from the kubeconfig context or the pod, as in kubectl.
+	// namespace is the default namespace, which comes from the account, or else from the kubeconfig context or the pod.
 	namespace string
 	// access holds the credentials that the transport was built from.
 	access        *credentials.ClusterAccess
@@ -213,7 +214,7 @@ func newCredentialedTransport(account config.Account, access *credentials.Cluste
 	}
 	address := strings.TrimSuffix(server.String(), "/")
 	return &credentialedTransport{server: address, clusterIdentity: clusterIdentity(c, address),
-		namespace: access.DefaultNamespace,
+		namespace: cmp.Or(account.DefaultNamespace, access.DefaultNamespace),
 		access:    access, authTransport: certRotationTransport{authenticated}, baseTransport: base, dialer: dialer,
 		replaced: make(chan struct{})}, nil
 }

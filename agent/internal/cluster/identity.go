@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"strconv"
 	"time"
 
@@ -51,16 +52,43 @@ func (r *watchManager) checkIdentity(ctx context.Context) {
 		reason = "the cluster was restored to an earlier state"
 	}
 	r.lastRevision = current.revision
-	if previousUID == nil {
-		c.uid.Store(&current.uid)
-		if c.onClusterIdentified != nil {
-			c.onClusterIdentified()
-		}
-	}
+	c.recordFirstUID(current.uid)
 	if reason != "" && c.onClusterReplaced != nil && !c.wasReplaced.Swap(true) {
 		c.log.Warn("restarting all watches for the account", "reason", reason)
 		c.onClusterReplaced()
 	}
+}
+
+// recordFirstUID records the cluster's UID, unless a UID is already known.
+func (c *Cluster) recordFirstUID(uid string) {
+	isFirst := c.uid.CompareAndSwap(nil, &uid)
+	if isFirst && c.onClusterIdentified != nil {
+		c.onClusterIdentified()
+	}
+}
+
+// Identify reads the cluster's UID now, so that Identity includes the UID if the account may read it.
+func (c *Cluster) Identify(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, clusterCheckTimeout)
+	defer cancel()
+	client, err := discovery.NewDiscoveryClientForConfig(c.connection.inventoryConfig(ctx))
+	if err != nil {
+		return err
+	}
+
+	current, err := readClusterID(ctx, client.RESTClient())
+	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil || current.uid == "" {
+		return err
+	}
+
+	c.recordFirstUID(current.uid)
+	if *c.uid.Load() != current.uid {
+		return errors.New("a different cluster is now at the API server address")
+	}
+	return nil
 }
 
 // readClusterID reads identityNamespace with a list request, because a list's resource version is cluster-wide. If list

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/util/validation"
+
 	"github.com/fairlead/fairlead/agent/internal/secrets"
 	"github.com/fairlead/fairlead/internal/accountname"
 	"github.com/fairlead/fairlead/internal/labels"
@@ -36,6 +38,9 @@ type Account struct {
 	// NoProxy makes requests to this account's API server ignore HTTPS_PROXY.
 	NoProxy bool `yaml:"noProxy"`
 
+	// DefaultNamespace is the namespace of operations that specify none. It overrides the namespace of the kubeconfig
+	// context or the pod.
+	DefaultNamespace string `yaml:"defaultNamespace"`
 	// Namespaces and OmitNamespaces are mutually exclusive, as are Kinds and OmitKinds.
 	Namespaces     []string
 	OmitNamespaces []string `yaml:"omitNamespaces"`
@@ -83,7 +88,7 @@ func (a Account) Link() *linkv1.Account {
 		Metrics: a.Metrics, Debug: a.Debug, NamingStrategy: a.NamingStrategy,
 		RequiredGroupMembership: a.RequiredGroupMembership, CachingPolicies: a.CachingPolicies,
 		CacheAllApplicationRelationships: a.CacheAllApplicationRelationships, Dynamic: a.Revision,
-		RawResources: a.RawResources, Labels: a.Labels,
+		RawResources: a.RawResources, Labels: a.Labels, DefaultNamespace: a.DefaultNamespace,
 	}
 	for _, c := range a.CustomKinds {
 		if !slices.ContainsFunc(
@@ -126,6 +131,7 @@ func (a *Account) validate() error {
 			`is not a valid kind; use a form such as "deployment" or "CronTab.stable.example.com"`,
 		),
 		a.validateNamespaced(),
+		a.validateDefaultNamespace(),
 		labels.Validate(a.Labels),
 	)
 }
@@ -143,6 +149,16 @@ func (a *Account) validateName() error {
 func (a *Account) validateNamespaced() error {
 	if a.OnlyNamespaced && len(a.Namespaces) == 0 {
 		return errors.New("onlyNamespacedResources requires namespaces, because the agent cannot list namespaces in this mode")
+	}
+	return nil
+}
+
+func (a *Account) validateDefaultNamespace() error {
+	if a.DefaultNamespace == "" {
+		return nil
+	}
+	if len(validation.IsDNS1123Label(a.DefaultNamespace)) > 0 {
+		return fmt.Errorf("defaultNamespace: %q is not a valid namespace name", a.DefaultNamespace)
 	}
 	return nil
 }

@@ -62,6 +62,7 @@ func accountKeyDocs() map[string]keyDoc {
 		"insecure":                          {"`false`", "Skip verification of the API server certificate."},
 		"noProxy":                           {"`false`", "Ignore proxy environment variables for this API server."},
 		"namespaces":                        {"all", "Limit Spinnaker to these namespaces. Only RBAC limits the agent itself."},
+		"defaultNamespace":                  {"the namespace of the context or the pod", "Namespace for manifests and operations that specify none."},
 		"omitNamespaces":                    {"none", "Exclude these namespaces from the account."},
 		"kinds":                             {"all", "Limit Spinnaker to these kinds, such as `deployment` or `CronTab.stable.example.com`."},
 		"omitKinds":                         {"none", "Exclude these kinds from the account."},

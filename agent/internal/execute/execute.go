@@ -108,6 +108,12 @@ type execution struct {
 	diagnoseTimeout time.Duration
 }
 
+func (e *Executor) newExecution(ctx context.Context, output io.Writer) *execution {
+	return &execution{Client: e.cluster.Client(ctx), ctx: ctx, output: output, schemas: e.schemas,
+		serverSideApply: e.serverSideApply, cacheFields: e.cacheFields, log: e.log, podWaitTimeout: e.podWaitTimeout,
+		diagnoseTimeout: e.diagnoseTimeout}
+}
+
 // Run runs op until it completes or ctx is canceled. It writes kubectl's standard output to output, except for the
 // result lines that are returned in Outcome.Effects.
 func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writer) (outcome *linkv1.Outcome) {
@@ -119,9 +125,7 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 		}
 		sanitizeOutcome(outcome)
 	}()
-	r := &execution{Client: e.cluster.Client(ctx), ctx: ctx, output: output, schemas: e.schemas,
-		serverSideApply: e.serverSideApply, cacheFields: e.cacheFields, log: e.log, podWaitTimeout: e.podWaitTimeout,
-		diagnoseTimeout: e.diagnoseTimeout}
+	r := e.newExecution(ctx, output)
 	err := r.SetCaller(op.GetCaller(), e.impersonation)
 	if e.impersonation.Enabled && !transport.IsAuthenticated(op.GetCaller()) && !isReadOnly(op) {
 		err = errors.New("kubernetes.impersonate is enabled, but this change has no user to impersonate; " +

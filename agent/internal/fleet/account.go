@@ -25,6 +25,8 @@ type managedAccount struct {
 	// sessionAccount and cluster are nil until the credentials have been read.
 	sessionAccount *session.Account
 	cluster        *cluster.Cluster
+	// executor runs operations on cluster. It is nil while clusterStale is set.
+	executor *execute.Executor
 	// previousClusterID identifies the cluster that the account used before its credentials switched to a different
 	// cluster.
 	previousClusterID []string
@@ -162,25 +164,38 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.ClusterAcc
 	c.SetLimits(m.bridgeSettings)
 	m.cluster, m.clusterStale, m.credentialsError = c, false, ""
 	f.publishProblems(m)
+	m.executor = f.newExecutor(c, f.settings, m.log)
 	m.sessionAccount = &session.Account{
 		Inventory: cats.NewInventory(a.Name, cats.Options{OnlySpinnakerManaged: a.OnlySpinnakerManaged,
 			AllApplicationRelationships: a.CacheAllApplicationRelationships}),
-		Cluster: c,
-		Executor: execute.New(c, execute.Options{Log: m.log, SchemaCache: f.schemaCache,
-			ServerSideApply: f.settings.serverSideApply, Impersonation: f.settings.impersonation,
-			CacheFields: f.settings.cacheFields}),
+		Cluster:       c,
+		Executor:      m.executor,
 		Log:           m.log,
 		ApplySettings: func(settings *linkv1.AccountSettings) { f.applyBridgeSettings(a.Name, settings) },
 	}
 	m.updateDeclaration()
 }
 
+func (f *Fleet) newExecutor(c *cluster.Cluster, settings sharedSettings, log *slog.Logger) *execute.Executor {
+	return execute.New(c, execute.Options{Log: log, SchemaCache: f.schemaCache,
+		ServerSideApply: settings.serverSideApply, Impersonation: settings.impersonation,
+		CacheFields: settings.cacheFields})
+}
+
+// newDeclaration returns an account's settings, with the values that depend on its credentials.
+func newDeclaration(account config.Account, c *cluster.Cluster) *linkv1.Account {
+	declaration := account.Link()
+	declaration.Cluster = c.Identity()
+	declaration.DefaultNamespace = c.DefaultNamespace()
+	return declaration
+}
+
 // updateDeclaration rebuilds the account's declaration, the linkv1.Account message that the session sends to the
 // bridge.
 func (m *managedAccount) updateDeclaration() {
 	next := *m.sessionAccount
-	next.Declaration = m.config.Link()
-	next.Declaration.Cluster, next.Declaration.FormerCluster = m.cluster.Identity(), m.previousClusterID
+	next.Declaration = newDeclaration(m.config, m.cluster)
+	next.Declaration.FormerCluster = m.previousClusterID
 	m.sessionAccount = &next
 }
 

@@ -27,6 +27,7 @@ func sameCredentialSource(a, b config.Account) bool {
 func sameWatchSettings(a, b config.Account) bool {
 	watch := func(a config.Account) config.Account {
 		return config.Account{
+			DefaultNamespace:                 a.DefaultNamespace, // A Cluster reads this setting only when it is created.
 			Namespaces:                       a.Namespaces,
 			OmitNamespaces:                   a.OmitNamespaces,
 			Kinds:                            a.Kinds,

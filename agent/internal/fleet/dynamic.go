@@ -90,12 +90,9 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 	if count >= maxDynamicAccounts && !exists {
 		return fmt.Errorf("cannot add the account: this agent has reached its limit of %d dynamic accounts", count)
 	}
-	account, err := config.ParseDynamicAccount(a)
+	account, err := parseAssignment(cfg, a)
 	if err != nil {
 		return err
-	}
-	if isConfigured(cfg, account.Name) {
-		return fmt.Errorf("name: account %q is already defined in the agent configuration", account.Name)
 	}
 	f.mu.Lock()
 	err = f.checkDeclarationSize(account)
@@ -122,6 +119,17 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 		f.reapplyConfig(ctx)
 	}
 	return err
+}
+
+func parseAssignment(cfg *config.Config, a *linkv1.Assign) (config.Account, error) {
+	account, err := config.ParseDynamicAccount(a)
+	if err != nil {
+		return account, err
+	}
+	if isConfigured(cfg, account.Name) {
+		return account, fmt.Errorf("name: account %q is already defined in the agent configuration", account.Name)
+	}
+	return account, nil
 }
 
 // checkDeclarationSize returns an error if adding account would make the account list too large to send to the bridge.
@@ -158,24 +166,34 @@ func (f *Fleet) probeAPIServer(ctx context.Context, account config.Account, s sh
 	defer func() { <-f.probeSlots }()
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+	opts, err := f.loadDynamicCredentials(ctx, account, s)
+	if err != nil {
+		return err
+	}
+	err = cluster.Probe(ctx, account, opts)
+	// Add the API server's address only if the error does not already include it.
+	if server := opts.Access.RESTConfig.Host; err != nil && !strings.Contains(err.Error(), server) {
+		return fmt.Errorf("API server %s: %w", server, err)
+	}
+	return err
+}
+
+// loadDynamicCredentials returns the options for a temporary connection to a dynamic account's API server.
+func (f *Fleet) loadDynamicCredentials(ctx context.Context, account config.Account,
+	s sharedSettings) (cluster.Options, error) {
 	access, err := credentials.Load(ctx, credentials.Location{InlineKubeconfig: account.Kubeconfig,
 		Context: account.Context, Insecure: account.Insecure}, credentials.Options{Log: f.log,
 		Policy: credentials.Policy{AllowedExecPlugins: s.execPlugins, Cloud: f.cloudClient}})
 	if err != nil {
-		return err
+		return cluster.Options{}, err
 	}
-	err = cluster.Probe(ctx, account, cluster.Options{
+	return cluster.Options{
 		Log:            f.log,
 		Access:         access,
 		NoProxy:        s.noProxy,
 		RequestTimeout: s.requestTimeout,
 		UserAgent:      "fairlead-agent/" + f.agentVersion,
-	})
-	// Add the API server's address only if the error does not already include it.
-	if err != nil && !strings.Contains(err.Error(), access.RESTConfig.Host) {
-		return fmt.Errorf("API server %s: %w", access.RESTConfig.Host, err)
-	}
-	return err
+	}, nil
 }
 
 // Drop implements session.AssignmentHandler.

@@ -85,7 +85,9 @@ type Config struct {
 	ListProblems func() []*linkv1.Problem
 	// AssignmentHandler handles the dynamic accounts that bridges assign. If it is nil, assignments are ignored.
 	AssignmentHandler AssignmentHandler
-	Log               *slog.Logger
+	// CheckHandover runs a bridge's handover check. If it is nil, every check fails.
+	CheckHandover func(context.Context, *linkv1.HandoverCheck) (*linkv1.HandoverCheckResult, error)
+	Log           *slog.Logger
 }
 
 // AssignmentHandler handles dynamic account assignments. Its methods must not block.
@@ -119,6 +121,8 @@ type Session struct {
 	wakeSessionWriter, wakeInventoryWriter, wakeOperationWriter, wakeActionLoop chan struct{}
 	// watchWG tracks the goroutines that watch clusters, one for each account.
 	watchWG sync.WaitGroup
+	// handoverSlots is a semaphore that limits concurrent handover checks.
+	handoverSlots chan struct{}
 
 	mu           sync.Mutex
 	stateMachine *link.Agent
@@ -192,6 +196,7 @@ func New(cfg Config, accounts []Account) (*Session, error) {
 	}
 	s := &Session{
 		admissionSlots:      make(chan struct{}, maxAdmittedResources),
+		handoverSlots:       make(chan struct{}, maxConcurrentHandoverChecks),
 		blockedAccounts:     map[*accountSink]chan struct{}{},
 		cfg:                 cfg,
 		accounts:            map[string]*accountSink{},
@@ -423,6 +428,8 @@ func (s *Session) handleAction(ctx context.Context, wg *sync.WaitGroup, action l
 		wg.Go(func() { s.catchUp(act) })
 	case link.StartRelist:
 		s.startRelist(wg, act.Request)
+	case link.StartHandoverCheck:
+		wg.Go(func() { s.respondToHandoverCheck(act) })
 	case link.Note:
 		switch act.What {
 		case link.NoteAttached, link.NoteContinued:

@@ -33,6 +33,7 @@ serviceAccountToken: {audience: "", expirationSeconds: 3600}
 accounts: []
 # - name: prod-eu
 #   serviceAccount: true
+#   defaultNamespace: default  # For manifests without a namespace, which otherwise go to the agent's namespace.
 
 # Secret with kubeconfigs for other clusters, with one key for each account that has no other credentials.
 # If an account name is not a valid Secret key, set the account's kubeconfigFile to /kubeconfigfiles/KEY.

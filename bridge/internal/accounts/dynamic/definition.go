@@ -38,6 +38,7 @@ var agentConfigKeys = []string{
 	"context",
 	"insecure",
 	"noProxy",
+	"defaultNamespace",
 	"namespaces",
 	"omitNamespaces",
 	"kinds",

@@ -157,18 +157,7 @@ func (u *Upgrader) locate(ctx context.Context, agent store.Agent) ([]*client, er
 
 // findDeployment sets the client's namespace and name if a Deployment in its cluster owns the pod.
 func (c *client) findDeployment(ctx context.Context, pod string) error {
-	find := func(allNamespaces bool) ([]corev1.Pod, error) {
-		return listItems[corev1.Pod](ctx, c,
-			&linkv1.List{Kinds: []string{"pods"}, FieldSelector: "metadata.name=" + pod, AllNamespaces: allNamespaces})
-	}
-	// The default namespace of a service account is its pod's, which avoids a search of the whole cluster.
-	pods, err := find(false)
-	if err != nil {
-		c.switchSession()
-	}
-	if len(pods) == 0 {
-		pods, err = find(true)
-	}
+	pods, err := c.findPods(ctx, pod)
 	if err != nil || len(pods) != 1 {
 		return err
 	}
@@ -182,4 +171,45 @@ func (c *client) findDeployment(ctx context.Context, pod string) error {
 		c.namespace, c.name = set.Namespace, owner.Name
 	}
 	return err
+}
+
+// findPods returns the pods with the given name.
+func (c *client) findPods(ctx context.Context, name string) ([]corev1.Pod, error) {
+	find := func(list *linkv1.List) ([]corev1.Pod, error) {
+		list.Kinds = []string{"pods"}
+		list.FieldSelector = "metadata.name=" + name
+		return listItems[corev1.Pod](ctx, c, list)
+	}
+
+	// The default namespace of a service account is usually its pod's, which avoids a search of the whole cluster.
+	pods, err := find(&linkv1.List{})
+	if len(pods) > 0 {
+		return pods, err
+	}
+	if err != nil {
+		c.switchSession()
+	}
+
+	pods, clusterErr := find(&linkv1.List{AllNamespaces: true})
+	if clusterErr == nil {
+		return pods, nil
+	}
+
+	// The agent may have only Roles, and an account with another defaultNamespace.
+	for _, namespace := range c.declaredNamespaces() {
+		if pods, err := find(&linkv1.List{Namespace: namespace}); len(pods) > 0 {
+			return pods, err
+		}
+	}
+	return nil, clusterErr
+}
+
+func (c *client) declaredNamespaces() []string {
+	accounts, _ := c.upgrader.Accounts()
+	for _, account := range accounts {
+		if account.GetName() == c.account {
+			return account.GetNamespaces()
+		}
+	}
+	return nil
 }
