@@ -15,6 +15,10 @@ public class KubernetesCredentials {
     this.jobs = jobs;
   }
 
+  public String getKubectlExecutable() {
+    return kubectlExecutable;
+  }
+
   /** Runs Clouddriver's command that lists namespaces, and ignores its output. */
   public List<String> getDeclaredNamespaces() {
     if (jobs != null) {
