@@ -67,7 +67,10 @@ func (c clientSideApplier) apply(info *resource.Info) error {
 	if generated := manifest.GetGenerateName(); info.Name == "" && generated != "" {
 		return fmt.Errorf("from %s: cannot use generate name with apply", generated)
 	}
-	return c.retryOnConflict(func() error { return c.applyOnce(info, manifest.DeepCopy()) })
+	return c.writeWithValidation(info, func(fieldValidation string) error {
+		helper := newHelper(info, c.options.FieldManager, fieldValidation)
+		return c.retryOnConflict(func() error { return c.applyOnce(helper, info, manifest.DeepCopy()) })
+	})
 }
 
 // retryOnConflict retries change while it fails with Conflict or AlreadyExists. Both errors mean that nothing was
@@ -87,11 +90,10 @@ func (r *execution) retryOnConflict(change func() error) error {
 }
 
 // applyOnce creates the resource or updates it with a three-way merge.
-func (c clientSideApplier) applyOnce(info *resource.Info, manifest *unstructured.Unstructured) error {
+func (c clientSideApplier) applyOnce(
+	helper *resource.Helper, info *resource.Info, manifest *unstructured.Unstructured,
+) error {
 	info.Object = manifest
-	helper := resource.NewHelper(info.Client, info.Mapping).
-		WithFieldManager(c.options.FieldManager).
-		WithFieldValidation(c.options.ValidationDirective)
 	if err := info.Get(); apierrors.IsNotFound(err) {
 		return createWithLastApplied(helper, info, manifest)
 	} else if err != nil {

@@ -30,6 +30,7 @@ func (r *execution) waitForCRD(object runtime.Object) {
 	if !ok || crd.GroupVersionKind().GroupKind() != crdKind || r.dryRun {
 		return
 	}
+	defer func() { r.schemas.crdWrittenAt.Store(new(time.Now())) }()
 	config, err := r.ToRESTConfig()
 	if err != nil {
 		return

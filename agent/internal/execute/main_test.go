@@ -120,13 +120,16 @@ type commandResult struct {
 
 func (env *testEnv) kubectl(namespace, stdin string, arguments ...string) commandResult {
 	env.t.Helper()
+	program, err := kubectlPath()
+	must.NoError(env.t, err)
+	return env.runKubectl(program, namespace, stdin, arguments...)
+}
+
+func (env *testEnv) runKubectl(program, namespace, stdin string, arguments ...string) commandResult {
+	env.t.Helper()
 	all := []string{"--kubeconfig=" + env.kubeconfig, "--cache-dir=" + env.cacheDir}
 	if namespace != "" {
 		all = append(all, "--namespace="+namespace)
-	}
-	program, err := kubectlPath()
-	if err != nil {
-		env.t.Fatal(err)
 	}
 	// Cleanup functions call this after the test's context is canceled.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -136,7 +139,7 @@ func (env *testEnv) kubectl(namespace, stdin string, arguments ...string) comman
 	command.Stdin = strings.NewReader(stdin)
 	var stdout, stderr bytes.Buffer
 	command.Stdout, command.Stderr = &stdout, &stderr
-	err = command.Run()
+	err := command.Run()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		env.t.Fatal(err)

@@ -71,7 +71,11 @@ func (r *execution) create(op *linkv1.Create) error {
 		if err := record.Record(info.Object); err != nil {
 			return cmdutil.AddSourceToErr("creating", info.Source, err)
 		}
-		object, err := r.newHelper(info, manager).Create(info.Namespace, true, info.Object)
+		var object runtime.Object
+		err = r.writeWithValidation(info, func(fieldValidation string) (err error) {
+			object, err = newHelper(info, manager, fieldValidation).Create(info.Namespace, true, info.Object)
+			return err
+		})
 		if err != nil {
 			return cmdutil.AddSourceToErr("creating", info.Source, err)
 		}
@@ -103,7 +107,11 @@ func (r *execution) replace(op *linkv1.Replace) error {
 		if err := record.Record(info.Object); err != nil {
 			return cmdutil.AddSourceToErr("replacing", info.Source, err)
 		}
-		object, err := r.replaceOne(info, manager)
+		var object runtime.Object
+		err = r.writeWithValidation(info, func(fieldValidation string) (err error) {
+			object, err = r.replaceOne(info, newHelper(info, manager, fieldValidation))
+			return err
+		})
 		if err != nil {
 			return cmdutil.AddSourceToErr("replacing", info.Source, err)
 		}
@@ -113,13 +121,13 @@ func (r *execution) replace(op *linkv1.Replace) error {
 }
 
 // replaceOne replaces a resource regardless of concurrent changes, unless the manifest has a resourceVersion.
-func (r *execution) replaceOne(info *resource.Info, manager string) (runtime.Object, error) {
+func (r *execution) replaceOne(info *resource.Info, helper *resource.Helper) (runtime.Object, error) {
 	var object runtime.Object
 	replace := func() error {
 		var err error
 		// Pass a copy, because Helper.Replace writes the current resourceVersion into the manifest.
 		manifest := info.Object.DeepCopyObject()
-		object, err = r.newHelper(info, manager).Replace(info.Namespace, info.Name, true, manifest)
+		object, err = helper.Replace(info.Namespace, info.Name, true, manifest)
 		return err
 	}
 	if m, err := meta.Accessor(info.Object); err == nil && m.GetResourceVersion() != "" {
@@ -130,10 +138,10 @@ func (r *execution) replaceOne(info *resource.Info, manager string) (runtime.Obj
 	return object, err
 }
 
-func (r *execution) newHelper(info *resource.Info, manager string) *resource.Helper {
+func newHelper(info *resource.Info, manager, fieldValidation string) *resource.Helper {
 	return resource.NewHelper(info.Client, info.Mapping).
 		WithFieldManager(manager).
-		WithFieldValidation(metav1.FieldValidationStrict)
+		WithFieldValidation(fieldValidation)
 }
 
 // objectsOf returns the current object of each info.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -19,6 +20,7 @@ import (
 	"k8s.io/kube-openapi/pkg/spec3"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
+	"github.com/fairlead/fairlead/agent/internal/execute/clientschema"
 )
 
 const (
@@ -36,6 +38,8 @@ type schemaDigest [sha256.Size]byte
 // SchemaCache caches the OpenAPI documents that apply needs to merge lists. Accounts share parsed documents by content
 // digest. Each account still downloads the content itself, so one API server cannot poison the cache of other accounts.
 type SchemaCache struct {
+	validators *clientschema.Pool
+
 	// parseMu ensures that only one document is parsed at a time. It must be acquired before mu.
 	parseMu sync.Mutex
 
@@ -51,7 +55,9 @@ type cachedSchema struct {
 }
 
 // NewSchemaCache returns an empty cache.
-func NewSchemaCache() *SchemaCache { return &SchemaCache{byDigest: map[schemaDigest]*cachedSchema{}} }
+func NewSchemaCache() *SchemaCache {
+	return &SchemaCache{validators: clientschema.NewPool(), byDigest: map[schemaDigest]*cachedSchema{}}
+}
 
 func (s *SchemaCache) get(d schemaDigest) *spec3.OpenAPI {
 	s.mu.Lock()
@@ -102,6 +108,9 @@ func (s *SchemaCache) parse(content []byte) (*spec3.OpenAPI, schemaDigest, error
 // accountSchemas is one account's view of the shared schema cache.
 type accountSchemas struct {
 	sharedCache *SchemaCache
+	validator   *clientschema.Validator
+	// crdWrittenAt is when an operation of the account last wrote a CRD, or nil.
+	crdWrittenAt atomic.Pointer[time.Time]
 	// indexTTL is openAPIIndexTTL. Tests change it.
 	indexTTL time.Duration
 	// downloadLock is a one-slot semaphore that is held during a download. The account's other operations wait for the
@@ -118,7 +127,7 @@ type accountSchemas struct {
 
 func newAccountSchemas(store *SchemaCache) *accountSchemas {
 	return &accountSchemas{sharedCache: store, indexTTL: openAPIIndexTTL, downloadLock: make(chan struct{}, 1),
-		digestsByURL: map[string]schemaDigest{}}
+		digestsByURL: map[string]schemaDigest{}, validator: store.validators.NewValidator()}
 }
 
 // lookup returns the URL of the OpenAPI document for gv, and the document itself if it is cached. Both results are
