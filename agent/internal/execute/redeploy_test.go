@@ -297,3 +297,14 @@ func TestDryRunRedeploy_NeverPassesWithoutVerdict(t *testing.T) {
 	resource.Group = "absent.example.com"
 	awaitRedeploy(t, env.executor, resource, linkv1.DryRunResult_STATE_NOT_FOUND)
 }
+
+func TestDryRunRedeploy_ReportsDroppedFields(t *testing.T) {
+	env := newTestEnv(t)
+	resource := env.deployWith(strategyApply, "name: a", env.installRedeployCRD()+"spec: {bare: {labels: {a: b}}}")
+
+	result := awaitRedeploy(t, env.executor, resource, linkv1.DryRunResult_STATE_PASSED)
+
+	if want := []string{"spec.bare.labels"}; !slices.Equal(result.GetDroppedFields(), want) {
+		t.Errorf("dropped %v, want %v", result.GetDroppedFields(), want)
+	}
+}

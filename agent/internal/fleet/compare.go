@@ -24,10 +24,11 @@ func sameCredentialSource(a, b config.Account) bool {
 }
 
 // sameWatchSettings reports whether two versions of an account watch and cache the same resources in the same way.
+// It also compares the default namespace, which a Cluster reads only when it is created.
 func sameWatchSettings(a, b config.Account) bool {
 	watch := func(a config.Account) config.Account {
 		return config.Account{
-			DefaultNamespace:                 a.DefaultNamespace, // A Cluster reads this setting only when it is created.
+			DefaultNamespace:                 a.DefaultNamespace,
 			Namespaces:                       a.Namespaces,
 			OmitNamespaces:                   a.OmitNamespaces,
 			Kinds:                            a.Kinds,
