@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"context"
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
@@ -44,9 +45,15 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 		GroupNames:        b.groupNames,
 		LoadGroups:        b.loadGroups,
 		Reconsider:        func() { b.sessionService.ReevaluateAccounts() },
+		IsSealed:          b.isSealed,
 		PolicyFor:         b.policies.ForAccount,
 		Metrics:           b.metricsRegistry,
 	})
+}
+
+// isSealed calls the scanner, which is created after the registry.
+func (b *Bridge) isSealed(ctx context.Context, account string) (bool, error) {
+	return b.accountScanner.HasKubeconfigReference(ctx, account)
 }
 
 // newDynamicAccountService creates the service that assigns dynamic accounts to agents.
@@ -67,7 +74,7 @@ func (b *Bridge) scanOptions() scan.Options {
 	opts := scan.Options{
 		Store:            b.store,
 		DynamicAccounts:  b.dynamicAccounts,
-		ReleasedAccounts: b.accountRegistry.ReleasedAccounts,
+		ReleasedAccounts: b.accountRegistry.ReleasedOrUnlistedAccounts,
 		BridgeName:       b.cfg.Name,
 		InterceptChanges: !d.Scan.WithoutInterception,
 		AllowedServers:   d.Servers,

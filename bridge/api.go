@@ -43,6 +43,7 @@ type adminHandlers struct {
 	*viewsapi.ApplicationsHandler
 	*accountsapi.AccountsHandler
 	*accountsapi.CachingHandler
+	*accountsapi.RemovalHandler
 	*accountsapi.ReplacementHandler
 	*agentsapi.AgentsHandler
 	*dynamicapi.DynamicAccountsHandler
@@ -129,6 +130,12 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		ApplicationsHandler: b.newViewsAPI(),
 		ReplacementHandler:  replacements,
 		AccountsHandler:     accountsAPI,
+		RemovalHandler: &accountsapi.RemovalHandler{
+			Registry:        b.accountRegistry,
+			DynamicAccounts: b.dynamicAccounts,
+			Groups:          b.groups.Directory,
+			LoadTokens:      b.trustManager.Tokens().List,
+		},
 		CachingHandler: &accountsapi.CachingHandler{
 			Registry:          b.accountRegistry,
 			RestoreKubeconfig: b.accountScanner.RestoreIfReferenced,

@@ -24,7 +24,7 @@ var readOnlyMethods = []string{"GetStatus", "ListAccounts", "ListTokens", "ListA
 	"PlanMigration", "ListWaves", "GetActivity", "ListApplications", "GetApplication", "ListFreezes", "ListGroups",
 	"ListApplicationHealth", "GetApplicationVersions", "SearchResources", "GetResource",
 	"ListReceipts", "GetReceiptKey", "ListRollouts", "ListGroupValues", "ListGroupProblems", "GetGroupDefinition",
-	"PreviewGroup"}
+	"PreviewGroup", "PreviewAccountRemoval"}
 
 func TestRoles_AreEnforcedAndChangesAudited(t *testing.T) {
 	t.Parallel()

@@ -30,19 +30,19 @@ func testReleaseAndResume(t *testing.T, s *suite) {
 	released, err := admin.ReleaseAccount(ctx,
 		connect.NewRequest(&adminv1.ReleaseAccountRequest{Name: handoverAccount}))
 	must.NoError(t, err)
-	if n := released.Msg.GetRowsDeleted(); n < minObjects {
-		t.Errorf("releasing deleted %d rows", n)
-	}
-	if rows, err := s.countRowsByWriter(ctx, handoverAccount+"/%[1/1]"); err != nil || len(rows) > 0 {
-		t.Errorf("agent rows and links remain after the release: %v %v", rows, err)
+	if got := released.Msg.GetBuiltInReturn(); got != "confirmed" {
+		t.Errorf("the return is %q, want it confirmed", got)
 	}
 	stateBefore, _, err := s.readClusterState(ctx)
 	must.NoError(t, err)
 	s.awaitOwner(ctx, t, "Clouddriver's", s.awaitStockPoll)
-	// Clouddriver has completed exactly one polling cycle.
-	if rows, err := s.countRowsByWriter(ctx, handoverAccount+"/%[1/1]"); err != nil || len(rows) > 0 {
-		t.Errorf("agent rows and links remain after Clouddriver's poll: %v %v", rows, err)
-	}
+	s.awaitOwner(ctx, t, "free of the agent's rows", func(ctx context.Context) error {
+		rows, err := s.countRowsByWriter(ctx, handoverAccount+"/%[1/1]")
+		if len(rows) > 0 {
+			return fmt.Errorf("agent rows and links remain after Clouddriver's poll: %v", rows)
+		}
+		return err
+	})
 	all, custom, err := s.readClusterState(ctx)
 	must.NoError(t, err)
 	want := s.pairs[0].expectedRows(all, custom)

@@ -59,7 +59,7 @@ func (r *Registry) removeContested(ctx context.Context) error {
 			return err
 		}
 		r.opts.Log.Warn("removing an account that has the name of a built-in account", "account", name, "reason", reason)
-		_, _, err = r.Remove(ctx, name)
+		_, _, err = r.removeImmediately(ctx, name)
 		return err
 	})
 }
@@ -78,6 +78,6 @@ func (r *Registry) RemoveUnlessShared(ctx context.Context, name string) (reason 
 		return fmt.Sprintf(`a built-in account or a group with the same name would receive its deployments; `+
 			`to remove it anyway, run "fairlead account remove %s --yes"`, shell.Quote(name)), nil
 	}
-	_, _, err = r.Remove(ctx, name)
+	_, _, err = r.removeImmediately(ctx, name)
 	return "", err
 }

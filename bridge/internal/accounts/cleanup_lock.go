@@ -5,8 +5,10 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
@@ -26,9 +28,8 @@ const (
 // rows is
 // then either in the registry or being removed. onHeld receives the accounts that are being removed.
 //
-// BlockNewAccounts returns an error if the database or onHeld fails. It also returns an error if Release has just
-// handed an
-// account back to Clouddriver.
+// BlockNewAccounts returns an error if the database or onHeld fails. It also returns an error while an account
+// switches to the built-in provider, whose caching agents Clouddriver may not know yet.
 //
 // If ctx is canceled with a specific cause, such as the shutdown of this bridge, the caller still needs the lock. The
 // lock is then left to expire.
@@ -50,11 +51,10 @@ func (r *Registry) BlockNewAccounts(ctx context.Context, onHeld func(leaving []A
 	if err := r.poll(ctx); err != nil {
 		return err
 	}
-	if account, err := r.opts.Store.RecentlyReleasedAccount(ctx, handoverPeriod); err != nil {
-		return err
-	} else if account != "" {
-		return fmt.Errorf("account %q was released to Clouddriver less than %s ago, and Clouddriver may not have loaded it yet",
-			account, handoverPeriod)
+	for name, ret := range r.copyReturns() {
+		if ret.IsPending() && ret.Outcome != store.ReturnWithoutBuiltIn {
+			return fmt.Errorf("account %q is returning to the built-in provider", name)
+		}
 	}
 	leaving, err := r.loadAccountsBeingRemoved(ctx)
 	if err != nil {
@@ -96,4 +96,17 @@ func (r *Registry) loadAccountsBeingRemoved(ctx context.Context) ([]Account, err
 		list = append(list, a.Account)
 	}
 	return list, nil
+}
+
+// HandoverCachingAgents returns the stored caching agents of the accounts that can have rows of both an agent and the
+// built-in provider. Clouddriver's cleanup deletes by ID, so it would delete the new owner's rows with the old owner's.
+func (r *Registry) HandoverCachingAgents(ctx context.Context) (map[string][]string, error) {
+	byAccount, err := r.opts.Cache.StoredCachingAgents(ctx)
+	maps.DeleteFunc(byAccount, func(name string, _ []string) bool {
+		if r.Has(name) {
+			return !r.builtIn.IsReported(name)
+		}
+		return r.returnOf(name).Phase != store.PhaseSweeping
+	})
+	return byAccount, err
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -310,69 +309,6 @@ func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 	if current := r.accounts[name]; current != nil {
 		next.Facts, next.lastWriteSeq = proto.CloneOf(facts), current.lastWriteSeq
 		r.putWrittenEntry(name, existing, next)
-	}
-	return nil
-}
-
-// Remove drops an account from the list immediately, and then deletes its rows from Clouddriver's tables. An agent that
-// still declares the account adds it again in its next session. Remove returns the number of deleted rows and whether
-// the account, or an approval to replace a built-in account with it, existed.
-func (r *Registry) Remove(ctx context.Context, name string) (deleted int, found bool, err error) {
-	if found, err = r.opts.Store.MarkAccountRemoving(ctx, name); err != nil {
-		return 0, found, err
-	}
-	if !found {
-		found, err = r.builtIn.DeleteClaim(ctx, name)
-		return 0, found, err
-	}
-	r.notifyRemovalListener(name)
-	r.mu.Lock()
-	r.deleteEntry(name)
-	r.removalsInProgress[name] = true
-	r.mu.Unlock()
-	defer func() {
-		r.mu.Lock()
-		delete(r.removalsInProgress, name)
-		r.mu.Unlock()
-	}()
-	if _, err := r.builtIn.DeleteClaim(ctx, name); err != nil {
-		return 0, true, err
-	}
-	if deleted, err = r.opts.Cache.RemoveAccount(ctx, name); err != nil {
-		return deleted, true, err
-	}
-	r.opts.Log.Info("account removed", "account", name, "rows", deleted)
-	r.mu.Lock()
-	onlyBridge := len(r.opts.Directory.OtherBridges()) == 0
-	if !onlyBridge {
-		r.tombstones[name] = time.Now()
-	}
-	r.mu.Unlock()
-	if !onlyBridge {
-		return deleted, true, nil
-	}
-	return deleted, true, r.opts.Store.DeleteAccount(ctx, name)
-}
-
-// purgeTombstones deletes the database rows that mark accounts as removed, once every bridge has had time to see them.
-// The delay is needed because a bridge treats a missing row as a sign that the database was restored. That bridge would
-// make its agents declare the account again.
-func (r *Registry) purgeTombstones(ctx context.Context) error {
-	var due []string
-	r.mu.Lock()
-	for name, since := range r.tombstones {
-		if time.Since(since) > tombstoneTTL {
-			due = append(due, name)
-		}
-	}
-	r.mu.Unlock()
-	for _, name := range due {
-		if err := r.opts.Store.DeleteAccount(ctx, name); err != nil {
-			return err
-		}
-		r.mu.Lock()
-		delete(r.tombstones, name)
-		r.mu.Unlock()
 	}
 	return nil
 }

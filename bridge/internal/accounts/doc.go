@@ -14,6 +14,10 @@
 // An account is removed from Clouddriver's list first, and its cached rows are deleted afterward. Its registry row
 // remains as a tombstone until every bridge has seen it, so a missing row means that the database was restored.
 //
+// A return is the only way from an agent back to a built-in account. The agent is fenced, and its rows stay until polls
+// have replaced them. It runs operations until Clouddriver has confirmed the switch and earlier tasks have finished.
+// Only then does the account leave the registry. store.ReturnPhase lists the phases.
+//
 // A declaration has three forms. The agent's config.Account includes credentials. link.v1.Account is what the agent
 // sends and the registry stores. plugin.accountDefinition converts that to Clouddriver's ManagedAccount.
 //

@@ -3,6 +3,7 @@ package accounts
 import (
 	"context"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -38,4 +39,9 @@ func (r *Registry) DelayWrite(name string) (finish func()) {
 		defer r.mu.Unlock()
 		r.putWrittenEntry(name, before, &next)
 	}
+}
+
+// FakeConfirmation replaces the wait for Clouddriver. Call it before Run.
+func (r *Registry) FakeConfirmation(wait func(context.Context) error) {
+	r.waitForOwner = func(ctx context.Context, _ string, _ builtin.Owner) error { return wait(ctx) }
 }

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
@@ -39,10 +40,11 @@ func (s prefixScope) Subject() string { return "token of " + strings.Join(s, ","
 
 // fakeCache records removed accounts. Remove fails while err is set.
 type fakeCache struct {
+	cache.Discard
+
 	mu              sync.Mutex
 	removed         []string
 	err             error
-	onRemove        func() // called during Remove, if not nil
 	customResources map[string][]string
 }
 
@@ -69,11 +71,10 @@ func (r *fakeCache) RemoveAccount(_ context.Context, name string) (int, error) {
 		return 0, r.err
 	}
 	r.removed = append(r.removed, name)
-	if r.onRemove != nil {
-		r.onRemove()
-	}
 	return 7, nil
 }
+
+func (*fakeCache) RetainRows(context.Context, string) error { return nil }
 
 func startRegistry(t *testing.T, d *storetest.DB, name string, cache accounts.Cache) *accounts.Registry {
 	t.Helper()
@@ -92,7 +93,8 @@ func newDirectory(t *testing.T, d *storetest.DB, name string) *directory.Directo
 		Log: slog.New(slog.DiscardHandler)})
 }
 
-func startRegistryWithOptions(t *testing.T, d *storetest.DB, name string, opts accounts.Options) *accounts.Registry {
+func startRegistryWithOptions(t *testing.T, d *storetest.DB, name string, opts accounts.Options,
+	configure ...func(*accounts.Registry)) *accounts.Registry {
 	t.Helper()
 	dir := newDirectory(t, d, name)
 	opts.ClustersTable = "cats_v1_clusters"
@@ -102,6 +104,9 @@ func startRegistryWithOptions(t *testing.T, d *storetest.DB, name string, opts a
 		opts.Cache = &fakeCache{}
 	}
 	r := accounts.New(opts)
+	for _, f := range configure {
+		f(r)
+	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	errCh := make(chan error, 2)
 	go func() { errCh <- dir.Run(ctx) }()

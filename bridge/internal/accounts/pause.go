@@ -52,6 +52,9 @@ func (r *Registry) PausedAccounts() map[string]time.Time {
 func (r *Registry) PauseReason(name string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.returns[name].IsPending() {
+		return "the account is being released or removed"
+	}
 	if _, isWaiting := r.waitingForArmory[name]; isWaiting {
 		return "the Armory Scale Agent still serves the account"
 	}

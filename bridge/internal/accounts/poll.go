@@ -9,11 +9,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 const (
 	// pollInterval is how often a bridge polls the database for changes by other bridges.
 	pollInterval = 2 * time.Second
+	// pollTimeout limits a poll that a change has triggered.
+	pollTimeout = 30 * time.Second
 	// removalCheckInterval is how often a bridge checks for removals that a dead bridge left unfinished.
 	removalCheckInterval = time.Minute
 	// tombstoneTTL is how long the row of a removed account is kept, so that every bridge sees the removal.
@@ -35,6 +38,7 @@ func (r *Registry) Run(ctx context.Context) error {
 	group.Go(func() error {
 		return runPeriodically(ctx, armoryPollInterval, "accounts that wait", r.resumeArmoryPausedAccounts)
 	})
+	group.Go(func() error { return r.runReturns(ctx) })
 	return group.Wait()
 }
 
@@ -54,14 +58,22 @@ func (r *Registry) Find(ctx context.Context, name string) (Account, bool) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, accountLookupTimeout)
 	defer cancel()
-	r.pollMu.Lock()
-	if !r.lastPollStart.After(requestedAt) {
-		if err := r.pollLocked(ctx); err != nil {
-			r.opts.Log.Debug("failed to look up an unknown account", "account", name, "error", err)
-		}
+	if err := r.pollAfter(ctx, requestedAt); err != nil {
+		r.opts.Log.Debug("failed to look up an unknown account", "account", name, "error", err)
 	}
-	r.pollMu.Unlock()
 	return r.Get(name)
+}
+
+// pollAfter polls unless a successful poll has started after the given time, so that concurrent callers share polls.
+func (r *Registry) pollAfter(ctx context.Context, requestedAt time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	r.pollMu.Lock()
+	defer r.pollMu.Unlock()
+	if r.lastPollStart.After(requestedAt) {
+		return nil
+	}
+	return r.pollLocked(ctx)
 }
 
 // pollLocked implements poll. The caller must hold r.pollMu.
@@ -70,9 +82,8 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	r.mu.Lock()
 	writesBefore, memoryVersion, needsDirectory := r.writeSeq, r.accountsGeneration, !r.loaded
 	r.mu.Unlock()
-	// Read the released accounts before the account rows. Release deletes an account's row, and this order ensures that
-	// such an account is recognized as released.
-	releases, err := r.opts.Store.ReleasedAccounts(ctx)
+	// Read the returns before the accounts, so that an account is not listed again when its return ends.
+	returns, err := r.opts.Store.Returns(ctx)
 	if err != nil {
 		return err
 	}
@@ -84,6 +95,17 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Read the releases after the accounts, so that a released account is not mistaken for a removed account.
+	releases, err := r.opts.Store.ReleasedAccounts(ctx)
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	if !r.loaded { // The first list must already omit the unlisted accounts.
+		r.returns = returns
+		defer wake.Notify(r.returnsChanged)
+	}
+	r.mu.Unlock()
 	// Skip the merge if its inputs are unchanged. There can be thousands of accounts, and they rarely change.
 	unchanged := !needsDirectory && r.lastMerge.digest == r.revisionsDigest && r.lastMerge.writeSeq == writesBefore &&
 		r.lastMerge.accountsGeneration == memoryVersion && maps.Equal(r.lastMerge.releasedAtMillis, releases)
@@ -96,8 +118,9 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.setReturns(returns)
+	r.setReleasedAccounts(releases)
 	if r.writeSeq == writesBefore {
-		r.setReleasedAccounts(releases)
 		r.pausedAt, r.waitingForArmory = millisToTimes(paused), millisToTimes(waiting)
 	}
 	r.lastPollStart = startedAt
@@ -234,18 +257,23 @@ func (r *Registry) resumeRemovals(ctx context.Context) error {
 
 // finishRemoval completes a removal or a release, unless the account has since been declared again or resumed.
 func (r *Registry) finishRemoval(ctx context.Context, name string) error {
-	released, err := r.opts.Store.ReleasedAccounts(ctx)
+	needsReturn, err := r.needsReturn(ctx, name)
 	if err != nil {
 		return err
 	}
-	if _, isReleased := released[name]; isReleased {
-		_, _, err = r.Release(ctx, name)
-		return err
+	if r.Has(name) && !r.IsReleased(name) {
+		return nil
+	}
+	if !r.Has(name) && r.returnOf(name).Phase != "" {
+		return nil // The return deletes its own tombstone.
+	}
+	if needsReturn { // An older bridge started the release.
+		return r.opts.Store.BeginReturn(ctx, name, store.CauseRelease)
 	}
 	rows, err := r.opts.Store.Accounts(ctx, []string{name})
-	if err != nil || len(rows) == 0 || !rows[0].RemovalInProgress {
+	if err != nil || len(rows) == 0 {
 		return err
 	}
-	_, _, err = r.Remove(ctx, name)
+	_, _, err = r.removeImmediately(ctx, name)
 	return err
 }

@@ -14,10 +14,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/cachefields"
+	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -55,6 +57,13 @@ type Cache interface {
 	SetCustomResources(account string, customResources []string)
 	// RemoveAccount deletes all cached rows of an account.
 	RemoveAccount(ctx context.Context, account string) (deleted int, err error)
+	// These methods are the steps of a return. See cache.Writer.
+	RetainRows(ctx context.Context, account string) error
+	SweepRetainedRows(ctx context.Context, fence store.Fence, previous cache.RetainedSweep) (cache.RetainedSweep, error)
+	DeleteRetainedRows(ctx context.Context, fence store.Fence) error
+	DeleteAllRows(ctx context.Context, fence store.Fence) error
+	// StoredCachingAgents returns the caching agents that have rows or links, by account.
+	StoredCachingAgents(ctx context.Context) (map[string][]string, error)
 }
 
 // DynamicAccounts decides which dynamic accounts agents may declare.
@@ -95,6 +104,10 @@ type Options struct {
 	Polling bool
 	// DisconnectedRetention is how long an account can be disconnected before it is removed. Zero means never.
 	DisconnectedRetention time.Duration
+	// DrainPeriod replaces defaultDrainPeriod if it is not zero.
+	DrainPeriod time.Duration
+	// IsSealed reports whether Clouddriver's stored account lacks its kubeconfig, and so cannot load. It may be nil.
+	IsSealed func(ctx context.Context, name string) (bool, error)
 	// Limits bounds the accounts that agents can declare.
 	Limits Limits
 	// ApplicationsTable is Clouddriver's application table, which is used to find the names of Clouddriver's own
@@ -126,6 +139,11 @@ type Options struct {
 type Registry struct {
 	opts    Options
 	builtIn *builtin.Index
+	// waitForOwner is builtIn.WaitForOwner, except in tests.
+	waitForOwner func(ctx context.Context, name string, owner builtin.Owner) error
+	// returnsChanged wakes runReturns. cacheTaskSlots has an element for each running cache task of a return.
+	returnsChanged chan struct{}
+	cacheTaskSlots chan struct{}
 	// overLimitCounter counts the declarations that were rejected because of Limits.
 	overLimitCounter *prometheus.CounterVec
 	// pollMu serializes polls, because an older result could otherwise overwrite a newer one.
@@ -155,6 +173,8 @@ type Registry struct {
 	accountsGeneration uint64
 	// releasedAt holds the time at which each released account was handed back to Clouddriver's built-in provider.
 	releasedAt map[string]time.Time
+	// returns holds the returns by account, as of the last poll.
+	returns map[string]store.AccountReturn
 	// pausedAt maps the accounts whose caching is paused to the start of the pause.
 	pausedAt map[string]time.Time
 	// waitingForArmory holds the paused accounts that the Armory Scale Agent still serves.
@@ -185,6 +205,8 @@ func New(opts Options) *Registry {
 	r := &Registry{
 		opts:               opts,
 		overLimitCounter:   newOverLimitCounter(opts.Metrics),
+		returnsChanged:     wake.New(),
+		cacheTaskSlots:     make(chan struct{}, maxCacheTasks),
 		usageByOwner:       map[string]quotaUsage{},
 		accounts:           map[string]*accountEntry{},
 		changed:            make(chan struct{}),
@@ -206,6 +228,7 @@ func New(opts Options) *Registry {
 		index.ApplicationsTable = opts.ApplicationsTable
 	}
 	r.builtIn = builtin.New(index)
+	r.waitForOwner = r.builtIn.WaitForOwner
 	return r
 }
 

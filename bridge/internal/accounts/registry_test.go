@@ -22,12 +22,10 @@ func TestRegistry_WithDatabase(t *testing.T) {
 		"returns a verdict for each account":              testVerdicts,
 		"notifies only of changes visible to Clouddriver": testChangeNotifications,
 		"cleanup blocks the first attach":                 testBlockNewAccounts,
-		"release and cleanup exclude each other":          testReleaseDuringCleanup,
 		"syncs between bridges":                           testTwoBridges,
 		"keeps accounts across a restart":                 testRestart,
 		"resumes a failed removal":                        testFailedRemovalIsResumed,
 		"waits one pass for a live bridge's removal":      testRemovalByLiveBridge,
-		"keeps an account resumed during its release":     testResumeDuringRelease,
 		"accepts known accounts without the database":     testDatabaseUnavailable,
 		"replaces a stale entry from the database":        testStaleEntryIsReplaced,
 		"write keeps another bridge's change":             testWriteKeepsOtherBridgesChange,
@@ -105,49 +103,6 @@ func testBlockNewAccounts(t *testing.T, d *storetest.DB) {
 	declare(t, two, prefixScope{""}, "newer")
 	if err := attach("newer"); !errors.Is(err, store.ErrCleanupInProgress) {
 		t.Errorf("attach after the bridge shut down during a cleanup: %v", err)
-	}
-}
-
-// testReleaseDuringCleanup checks that a release and a cleanup exclude each other. A cleanup deletes the rows of all
-// caching agents that did not exist when it started, including those of a newly released account.
-func testReleaseDuringCleanup(t *testing.T, d *storetest.DB) {
-	one, two := startRegistry(t, d, "one", &fakeCache{}), startRegistry(t, d, "two", &fakeCache{})
-	declare(t, two, prefixScope{""}, "a")
-	ctx, finish := context.WithCancel(t.Context())
-	defer finish()
-	held, errCh := make(chan struct{}), make(chan error, 1)
-	go func() {
-		errCh <- one.BlockNewAccounts(ctx, func([]accounts.Account) error { close(held); return nil })
-	}()
-	<-held
-	released := make(chan error, 1)
-	go func() {
-		_, _, err := two.Release(t.Context(), "a")
-		released <- err
-	}()
-	select {
-	case err := <-released:
-		t.Fatalf("released while a cleanup runs: %v", err)
-	case <-time.After(time.Second):
-	}
-	if got := accountNames(two); !slices.Equal(got, []string{"a"}) {
-		t.Errorf("while the cleanup runs Clouddriver has %v", got)
-	}
-	finish()
-	if err := errors.Join(<-errCh, <-released); err != nil {
-		t.Error(err)
-	}
-	if got := accountNames(two); len(got) > 0 {
-		t.Errorf("after the release Clouddriver has %v", got)
-	}
-	if _, found, err := one.Release(t.Context(), "a"); !found || err != nil {
-		t.Errorf("released again: %v, %v", found, err)
-	}
-	if err := one.BlockNewAccounts(t.Context(), func([]accounts.Account) error {
-		return errors.New("it runs")
-	}); err == nil ||
-		!strings.Contains(err.Error(), `account "a" was released to Clouddriver`) {
-		t.Errorf("cleanup during the handover period: %v", err)
 	}
 }
 
@@ -333,23 +288,6 @@ func testFailedRemovalIsResumed(t *testing.T, d *storetest.DB) {
 	})
 	if !slices.Equal(healthy.removed, []string{"a"}) || len(accountNames(r)) != 0 {
 		t.Errorf("removed %v, accounts %v", healthy.removed, accountNames(r))
-	}
-}
-
-func testResumeDuringRelease(t *testing.T, d *storetest.DB) {
-	healthy := &fakeCache{}
-	r := startRegistry(t, d, "b", healthy)
-	declare(t, r, prefixScope{""}, "a")
-	healthy.onRemove = func() {
-		if found, err := r.ResumeAccount(t.Context(), "a"); !found || err != nil {
-			t.Errorf("%t, %v", found, err)
-		}
-	}
-	if _, _, err := r.Release(t.Context(), "a"); err == nil || !strings.Contains(err.Error(), "was resumed during the release") {
-		t.Error(err)
-	}
-	if _, found := r.Get("a"); !found || !slices.Equal(healthy.removed, []string{"a"}) {
-		t.Errorf("known %t, removed %v", found, healthy.removed)
 	}
 }
 

@@ -6,118 +6,54 @@ import (
 	"maps"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
-const (
-	// cleanupTimeout is how long Release waits for Clouddriver to finish its cache cleanup, which normally takes
-	// seconds. cleanupPollInterval is how often Release checks whether the cleanup has finished.
-	cleanupTimeout      = time.Minute
-	cleanupPollInterval = 200 * time.Millisecond
-	// handoverPeriod is how long Clouddriver can take to start polling an account after Release has handed the account
-	// back.
-	handoverPeriod = 30 * time.Second
-)
-
-// Release hands an account back to Clouddriver's built-in Kubernetes provider. It returns the number of deleted rows
-// and whether the account existed.
-//
-// Release first stops attaches and deletes the cached rows. Only then does it remove the account from the list, so that
-// Clouddriver's first poll finds no rows from Fairlead. Agents that declare the account are rejected until
-// ResumeAccount is
-// called.
+// Release is like Remove, but agents that declare the account are then rejected until ResumeAccount is called. It
+// returns the number of deleted rows and whether the account existed.
 func (r *Registry) Release(ctx context.Context, name string) (deleted int, found bool, err error) {
-	known, err := r.opts.Store.Accounts(ctx, []string{name})
-	if err != nil || len(known) == 0 { // The account is unknown or already released. Any cached rows are Clouddriver's.
-		return 0, r.IsReleased(name), err
+	needsReturn, err := r.needsReturn(ctx, name)
+	if err != nil {
+		return 0, false, err
 	}
+	if needsReturn {
+		return 0, true, r.returnAccount(ctx, name, store.CauseRelease)
+	}
+	if !r.Has(name) { // The account is unknown or already released. Any cached rows are Clouddriver's.
+		return 0, r.IsReleased(name), nil
+	}
+
 	if err := r.builtIn.RetainClaim(ctx, name); err != nil {
 		return 0, true, err
 	}
 	if err := r.opts.Store.ReleaseAccount(ctx, name); err != nil {
 		return 0, true, err
 	}
-	r.mu.Lock()
-	if _, known := r.releasedAt[name]; !known {
-		r.releasedAt[name] = time.Now()
-		r.writeSeq++
-		r.notifyChangedLocked()
+	if err := r.pollAfter(ctx, time.Now()); err != nil {
+		return 0, true, err
 	}
-	r.mu.Unlock()
-	if deleted, err = r.ClearCache(ctx, name); err != nil {
-		return deleted, true, err
-	}
-	releases, err := r.opts.Store.ReleasedAccounts(ctx)
-	if err != nil {
-		return deleted, true, err
-	}
-	if _, ok := releases[name]; !ok {
-		return deleted, true, fmt.Errorf("account %q was not released because it was resumed during the release; its agent still serves the account",
-			name)
-	}
-	if err := r.awaitClouddriverCleanup(ctx, name); err != nil {
-		return deleted, true, err
-	}
-	more, _, err := r.Remove(ctx, name)
-	r.opts.Log.Info("account released to the built-in Kubernetes provider", "account", name, "rows", deleted+more)
-	return deleted + more, true, err
+	return r.removeImmediately(ctx, name)
 }
 
-// awaitClouddriverCleanup waits until Clouddriver has finished any running cleanup of its cache tables (see
-// BlockNewAccounts). A
-// cleanup keeps only the rows of the caching agents that existed when it started. A running cleanup would therefore
-// delete the rows that Clouddriver writes for the released account. Later cleanups wait until Clouddriver has loaded
-// the account.
-func (r *Registry) awaitClouddriverCleanup(ctx context.Context, name string) error {
-	for start := time.Now(); ; {
-		held, err := r.opts.Store.HandOverAccount(ctx, name)
-		if err != nil || !held {
-			return err
-		}
-		if time.Since(start) > cleanupTimeout {
-			r.opts.Log.Warn("Clouddriver's cleanup is still running and may delete the results of the first poll; the next poll restores them",
-				"account", name)
-			return nil
-		}
-		if err := backoff.Sleep(ctx, cleanupPollInterval); err != nil {
-			return err
-		}
-	}
-}
-
-// ClearCache deletes the cached rows of an account before Clouddriver starts to poll it. The account's agents continue
-// to run operations.
-func (r *Registry) ClearCache(ctx context.Context, name string) (int, error) {
-	r.mu.Lock()
-	r.removalsInProgress[name] = true // The flag stops resumeRemovals from working on the same account.
-	r.mu.Unlock()
-	defer func() {
-		r.mu.Lock()
-		delete(r.removalsInProgress, name)
-		r.mu.Unlock()
-	}()
-	return r.opts.Cache.RemoveAccount(ctx, name)
-}
-
-// ResumeAccount undoes Release or Pause, so that an agent can cache the account again. It reports whether the account
-// was
-// released or paused.
+// ResumeAccount undoes Release or Pause, or cancels a pending return, so that an agent can cache the account again. It
+// reports whether there was anything to undo.
 func (r *Registry) ResumeAccount(ctx context.Context, name string) (found bool, err error) {
-	paused, err := r.Unpause(ctx, name)
+	wasReturning, err := r.cancelReturn(ctx, name)
 	if err != nil {
 		return false, err
 	}
-	if found, err = r.opts.Store.ResumeAccount(ctx, name); err != nil || !found {
-		return paused || found, err
+	wasPaused, err := r.Unpause(ctx, name)
+	if err != nil {
+		return false, err
 	}
-	r.mu.Lock()
-	delete(r.releasedAt, name)
-	r.writeSeq++
-	r.notifyChangedLocked()
-	r.mu.Unlock()
+	wasReleased, err := r.opts.Store.ResumeAccount(ctx, name)
+	if err != nil || !wasReleased {
+		return wasReturning || wasPaused, err
+	}
+
 	r.opts.Log.Info("account resumed", "account", name)
-	return true, nil
+	return true, r.pollAfter(ctx, time.Now())
 }
 
 // ReleasedAccounts returns the accounts that Release handed back to Clouddriver's built-in provider, with the time of

@@ -64,3 +64,25 @@ func (d Discard) RemoveAccount(ctx context.Context, account string) (deleted int
 	_, _, err = d.Store.Attach(ctx, account, "", 0)
 	return 0, err
 }
+
+// RetainRows only detaches the account.
+func (d Discard) RetainRows(ctx context.Context, account string) error {
+	_, err := d.RemoveAccount(ctx, account)
+	return err
+}
+
+// SweepRetainedRows deletes nothing.
+func (Discard) SweepRetainedRows(context.Context, store.Fence, RetainedSweep) (RetainedSweep, error) {
+	return RetainedSweep{IsComplete: true}, nil
+}
+
+// DeleteRetainedRows deletes nothing.
+func (Discard) DeleteRetainedRows(context.Context, store.Fence) error { return nil }
+
+// StoredCachingAgents returns no caching agents.
+func (Discard) StoredCachingAgents(context.Context) (map[string][]string, error) {
+	return map[string][]string{}, nil
+}
+
+// DeleteAllRows deletes nothing.
+func (Discard) DeleteAllRows(context.Context, store.Fence) error { return nil }

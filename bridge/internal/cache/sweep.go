@@ -196,26 +196,37 @@ func (w *Writer) RemoveAccount(ctx context.Context, account string) (deleted int
 	if err != nil || w.removals.isAlreadyRemoved(account, epoch) {
 		return 0, err
 	}
-	w.invalidateLayout()
-	tables, err := w.findAccountTables(ctx, account)
+	deleted, err = w.deleteAccountRows(ctx, store.Fence{Account: account, Epoch: epoch})
+	if errors.Is(err, ErrFenced) {
+		return deleted, w.checkReattached(ctx, account)
+	}
 	if err != nil {
-		return 0, err
-	}
-	for probe, t := range tables {
-		n, err := w.removeFromTable(ctx, store.Fence{Account: account, Epoch: epoch}, probe, t)
-		deleted += n
-		if errors.Is(err, ErrFenced) {
-			return deleted, w.checkReattached(ctx, account)
-		}
-		if err != nil {
-			return deleted, fmt.Errorf("cannot remove account %q: %w", account, err)
-		}
-	}
-	if err := w.opts.Store.DeleteRevisions(ctx, store.Fence{Account: account, Epoch: epoch}); err != nil {
 		return deleted, err
 	}
 	w.removals.record(account, epoch)
 	return deleted, nil
+}
+
+// DeleteAllRows is like RemoveAccount for an account that is already fenced. Several bridges can call it concurrently.
+func (w *Writer) DeleteAllRows(ctx context.Context, fence store.Fence) error {
+	_, err := w.deleteAccountRows(ctx, fence)
+	return err
+}
+
+func (w *Writer) deleteAccountRows(ctx context.Context, fence store.Fence) (deleted int, err error) {
+	w.invalidateLayout()
+	tables, err := w.findAccountTables(ctx, fence.Account)
+	if err != nil {
+		return 0, err
+	}
+	for probe, t := range tables {
+		n, err := w.removeFromTable(ctx, fence, probe, t)
+		deleted += n
+		if err != nil {
+			return deleted, fmt.Errorf("cannot remove account %q: %w", fence.Account, err)
+		}
+	}
+	return deleted, w.opts.Store.DeleteRevisions(ctx, fence)
 }
 
 // maxTrackedRemovals limits the size of removalHistory.

@@ -54,3 +54,37 @@ VALUES ('`+name+`', '`+name+`', '{"name":"`+name+`"}', '{}', 'agent-2', 1000, FA
 	expectOutput(t, "account delete c-dynamic --yes", 0)
 	awaitAccounts("a-live")
 }
+
+func TestAccountRemove_ShowsConsequences(t *testing.T) {
+	b, _ := useBridge(t, "test")
+	b.ConnectAgent(bridgetest.NewHello("agent-1", "shop-1", "shop-2", "shop-3"))
+	b.WaitFor("the accounts are declared", func() bool {
+		out, _ := runCLI(t, "account list -o name")
+		return strings.Contains(out, "shop-3")
+	})
+	b.Token("shop-1")
+	for name, definition := range map[string]string{
+		"only":   `{accounts: [shop-1]}`,
+		"all":    `{accounts: ["shop-*"]}`,
+		"canary": `{accounts: ["shop-*"], waves: [{accounts: [shop-1]}]}`,
+		"pair":   `{accounts: ["shop-*"], substitute: true, overrides: [{accounts: [shop-1, shop-2], values: {a: b}}]}`,
+	} {
+		expectOutput(t, "group create "+name+" --file "+writeTempFile(t, "group.yml", definition), 0)
+	}
+	expectOutput(t, "account remove shop-1 --dry-run", 0, "unknown whether one takes over")
+	b.ReportAsFakePlugin(nil, "shop-1", "shop-2", "shop-3")
+
+	want := []string{
+		"No built-in account takes over",
+		"Group only has no members left",
+		"Group all keeps 2 members",
+		"Every rollout of group canary fails",
+		"still names the account in overrides[0]",
+		"fairlead token revoke",
+	}
+	expectOutput(t, "account remove shop-1", cmdutil.ExitUsage, want...)
+	expectOutput(t, "account remove shop-1 --dry-run", 0, want...)
+	expectOutput(t, "account remove shop-1 --dry-run -o json", 0, `"dryRun"`, `"impacts"`, `"blocked"`, `"unused"`)
+	expectOutput(t, "account remove shop-1 shop-2 --dry-run", 0, "Every rollout of group pair fails")
+	expectOutput(t, "account remove shop-1 --yes", 0, want...)
+}

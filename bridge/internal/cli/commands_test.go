@@ -137,7 +137,7 @@ func TestAccount_ShowPauseAndEvict(t *testing.T) {
 	expect("account evict prod", cmdutil.ExitUsage, "--yes")
 	// The agent is still connected.
 	expect("account evict pr* --yes", cmdutil.ExitNotFound, "no disconnected account matches pr*")
-	expect("account evict prod --yes", 0, "Removed account prod", "If it replaced a built-in account")
+	expect("account evict prod --yes", 0, "Removed account prod", "An agent that still declares")
 	expect("log-level", 0, "debug")
 	expect("log-level warn", 0, "warn")
 	expect("log-level loud", cmdutil.ExitUsage, `invalid level "loud"`)

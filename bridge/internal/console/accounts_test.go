@@ -190,7 +190,7 @@ func TestActions_ReleaseResumeAndRemove(t *testing.T) {
 	b.open("/console/accounts/prod")
 	b.saveScreenshots("account")
 	for _, step := range []struct{ link, notice string }{
-		{"Release", "released. Cache rows deleted: 0"}, {"Resume", "Caching resumes as soon as the agent is connected"},
+		{"Release", "Account released."}, {"Resume", "Caching resumes as soon as the agent is connected"},
 	} {
 		clickLive(b, fmt.Sprintf(`//a[text()=%q]`, step.link))
 		b.do(chromedp.WaitVisible(chromedp.CSS("form.answer")))
@@ -204,7 +204,7 @@ func TestActions_ReleaseResumeAndRemove(t *testing.T) {
 	clickLive(b, `//a[text()="Remove"]`)
 	b.do(chromedp.WaitVisible(chromedp.CSS("form.answer")),
 		chromedp.Click(chromedp.CSS("form.answer button")), chromedp.WaitVisible(chromedp.CSS(".done")))
-	b.waitFor(`document.querySelector(".done").innerText === "edge-harbour: Account removed. Cache rows deleted: 0." && !document.querySelector("main tbody").innerText.includes("edge-harbour")`)
+	b.waitFor(`document.querySelector(".done").innerText === "edge-harbour: Account removed." && !document.querySelector("main tbody").innerText.includes("edge-harbour")`)
 }
 
 func TestOperationsPage_FiltersAndShowsTimeline(t *testing.T) {

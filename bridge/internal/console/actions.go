@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -24,7 +23,7 @@ import (
 type accountAction struct {
 	Verb, Label string
 	// Description describes the action on the confirmation page. SuccessMessage is shown after the action has
-	// succeeded. It may contain a %d for the count that run returns.
+	// succeeded. For a destructive action, run returns a builtInReturnIndex.
 	Description, SuccessMessage string
 	// IsDestructive marks a destructive action.
 	IsDestructive bool
@@ -104,51 +103,45 @@ var accountActions = []accountAction{
 	},
 	{
 		Verb: "deactivate", Label: "Deactivate", dynamicOnly: true,
-		Description: "Removes the account and its cache from Clouddriver, but keeps its definition so that you can activate it again. " +
+		Description: "Removes the account from Fairlead, but keeps its definition so that you can activate it again. " +
 			"The cluster is not modified.",
 		SuccessMessage: "The account is being deactivated.", IsDestructive: true,
 		run: dynamicAccountAction("deactivate"),
 	},
 	{
 		Verb: "release", Label: "Release", allowedStates: []string{"connected", "paused", "stale"},
-		Description: "Returns the account to Clouddriver's built-in Kubernetes provider and deletes its cache. " +
-			"If Clouddriver's configuration has an account with the same name, that account takes effect. " +
+		Description: "Returns the account to Clouddriver's built-in Kubernetes provider. " +
 			"Agents cannot serve the account until it is resumed. The cluster is not modified.",
-		SuccessMessage: "Account released. Cache rows deleted: %d.", IsDestructive: true,
+		SuccessMessage: "Account released.", IsDestructive: true,
 		run: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 			r, err := api.ReleaseAccount(ctx, connect.NewRequest(&adminv1.ReleaseAccountRequest{Name: account}))
-			return int(rowsDeleted(r)), err
+			if err != nil {
+				return 0, err
+			}
+			return builtInReturnIndex(r.Msg.GetBuiltInReturn()), nil
 		},
 	},
 	{
 		Verb: "remove", Label: "Remove", allowedStates: []string{"connected", "paused", "stale"},
-		Description: "Removes the account and its cache from Clouddriver. The cluster is not modified. " +
+		Description: "Removes the account from Fairlead. The cluster is not modified. " +
 			"The account reappears if an agent still declares it. " +
 			"To remove the account permanently, also delete it from the agent configuration.",
-		SuccessMessage: "Account removed. Cache rows deleted: %d.", IsDestructive: true,
+		SuccessMessage: "Account removed.", IsDestructive: true,
 		run: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 			r, err := api.RemoveAccount(ctx, connect.NewRequest(&adminv1.RemoveAccountRequest{Name: account}))
-			return int(rowsDeleted(r)), err
+			if err != nil {
+				return 0, err
+			}
+			return builtInReturnIndex(r.Msg.GetBuiltInReturn()), nil
 		},
 	},
 	{
 		Verb: "delete", Label: "Remove", dynamicOnly: true,
-		Description: "Removes the account and its cache from Clouddriver, and permanently deletes its definition and kubeconfig. " +
+		Description: "Removes the account from Fairlead, and permanently deletes its definition and kubeconfig. " +
 			"The cluster is not modified.",
 		SuccessMessage: "The account is being removed.", IsDestructive: true,
 		run: dynamicAccountAction("delete"),
 	},
-}
-
-// rowsDeleted returns the number of deleted rows in a response, or 0 if the response is nil.
-func rowsDeleted[T any, P interface {
-	*T
-	GetRowsDeleted() uint64
-}](r *connect.Response[T]) uint64 {
-	if r == nil {
-		return 0
-	}
-	return P(r.Msg).GetRowsDeleted()
 }
 
 func resyncAccount(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (mismatchCount int,
@@ -231,6 +224,8 @@ type confirmPage struct {
 	accountAction
 
 	Account, ErrorMessage string
+	// Effects lists the consequences of a destructive action.
+	Effects []*adminv1.RemovalEffect
 }
 
 // Prompt returns the confirmation prompt.
@@ -252,7 +247,13 @@ func (c *Console) handleConfirm(req *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	return c.renderConfirm(req, http.StatusOK, confirmPage{accountAction: act, Account: req.PathValue("name")})
+	prompt := confirmPage{accountAction: act, Account: req.PathValue("name")}
+	if act.IsDestructive {
+		if prompt.Effects, err = c.loadRemovalEffects(req.Context(), act, prompt.Account); err != nil {
+			prompt.ErrorMessage = "Cannot list the affected groups and tokens: " + errorMessage(err)
+		}
+	}
+	return c.renderConfirm(req, http.StatusOK, prompt)
 }
 
 func (c *Console) renderConfirm(req *pageRequest, status int, prompt confirmPage) error {
@@ -290,8 +291,8 @@ func (c *Console) actionSuccessMessage(req *pageRequest, account string) string 
 		return ""
 	}
 	message := c.actions[i].SuccessMessage
-	if strings.Contains(message, "%d") {
-		message = fmt.Sprintf(message, n)
+	if c.actions[i].IsDestructive {
+		message += describeBuiltInReturn(n)
 	}
 	return account + ": " + message
 }

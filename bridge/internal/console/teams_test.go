@@ -40,6 +40,7 @@ var teamReads = map[string][]string{
 	"SearchResources":        {`{"query":"shop"}`, `{"query":"TEAM"}`, `{"query":"shop","account":"TEAM-1"}`},
 	"GetResource":            {`{"account":"TEAM-1","kind":"deployment","namespace":"shop","name":"sharedapp"}`},
 	"ListGroupProblems":      {`{}`, `{"account":"TEAM-1"}`},
+	"PreviewAccountRemoval":  {`{"names":["TEAM-1"]}`},
 	"ListGroupValues":        {`{"group":"TEAM-group"}`},
 	"GetGroupDefinition":     {`{"name":"TEAM-group"}`},
 	"ListRollouts": {`{"allGroups":true}`, `{"allGroups":true,"limit":1}`, `{"group":"TEAM-group"}`,

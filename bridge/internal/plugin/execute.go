@@ -64,6 +64,9 @@ func (s *Server) runCommand(ctx context.Context, m *clouddriverv1.ExecuteRequest
 		loadTimeout = timeout
 	}
 	account, found, complete := s.waitForAccount(ctx, m.GetAccount(), min(timeout, loadTimeout))
+	if !found && complete && s.isBuiltIn(m.GetAccount()) {
+		return commandResult{op: op, err: returnedAccountError(m.GetAccount())}
+	}
 	if !found {
 		return commandResult{op: op, err: unknownAccountError(m.GetAccount(), complete)}
 	}
@@ -185,6 +188,16 @@ func unknownAccountError(account string, complete bool) error {
 	}
 	return fmt.Errorf("account %q is not known to this bridge because no agent declares it (see \"fairlead account list\")",
 		account)
+}
+
+func (s *Server) isBuiltIn(account string) bool {
+	return s.opts.BuiltIn != nil && s.opts.BuiltIn.IsReported(account)
+}
+
+// returnedAccountError returns the error for a task that has outlasted the return of its account.
+func returnedAccountError(account string) error {
+	return fmt.Errorf("account %q returned to the built-in provider after this task started, so the command was not run; "+
+		"run the stage again", account)
 }
 
 // notStartedError is an error that guarantees that the command did not start.

@@ -101,6 +101,7 @@ func (s *Server) HoldNewAccounts(ctx context.Context, _ *connect.Request[clouddr
 		for _, a := range slices.Concat(all, deleting) {
 			m := &clouddriverv1.Account{Name: a.Declaration.GetName()}
 			m.Types, m.CachingAgents = cacheTypesAndAgents(a)
+			m.CachingAgents = append(m.CachingAgents, a.ExtraCachingAgents...)
 			response.Accounts = append(response.Accounts, m)
 		}
 		return stream.Send(response)

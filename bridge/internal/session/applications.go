@@ -32,9 +32,19 @@ func (s *Service) checkApplicationRows(ctx context.Context) error {
 		sess.mu.Lock()
 		lastCompared := sess.stateMachine.LastComparedDigest(account, group)
 		sess.mu.Unlock()
+		if isOverwritten(lastCompared, current) {
+			sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Recheck(now, account, "") })
+			continue
+		}
 		if lastCompared == nil || *lastCompared != current {
 			sess.updateStateMachine(func(now time.Time) { sess.stateMachine.RequestComparison(now, account, group) })
 		}
 	}
 	return nil
+}
+
+// isOverwritten reports whether another writer has replaced application rows. That writer is a poll of the built-in
+// account that was still running at the attach, so the account's other rows are outdated too.
+func isOverwritten(lastCompared *link.Rows, current link.Rows) bool {
+	return lastCompared != nil && *lastCompared != current && current.Count >= lastCompared.Count
 }

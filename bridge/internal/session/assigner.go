@@ -76,7 +76,7 @@ func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Dur
 	maps.DeleteFunc(as.uncachedSince, func(account string, _ time.Time) bool { return len(serving[account]) == 0 })
 	standby := as.service.standbySessions()
 	for account := range standby {
-		if as.service.cachingPauseReason(account) != "" {
+		if as.service.cfg.Accounts.PauseReason(account) != "" {
 			delete(standby, account)
 		}
 	}

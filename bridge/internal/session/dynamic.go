@@ -56,17 +56,3 @@ func (sess *session) publishAssignFailures() {
 		}
 	}
 }
-
-// cachingPauseReason returns why no session may cache the account, or "" if caching is allowed.
-func (s *Service) cachingPauseReason(account string) (reason string) {
-	if reason := s.cfg.Accounts.PauseReason(account); reason != "" {
-		return reason
-	}
-	if s.cfg.DynamicAccounts == nil || !s.cfg.DynamicAccounts.IsBeingRemoved(account) {
-		return ""
-	}
-	if entry, _ := s.cfg.Accounts.Get(account); entry.Declaration.GetDynamic() == 0 {
-		return "" // The account is not dynamic: an agent's configuration file declares it.
-	}
-	return "the account is being removed from Clouddriver"
-}

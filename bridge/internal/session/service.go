@@ -92,10 +92,6 @@ type DynamicAccounts interface {
 	OnAssignmentFailed(session string, result *linkv1.Assigned)
 	OnAccountRejected(session, account, reason string)
 	OnSessionClosed(session string)
-	// IsBeingRemoved reports whether a dynamic account is being removed from Clouddriver, so that agents must stop
-	// caching
-	// it.
-	IsBeingRemoved(account string) bool
 }
 
 // FenceStore records which process caches each account. It is implemented by store.Store.

@@ -55,7 +55,7 @@ func (a *actionRunner) attach(ctx context.Context, act link.Attach) {
 	if previous != nil && previous != sess && previous.epoch(act.Account) != takeoverEpoch {
 		takeoverEpoch = 0 // Do not take over: the other session has reattached in the meantime.
 	}
-	if reason := sess.service.cachingPauseReason(act.Account); reason != "" {
+	if reason := sess.service.cfg.Accounts.PauseReason(act.Account); reason != "" {
 		result.StandBy = reason
 	} else if takeoverEpoch == 0 {
 		if holder := sess.service.tryAcquireAccount(sess, act.Account, act.Instance); holder != "" {

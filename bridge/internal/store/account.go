@@ -201,6 +201,9 @@ func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
 		if err != nil {
 			return err
 		}
+		if err := checkNotReleased(ctx, tx, name); err != nil { // The bridge may not have seen the release yet.
+			return err
+		}
 		return tx.QueryRowContext(ctx, selectAccounts+`WHERE name = ?`, name).Scan(accountFields(&row)...)
 	})
 	return row, err
@@ -238,12 +241,14 @@ func (s *Store) PutClusterInfo(ctx context.Context, name, clusterInfo string) (r
 	return row, nil
 }
 
+const markRemovingSQL = `UPDATE fairlead_account SET removing = TRUE, revision = ` + nextRevisionExpression +
+	` WHERE name = ?`
+
 // MarkAccountRemoving marks an account as being removed, which hides it from the account list. The row in
 // fairlead_account remains until the account's cached rows are deleted. MarkAccountRemoving reports whether the account
 // existed.
 func (s *Store) MarkAccountRemoving(ctx context.Context, name string) (bool, error) {
-	n, err := execRowsAffected(ctx, s.db, `UPDATE fairlead_account SET removing = TRUE, revision = `+nextRevisionExpression+
-		` WHERE name = ?`, name)
+	n, err := execRowsAffected(ctx, s.db, markRemovingSQL, name)
 	if err != nil {
 		return false, fmt.Errorf("cannot remove account %q: %w", name, err)
 	}

@@ -54,3 +54,12 @@ func (s *Store) checkNewAccountAllowed(ctx context.Context, tx *sql.Tx, epoch ui
 	}
 	return nil
 }
+
+// IsCleanupRunning reports whether a lease from BlockNewAccounts is active.
+func (s *Store) IsCleanupRunning(ctx context.Context) (isRunning bool, err error) {
+	err = s.db.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM fairlead_hold WHERE held_until > `+nowExpression).Scan(&isRunning)
+	if err != nil {
+		return false, fmt.Errorf("cannot check for Clouddriver's cache cleanup: %w", err)
+	}
+	return isRunning, nil
+}

@@ -163,13 +163,11 @@ func checkAttachable(ctx context.Context, tx *sql.Tx, account, instance string) 
 	if instance == "" {
 		return nil
 	}
-	var released int
-	if err := tx.QueryRowContext(ctx, `SELECT COUNT(*) FROM fairlead_release WHERE account = ?`,
-		account).Scan(&released); err != nil {
+	if err := checkNotReleased(ctx, tx, account); err != nil {
 		return err
 	}
-	if released > 0 {
-		return ErrAccountReleased
+	if err := checkNotReturning(ctx, tx, account); err != nil {
+		return err
 	}
 	var paused int
 	if err := tx.QueryRowContext(ctx, `SELECT COUNT(*) FROM fairlead_pause WHERE account = ?`,

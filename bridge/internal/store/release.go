@@ -5,48 +5,31 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"time"
 )
 
 // ErrAccountReleased means that an account was handed back to Clouddriver's built-in provider.
 var ErrAccountReleased = errors.New("the account was released to the built-in Kubernetes provider")
 
-// ReleaseAccount starts handing an account back to Clouddriver's built-in provider, by blocking further attaches. The
-// agent that currently caches the account can keep writing until the account's fence is revoked.
+const releaseAccountSQL = `INSERT INTO fairlead_release (account, since) VALUES (?, ` + nowExpression +
+	`) ON DUPLICATE KEY UPDATE since = since`
+
+// ReleaseAccount blocks further attaches and declarations of an account. The agent that currently caches the account
+// can keep writing until the account's fence is revoked.
 func (s *Store) ReleaseAccount(ctx context.Context, account string) error {
-	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_release (account, since) VALUES (?, `+nowExpression+
-		`) ON DUPLICATE KEY UPDATE since = since`, account); err != nil {
+	if _, err := s.db.ExecContext(ctx, releaseAccountSQL, account); err != nil {
 		return fmt.Errorf("cannot release account %q: %w", account, err)
 	}
 	return nil
 }
 
-// HandOverAccount records that Clouddriver's built-in provider starts polling an account now. Call it after
-// ReleaseAccount. It reports whether Clouddriver's cache cleanup is running (see BlockNewAccounts). Such a cleanup
-// listed the accounts before the handover, so it may delete the rows that the built-in provider writes.
-func (s *Store) HandOverAccount(ctx context.Context, account string) (cleanupRunning bool, err error) {
-	if _, err = s.db.ExecContext(ctx, `UPDATE fairlead_release SET since = `+nowExpression+` WHERE account = ?`,
-		account); err == nil {
-		err = s.db.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM fairlead_hold WHERE held_until > `+nowExpression).Scan(&cleanupRunning)
+// checkNotReleased returns ErrAccountReleased if the account is released.
+func checkNotReleased(ctx context.Context, tx *sql.Tx, account string) error {
+	var isReleased bool
+	err := tx.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM fairlead_release WHERE account = ?`, account).Scan(&isReleased)
+	if isReleased {
+		return ErrAccountReleased
 	}
-	if err != nil {
-		return false, fmt.Errorf("cannot hand over account %q: %w", account, err)
-	}
-	return cleanupRunning, nil
-}
-
-// RecentlyReleasedAccount returns one account that was handed back to Clouddriver's built-in provider within maxAge, or
-// "" if there is none.
-func (s *Store) RecentlyReleasedAccount(ctx context.Context, maxAge time.Duration) (account string, err error) {
-	err = s.db.QueryRowContext(ctx, `SELECT account FROM fairlead_release WHERE since > `+nowExpression+` - ? LIMIT 1`,
-		maxAge.Milliseconds()).Scan(&account)
-	if errors.Is(err, sql.ErrNoRows) {
-		return "", nil
-	}
-	if err != nil {
-		return "", fmt.Errorf("cannot list recently released accounts: %w", err)
-	}
-	return account, nil
+	return err
 }
 
 // ResumeAccount undoes ReleaseAccount, so that agents can attach the account again. It reports whether the account had

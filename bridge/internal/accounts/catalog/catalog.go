@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // Catalog implements call.Accounts on top of the registry. The endpoint that Clouddriver's plugin calls uses it to look
@@ -17,9 +18,6 @@ import (
 type Catalog struct {
 	registry  *accounts.Registry
 	policyFor func(account string) accounts.Policy
-	// isBeingRemoved reports whether a dynamic account is being removed. Clouddriver must stop using the account before
-	// its agents stop serving it.
-	isBeingRemoved func(account string) bool
 	// dynamicLabels returns the labels of a dynamic account. The account's declaration has no labels, because the
 	// bridge does not send them to agents.
 	dynamicLabels func(account string) map[string]string
@@ -27,8 +25,7 @@ type Catalog struct {
 
 // New returns the catalog of the accounts in registry.
 func New(registry *accounts.Registry, policy func(account string) accounts.Policy, dynamics *dynamic.Service) Catalog {
-	return Catalog{registry: registry, policyFor: policy, isBeingRemoved: dynamics.IsBeingRemoved,
-		dynamicLabels: dynamics.Labels}
+	return Catalog{registry: registry, policyFor: policy, dynamicLabels: dynamics.Labels}
 }
 
 // List implements call.Accounts.
@@ -40,13 +37,16 @@ func (c Catalog) List() (all []call.Account, complete bool) {
 // IsComplete implements call.Accounts.
 func (c Catalog) IsComplete() bool { return c.registry.IsComplete() }
 
-// partitionByRemoval separates the accounts that Clouddriver should list from the dynamic accounts that are being
-// removed.
+// partitionByRemoval separates the accounts that Clouddriver should list from the accounts that are leaving their
+// agents.
 func (c Catalog) partitionByRemoval() (current, departing []accounts.Account, complete bool) {
+	// Read these names first, so that an account whose return ends in between is not listed again.
+	unlisted := c.registry.ReleasedOrUnlistedAccounts()
 	all, complete := c.registry.ListWithoutSessions()
 	current = all[:0] // Filter in place, because the list is large and belongs to this call.
 	for _, a := range all {
-		if a.Declaration.GetDynamic() != 0 && c.isBeingRemoved(a.Declaration.GetName()) {
+		name := a.Declaration.GetName()
+		if _, wasUnlisted := unlisted[name]; wasUnlisted || c.registry.IsUnlisted(name) {
 			departing = append(departing, a)
 		} else {
 			current = append(current, a)
@@ -110,7 +110,17 @@ func (c Catalog) BlockNewAccounts(ctx context.Context, onHeld func(leaving []cal
 	return c.registry.BlockNewAccounts(ctx, func(leaving []accounts.Account) error {
 		// Accounts that are being removed still have cached rows, so include them.
 		_, departing, _ := c.partitionByRemoval()
-		return onHeld(c.toCallAccounts(append(leaving, departing...)))
+		protected := c.toCallAccounts(append(leaving, departing...))
+
+		agentsByAccount, err := c.registry.HandoverCachingAgents(ctx)
+		if err != nil {
+			return err
+		}
+		for name, agents := range agentsByAccount {
+			account := call.Account{Declaration: &linkv1.Account{Name: name}, ExtraCachingAgents: agents}
+			protected = append(protected, account)
+		}
+		return onHeld(protected)
 	})
 }
 

@@ -3,7 +3,6 @@ package dynamic
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
@@ -24,7 +23,7 @@ func (s *Service) checkServableInMemory(name string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	row := s.rows[name]
-	if !s.loaded || s.isDraining(row, time.Now()) {
+	if !s.loaded || s.isDraining(row) {
 		return ""
 	}
 	return CheckAdmission(row.State, false)

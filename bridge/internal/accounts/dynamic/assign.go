@@ -194,13 +194,17 @@ func (s *Service) syncAssignments(ctx context.Context) error {
 				duePrevious[name] = append(duePrevious[name], sess)
 			}
 		}
-		for name := range sess.declaredRevisions {
-			if row := s.rows[name]; !sess.isAssigned(row) && !s.isDraining(row, now) {
+		for name, revision := range sess.declaredRevisions {
+			row := s.rows[name]
+			if s.isDraining(row) {
+				// The session forgets the declaration of a removed account, which must still be withdrawn.
+				sess.sentAssignments[name] = assignment{revision: revision}
+			} else if !sess.isAssigned(row) {
 				sess.WithdrawAccount(name)
 			}
 		}
 		for name := range sess.sentAssignments {
-			if row := s.rows[name]; !sess.isAssigned(row) && !s.isDraining(row, now) {
+			if row := s.rows[name]; !sess.isAssigned(row) && !s.isDraining(row) {
 				delete(sess.sentAssignments, name)
 				sess.WithdrawAccount(name)
 			}
@@ -240,11 +244,16 @@ func (s *Service) accountsByPlacement() map[string][]string {
 	return names
 }
 
-// isDraining reports whether an account is being removed and is still within its DrainPeriod. The caller must hold
-// s.mu.
-func (s *Service) isDraining(row store.DynamicAccount, now time.Time) bool {
-	return State(row.State).IsBeingRemoved() &&
-		now.UnixMilli()+s.clockOffsetMillis-row.StateChangedAt < DrainPeriod.Milliseconds()
+// isDraining reports whether agents must keep an account that is being removed, because it is still in the registry.
+func (s *Service) isDraining(row store.DynamicAccount) bool {
+	if !State(row.State).IsBeingRemoved() {
+		return false
+	}
+	if !s.opts.Registry.IsComplete() {
+		return true
+	}
+	registered, _ := s.opts.Registry.Get(row.Name)
+	return registered.Declaration.GetDynamic() != 0
 }
 
 // isAssigned reports whether an account is assigned to the session's agent.

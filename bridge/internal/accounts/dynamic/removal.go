@@ -8,9 +8,6 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// withdrawTimeout is how long agents have to stop serving an account before it is removed anyway.
-const withdrawTimeout = DrainPeriod + 5*time.Second
-
 // takeClaimedRemovals returns the accounts whose removal this bridge has claimed, and marks them as in progress. A
 // bridge claims a removal by applying the TimerExpired event, which only one bridge can do.
 func (s *Service) takeClaimedRemovals() []store.DynamicAccount {
@@ -32,7 +29,7 @@ func (s *Service) startRemoval(ctx context.Context, row store.DynamicAccount) {
 	s.removalGoroutines.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, RemovalTimeout-2*time.Second)
 		defer cancel()
-		err := s.removeFromRegistry(ctx, row.Name)
+		err := s.opts.Registry.RemoveDynamic(ctx, row.Name)
 		if ctx.Err() == nil {
 			e := Event{Kind: RemovalCompleted}
 			if err != nil {
@@ -66,36 +63,4 @@ func (s *Service) applyWithRetry(ctx context.Context, name string, e Event) erro
 		}
 	}
 	return nil
-}
-
-// removeFromRegistry removes a dynamic account from the registry. It first deletes the cached rows, before Clouddriver
-// starts to poll the account. It then waits up to withdrawTimeout for agents to stop serving the account. No agent has
-// to be connected. An account that has since been added to an agent configuration is not removed.
-func (s *Service) removeFromRegistry(ctx context.Context, name string) error {
-	if registered, exists := s.opts.Registry.Get(name); exists && registered.Declaration.GetDynamic() != 0 {
-		if _, err := s.opts.Registry.ClearCache(ctx, name); err != nil {
-			return err
-		}
-	}
-	timeout := time.NewTimer(withdrawTimeout)
-	defer timeout.Stop()
-	for waiting := true; waiting; {
-		poll := time.After(100 * time.Millisecond) // Poll, because the registry does not signal closed sessions.
-		registered, exists := s.opts.Registry.Get(name)
-		if exists && registered.Declaration.GetDynamic() == 0 {
-			return nil
-		}
-		if !exists || !registered.IsConnected() {
-			break
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-timeout.C:
-			waiting = false
-		case <-poll:
-		}
-	}
-	_, _, err := s.opts.Registry.Remove(ctx, name)
-	return err
 }

@@ -49,9 +49,8 @@ type Registry interface {
 	IsReleased(name string) bool
 	// NotifyChanged signals that the set of accounts visible to Clouddriver has changed.
 	NotifyChanged()
-	// ClearCache deletes the cached rows of an account. Remove also removes the account.
-	ClearCache(ctx context.Context, name string) (deleted int, err error)
-	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
+	// RemoveDynamic removes an account, or returns it to the built-in provider. A later call resumes the wait.
+	RemoveDynamic(ctx context.Context, name string) error
 }
 
 // Options configures a Service.
@@ -311,15 +310,6 @@ func (s *Service) setRow(row store.DynamicAccount) {
 		// Clouddriver must also be notified of a new dynamic account, so that it does not serve that account itself.
 		s.opts.Registry.NotifyChanged()
 	}
-}
-
-// IsBeingRemoved reports whether a dynamic account is being removed from Clouddriver. Such an account is no longer
-// listed,
-// but its agents still finish the operations that were started.
-func (s *Service) IsBeingRemoved(name string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return State(s.rows[name].State).IsBeingRemoved()
 }
 
 // Labels returns the labels of a dynamic account. It returns nil if the account has no labels or is not dynamic.

@@ -157,27 +157,16 @@ func TestService_RetriesFailedAccountOnNewPlacement(t *testing.T) {
 	}
 }
 
-func TestService_UnlistsAccountBeforeWithdrawing(t *testing.T) {
-	log := slog.New(slog.DiscardHandler)
-	registry := accounts.New(accounts.Options{Directory: directory.New(directory.Options{Log: log}), Log: log})
-	s := New(Options{Registry: registry, Log: log})
+func TestService_WithdrawsAccountAfterItLeavesRegistry(t *testing.T) {
+	registry := &allServedRegistry{account: accounts.Account{Declaration: &linkv1.Account{Dynamic: 1}}}
+	s := New(Options{Registry: registry, Log: slog.New(slog.DiscardHandler)})
 	var withdrawn []string
 	s.sessions["session"] = &sessionState{placement: "zone a", declaredRevisions: map[string]uint64{"prod": 1},
 		sentAssignments: map[string]assignment{},
 		Session: Session{ID: "session", WithdrawAccount: func(name string) {
 			withdrawn = append(withdrawn, name)
 		}}}
-	changed := registry.Changed()
-	s.putIfNewer(store.DynamicAccount{Name: "prod", State: string(Deactivating), Placement: "zone a", Revision: 1,
-		StateChangedAt: time.Now().UnixMilli()})
-	select {
-	case <-changed:
-	default:
-		t.Error("registry watchers were not notified")
-	}
-	if !s.IsBeingRemoved("prod") || s.IsBeingRemoved("other") {
-		t.Error("IsLeaving returned the wrong result")
-	}
+	s.rows["prod"] = store.DynamicAccount{Name: "prod", State: string(Deactivating), Placement: "zone a", Revision: 1}
 	syncWithdrawals := func() []string {
 		if err := s.syncAssignments(t.Context()); err != nil {
 			t.Fatal(err)
@@ -187,8 +176,8 @@ func TestService_UnlistsAccountBeforeWithdrawing(t *testing.T) {
 	if got := syncWithdrawals(); len(got) > 0 {
 		t.Errorf("%v was withdrawn before the drain period ended", got)
 	}
-	s.putIfNewer(store.DynamicAccount{Name: "prod", State: string(Deactivating), Placement: "zone a", Revision: 1, Version: 1,
-		StateChangedAt: time.Now().Add(-DrainPeriod).UnixMilli()})
+	registry.account = accounts.Account{}
+	clear(s.sessions["session"].declaredRevisions)
 	if got := syncWithdrawals(); len(got) != 1 {
 		t.Errorf("withdrawn after the drain period: %v", got)
 	}

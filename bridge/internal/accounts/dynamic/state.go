@@ -144,10 +144,6 @@ const (
 	RemovalTimeout = 30 * time.Second
 	// OrphanTimeout is how long an orphaned account waits for its agents before another placement is tried.
 	OrphanTimeout = time.Minute
-	// DrainPeriod is how long agents keep serving an account that is being removed, so that Clouddriver can finish the
-	// tasks that it started before it saw the removal. A busy Clouddriver takes many seconds to reload its accounts. It
-	// can take as long again to send the first command of a task.
-	DrainPeriod = 15 * time.Second
 	// The retry delay starts at minRetryDelay and doubles with each failure, up to maxRetryDelay.
 	minRetryDelay = 5 * time.Second
 	maxRetryDelay = 5 * time.Minute

@@ -46,10 +46,9 @@ func (s *Service) Rollback(ctx context.Context, user User, id uint64, patterns [
 }
 
 // RollbackBatchSize is how many of Clouddriver's own accounts a rollback hands back to Clouddriver at a time.
-// Clouddriver builds the credentials of these accounts one by one. Until it has built an account's credentials, it
-// sends that account's deployments to the agents. Agents keep serving the account only for dynamic.DrainPeriod, so the
-// batch size allows one second per account.
-const RollbackBatchSize = int(dynamic.DrainPeriod / time.Second)
+// Clouddriver builds the credentials of these accounts one by one. Until it has built an account's credentials, that
+// account's cache is not updated.
+const RollbackBatchSize = 15
 
 // splitIntoRollbackBatches splits list into batches that are rolled back one after another. Each batch holds indexes
 // into list.

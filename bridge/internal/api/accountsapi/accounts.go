@@ -20,7 +20,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
-	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/continuity"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
@@ -42,6 +41,7 @@ type Registry interface {
 	// CheckTeamTakeover returns the reason why a team role must not remove an account, or "".
 	CheckTeamTakeover(name string) string
 	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
+	ReturnOutcome(name string) store.ReturnOutcome
 }
 
 // DynamicAccounts provides the dynamic accounts.
@@ -295,12 +295,15 @@ func (l *AccountsHandler) RemoveAccount(ctx context.Context,
 	}
 	deleted, found, err := l.Registry.Remove(ctx, name)
 	if err != nil {
-		return nil, respond.Unavailable(err)
+		return nil, removalError(err)
 	}
 	if !found {
 		return nil, accountNotFoundError(name)
 	}
-	return connect.NewResponse(&adminv1.RemoveAccountResponse{RowsDeleted: uint64(deleted)}), nil
+	return connect.NewResponse(&adminv1.RemoveAccountResponse{
+		RowsDeleted:   uint64(deleted),
+		BuiltInReturn: string(cmp.Or(l.Registry.ReturnOutcome(name), store.ReturnWithoutBuiltIn)),
+	}), nil
 }
 
 // problemServedByArmory is the problem of an account that is paused because the Armory Scale Agent serves it.

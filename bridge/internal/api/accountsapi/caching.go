@@ -1,6 +1,7 @@
 package accountsapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/apierror"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -36,6 +38,7 @@ type CachingRegistry interface {
 	// Release hands an account back to Clouddriver's built-in provider. ResumeAccount undoes Release or Pause.
 	Release(ctx context.Context, name string) (deleted int, found bool, err error)
 	ResumeAccount(ctx context.Context, name string) (found bool, err error)
+	ReturnOutcome(name string) store.ReturnOutcome
 }
 
 // CachingHandler serves the admin API procedures that pause, resume, resync and release accounts.
@@ -64,14 +67,15 @@ func (c *CachingHandler) ReleaseAccount(ctx context.Context,
 	}
 	deleted, found, err := c.Registry.Release(ctx, name)
 	if err != nil {
-		return nil, respond.Unavailable(fmt.Errorf(
-			"account %q is being released, but deleting its cached rows failed and will be retried: %w",
-			name, err))
+		return nil, removalError(err)
 	}
 	if !found {
 		return nil, accountNotFoundError(name)
 	}
-	return connect.NewResponse(&adminv1.ReleaseAccountResponse{RowsDeleted: uint64(deleted)}), nil
+	return connect.NewResponse(&adminv1.ReleaseAccountResponse{
+		RowsDeleted:   uint64(deleted),
+		BuiltInReturn: string(cmp.Or(c.Registry.ReturnOutcome(name), store.ReturnWithoutBuiltIn)),
+	}), nil
 }
 
 // restoreKubeconfigForRelease restores the kubeconfig that Clouddriver needs to serve the account itself.

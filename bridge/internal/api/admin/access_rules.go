@@ -65,6 +65,7 @@ var accessRules = map[string]accessRule{
 	"ListReceipts":           {teamScope, anyRole},
 	"ListRollouts":           {teamScope, anyRole},
 	"ListTokens":             {teamScope, anyRole},
+	"PreviewAccountRemoval":  {teamScope, anyRole},
 	"SearchResources":        {teamScope, anyRole},
 	"PreviewGroup":           {teamScope, anyRole}, // The handler authorizes a preview.
 	"Diagnose":               {installationScope, anyRole},

@@ -77,7 +77,10 @@ type Accounts interface {
 type DynamicAccountsHandler struct {
 	Accounts Accounts
 	// Registry holds the accounts that agents have declared.
-	Registry interface{ IsComplete() bool }
+	Registry interface {
+		IsComplete() bool
+		ReturnOutcome(name string) store.ReturnOutcome
+	}
 	// Disabled makes the handler reject all changes. AllowedServers lists the API servers that kubeconfigs may use.
 	Disabled       bool
 	AllowedServers []string
@@ -295,6 +298,10 @@ func (d *DynamicAccountsHandler) AwaitResults(ctx context.Context, results []*ad
 			r.Account = toProto(row)
 		} else {
 			r.Account = nil // The account was deleted.
+		}
+		hasLeft := r.GetAccount() == nil || r.GetAccount().GetState() == string(dynamic.Inactive)
+		if hasLeft && r.GetCode() == CodeStateChanged {
+			r.BuiltInReturn = string(d.Registry.ReturnOutcome(r.GetName()))
 		}
 	}
 	return nil

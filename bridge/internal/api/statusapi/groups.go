@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/groupapi"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/shell"
 )
 
 var errDatabaseUnavailable = errors.New("the database is unavailable")
@@ -46,7 +47,7 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 			groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{
 				Code: state.WaveProblem.ReasonCode,
 				Text: fmt.Sprintf("group %q: %s", state.Name, state.WaveProblem.Reason),
-				Fix:  "until then, every rollout of the group fails without changing anything",
+				Fix:  waveProblemFix(state.Name, state.WaveProblem.ReasonCode),
 			})
 		}
 	}
@@ -62,4 +63,14 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 			Text: "cannot check rollouts: " + err.Error(), Fix: "if this persists, check the database's load and locks"})
 	}
 	return groups
+}
+
+// waveProblemFix returns the fix for a group whose rollouts are rejected.
+func waveProblemFix(group string, code reasoncode.Code) string {
+	if code == reasoncode.NoCommonRole {
+		return fmt.Sprintf(`to allow rollouts, add a common role to the permissions of the accounts that `+
+			`"fairlead group show %s" lists`, shell.Quote(group))
+	}
+	return fmt.Sprintf(`to allow rollouts, correct the selector with "fairlead group edit %s", or in accounts.groups `+
+		`if the bridge configuration defines the group`, shell.Quote(group))
 }

@@ -24,9 +24,11 @@ func releaseCommand(o *cmdutil.Options) *cobra.Command {
 	release := &cobra.Command{
 		Use:   "release ACCOUNT",
 		Short: "Return an account to the built-in Kubernetes provider",
-		Long: `Return an account to Clouddriver's built-in Kubernetes provider. Fairlead deletes the account's
-cached resources and stops serving the account. If Clouddriver's own configuration has an account
-with the same name, that account takes effect. Nothing in the cluster changes.
+		Long: `Return an account to Clouddriver's built-in Kubernetes provider. Nothing in the cluster changes.
+
+If Clouddriver has its own account with the same name, views and deploys keep working. The command
+waits until Clouddriver has confirmed the switch and the agent has finished its tasks. Without such
+an account, the account and its cached resources are removed from Spinnaker.
 
 Unlike "fairlead account remove", this command also prevents agents from adding the account again.
 To undo the release, run "fairlead account resume".`,
@@ -34,7 +36,7 @@ To undo the release, run "fairlead account resume".`,
 		Args:    cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if !yes {
-				return cmdutil.UsageErrorf("releasing account %q deletes its cached resources and blocks agents from serving it; "+
+				return cmdutil.UsageErrorf("releasing account %q blocks agents from serving it; "+
 					"add --yes to confirm",
 					args[0])
 			}
@@ -45,7 +47,8 @@ To undo the release, run "fairlead account resume".`,
 			}
 			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
 				fmt.Fprintf(w, "Released account %s%s. To undo, run \"fairlead account resume %s\".\n",
-					args[0], describeDeletedRows(o, c, response.GetRowsDeleted()), shell.Quote(args[0]))
+					args[0], describeDeletedRows(o, c, response), shell.Quote(args[0]))
+				cmdutil.PrintBuiltInReturn(w, args[0], response.GetBuiltInReturn())
 			})
 		},
 	}
@@ -53,9 +56,19 @@ To undo the release, run "fairlead account resume".`,
 	return release
 }
 
-// describeDeletedRows returns a clause such as " and deleted 3 cache rows". It returns "" in polling mode, in which the
-// bridge has no rows.
-func describeDeletedRows(o *cmdutil.Options, c *cobra.Command, rows uint64) string {
+// removalResponse is the response to a release or a removal.
+type removalResponse interface {
+	GetRowsDeleted() uint64
+	GetBuiltInReturn() string
+}
+
+// describeDeletedRows returns a clause such as " and deleted 3 cache rows". It returns "" if a built-in account keeps
+// the rows, and in polling mode, in which the bridge has no rows.
+func describeDeletedRows(o *cmdutil.Options, c *cobra.Command, response removalResponse) string {
+	if cmdutil.IsBuiltInReturn(response.GetBuiltInReturn()) {
+		return ""
+	}
+	rows := response.GetRowsDeleted()
 	if rows == 0 {
 		// The change has succeeded, and the count is correct in both modes, so an error is not reported.
 		status, err := cmdutil.Call(o, c, cmdutil.AdminClient.GetStatus, &adminv1.GetStatusRequest{})

@@ -297,7 +297,11 @@ func dynamicChangeCommand(o *cmdutil.Options, change string, c *cobra.Command) *
 	}
 	if change != "seal" && change != "unseal" { // These two changes are synchronous, so they need no --wait.
 		c.Flags().BoolVar(&request.DryRun, "dry-run", false, "show what would happen without changing anything")
-		c.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for the change to complete")
+		defaultWait := maxWaitTimeout // A return to the built-in provider waits for Clouddriver's running tasks.
+		if change == "activate" {
+			defaultWait = 30 * time.Second
+		}
+		c.Flags().DurationVar(&wait, "wait", defaultWait, "how long to wait for the change to complete")
 	}
 	if change == "seal" {
 		c.Flags().BoolVar(&request.History, "history", false,
@@ -320,9 +324,9 @@ var pendingStates = []string{"ORPHANED", "TO_MIGRATE", "ACTIVATING", "TO_DEACTIV
 // printChangeResults prints the result for each account, and returns an error if a change failed. If the command waited
 // for the changes, a change that is still pending also counts as failed.
 func printChangeResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.DynamicResult, wait time.Duration,
-	dryRun bool) error {
+	dryRun bool, impacts ...*adminv1.RemovalImpact) error {
 	waited, failed := wait > 0 && !dryRun, 0
-	err := o.Print(c.OutOrStdout(), &adminv1.PutDynamicAccountsResponse{Results: list}, func(w io.Writer) {
+	err := printWithImpacts(o, c, &adminv1.PutDynamicAccountsResponse{Results: list}, impacts, func(w io.Writer) {
 		output.PrintRow(w, "ACCOUNT", "RESULT", "STATE", "ASSIGNMENT", "REASON")
 		for _, r := range list {
 			state, reason := r.GetAccount().GetState(), r.GetReason()
@@ -332,6 +336,12 @@ func printChangeResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.Dy
 			reason = cmp.Or(reason, r.GetAccount().GetReason())
 			output.PrintRow(w, r.GetName(), r.GetCode(), state, r.GetAccount().GetPlace(), reason)
 		}
+		for _, r := range list {
+			if cmdutil.IsBuiltInReturn(r.GetBuiltInReturn()) {
+				cmdutil.PrintBuiltInReturn(w, r.GetName(), r.GetBuiltInReturn())
+			}
+		}
+		printImpacts(w, impacts)
 		if dryRun {
 			fmt.Fprintln(w, "\nDry run: nothing was changed.")
 		}

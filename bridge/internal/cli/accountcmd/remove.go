@@ -33,7 +33,9 @@ func removeAccountCommand(o *cmdutil.Options) *cobra.Command {
 For a dynamic account, this also deletes the stored definition and kubeconfig. If an account is
 declared in an agent configuration, delete it from that configuration first. Otherwise, the agent
 adds the account again. If the account replaces a built-in account, pipelines use the built-in
-account again.
+account again, and the command waits until Clouddriver has confirmed that.
+
+The output lists the affected groups and tokens, and whether a built-in account takes the name.
 
 ACCOUNT is a name or a pattern, in which * matches any characters. For safety, patterns skip
 connected accounts and dynamic accounts by default. With --include-dynamic, patterns also match
@@ -50,12 +52,13 @@ For a change that you can undo, see the deactivate, pause, and release commands.
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be removed without changing anything")
 	flags.BoolVar(&f.includeDynamic, "include-dynamic", false,
 		"let patterns also match dynamic accounts, including connected ones")
-	flags.DurationVar(&f.waitTimeout, "wait", 30*time.Second, "how long to wait until dynamic accounts are removed")
+	flags.DurationVar(&f.waitTimeout, "wait", maxWaitTimeout, "how long to wait until dynamic accounts are removed")
 	return remove
 }
 
 func removeAccounts(o *cmdutil.Options, c *cobra.Command, args []string, f removeFlags) error {
 	if !f.skipConfirmation && !f.dryRun {
+		printImpactsBeforeConfirmation(o, c, args, f)
 		return cmdutil.UsageErrorf("removing %s deletes cached resources and, for a dynamic account, the stored kubeconfig; "+
 			"add --yes to confirm or --dry-run to preview", strings.Join(args, ", "))
 	}
@@ -66,11 +69,15 @@ func removeAccounts(o *cmdutil.Options, c *cobra.Command, args []string, f remov
 	if err != nil {
 		return err
 	}
+	impacts, err := loadImpacts(o, c, slices.Concat(declared, dynamic))
+	if err != nil {
+		return err
+	}
 	for _, name := range declared {
 		if f.dryRun {
-			err = previewDeclaredAccountRemoval(o, c, name)
+			err = previewDeclaredAccountRemoval(o, c, name, selectImpacts(impacts, name))
 		} else {
-			err = removeDeclaredAccount(o, c, name)
+			err = removeDeclaredAccount(o, c, name, selectImpacts(impacts, name))
 		}
 		if err != nil {
 			return o.ExplainErrorIfGroup(c.Context(), name, err)
@@ -92,7 +99,8 @@ func removeAccounts(o *cmdutil.Options, c *cobra.Command, args []string, f remov
 	}
 	fmt.Fprintf(o.StatusWriter(c), "%s %s, including stored definitions and kubeconfigs:\n", action,
 		english.Pluralize(len(dynamic), "dynamic account"))
-	return printChangeResults(o, c, response.GetResults(), f.waitTimeout, f.dryRun)
+	return printChangeResults(o, c, response.GetResults(), f.waitTimeout, f.dryRun,
+		selectImpacts(impacts, dynamic...)...)
 }
 
 // resolveAccountsToRemove expands the patterns in args to account names. It returns two lists: the accounts that agents
@@ -143,19 +151,25 @@ func resolveAccountsToRemove(o *cmdutil.Options, c *cobra.Command, args []string
 }
 
 // removeDeclaredAccount removes an account that an agent declares, as opposed to a dynamic account.
-func removeDeclaredAccount(o *cmdutil.Options, c *cobra.Command, name string) error {
+func removeDeclaredAccount(o *cmdutil.Options, c *cobra.Command, name string,
+	impacts []*adminv1.RemovalImpact) error {
 	response, err := cmdutil.Call(o, c, cmdutil.AdminClient.RemoveAccount, &adminv1.RemoveAccountRequest{Name: name})
 	if err != nil {
 		return err
 	}
-	return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-		fmt.Fprintf(w, "Removed account %s%s.\nIf it replaced a built-in account, pipelines use the built-in "+
-			"account again. Otherwise, an agent that still declares the account will add it again.\n",
-			name, describeDeletedRows(o, c, response.GetRowsDeleted()))
+	return printWithImpacts(o, c, response, impacts, func(w io.Writer) {
+		fmt.Fprintf(w, "Removed account %s%s.\n", name, describeDeletedRows(o, c, response))
+		if cmdutil.IsBuiltInReturn(response.GetBuiltInReturn()) {
+			cmdutil.PrintBuiltInReturn(w, name, response.GetBuiltInReturn())
+		} else {
+			fmt.Fprintln(w, "An agent that still declares the account will add it again.")
+		}
+		printImpacts(w, impacts)
 	})
 }
 
-func previewDeclaredAccountRemoval(o *cmdutil.Options, c *cobra.Command, name string) error {
+func previewDeclaredAccountRemoval(o *cmdutil.Options, c *cobra.Command, name string,
+	impacts []*adminv1.RemovalImpact) error {
 	if _, err := cmdutil.Call(o, c, cmdutil.AdminClient.GetAccount,
 		&adminv1.GetAccountRequest{Name: name}); err != nil {
 		return err
@@ -164,8 +178,9 @@ func previewDeclaredAccountRemoval(o *cmdutil.Options, c *cobra.Command, name st
 	if err != nil {
 		return err
 	}
-	return o.Print(c.OutOrStdout(), document, func(w io.Writer) {
-		fmt.Fprintf(w, "Would remove account %s and delete its cached resources.\n", name)
+	return printWithImpacts(o, c, document, impacts, func(w io.Writer) {
+		fmt.Fprintf(w, "Would remove account %s.\n", name)
+		printImpacts(w, impacts)
 	})
 }
 
@@ -191,7 +206,7 @@ Prefer "fairlead account remove", which works for every account.`,
 				return err
 			}
 			return forEachAccount(c.Context(), client, args, []string{"stale"},
-				func(name string) error { return removeDeclaredAccount(o, c, name) })
+				func(name string) error { return removeDeclaredAccount(o, c, name, nil) })
 		},
 	}
 	evict.Flags().BoolVar(&yes, "yes", false, "confirm the removal")

@@ -116,6 +116,7 @@ func isReadOnly(procedure string) bool {
 		procedure == adminv1connect.AdminServiceDiagnoseProcedure ||
 		procedure == adminv1connect.AdminServiceDiffManifestsProcedure ||
 		procedure == adminv1connect.AdminServicePreviewGroupProcedure ||
+		procedure == adminv1connect.AdminServicePreviewAccountRemovalProcedure ||
 		procedure == adminv1connect.AdminServicePlanMigrationProcedure
 }
 

@@ -126,9 +126,7 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 	if err != nil {
 		return err
 	}
-	released := 0
-	var failed []error
-	var inactive []string
+	var active, inactive []string
 	for _, a := range list.Msg.GetAccounts() {
 		// Release only accounts in these states, because Clouddriver has no cached data for other accounts.
 		if !slices.Contains([]string{"connected", "stale", "paused"}, a.GetState()) {
@@ -137,19 +135,10 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 			}
 			continue
 		}
-		response, err := client.ReleaseAccount(ctx,
-			connect.NewRequest(&adminv1.ReleaseAccountRequest{Name: a.GetName()}))
-		if err != nil {
-			failed = append(failed, fmt.Errorf("account %q: %w", a.GetName(), err))
-			continue
-		}
-		released++
-		if isPolling {
-			fmt.Fprintf(out, "Released account %s.\n", a.GetName())
-		} else {
-			fmt.Fprintf(out, "Released account %s (%d cache rows deleted).\n", a.GetName(), response.Msg.GetRowsDeleted())
-		}
+		active = append(active, a.GetName())
 	}
+	failed := releaseAccounts(ctx, client, active, isPolling, out)
+	released := len(active) - len(failed)
 	// Restore the kubeconfigs of inactive accounts in Clouddriver's account storage, where "account seal" may have
 	// replaced them with a reference to Fairlead's copy. Accounts that have no such reference do not count as failures.
 	for batch := range slices.Chunk(inactive, 1000) {

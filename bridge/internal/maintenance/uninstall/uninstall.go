@@ -151,6 +151,16 @@ func (d *Database) declaredAccounts(ctx context.Context) ([]string, error) {
 	if err != nil && !store.IsNoTable(err) {
 		return nil, err
 	}
+	returns, err := d.store.Returns(ctx)
+	if err != nil && !store.IsNoTable(err) {
+		return nil, err
+	}
+	for account, ret := range returns {
+		isBuiltInAgain := revisions[account] == 0 && ret.Outcome != store.ReturnWithoutBuiltIn
+		if isBuiltInAgain {
+			delete(revisions, account)
+		}
+	}
 	return slices.Sorted(maps.Keys(revisions)), nil
 }
 
@@ -207,6 +217,10 @@ func (d *Database) removeCachedRows(ctx context.Context, progress func(step stri
 	if err != nil {
 		return err
 	}
+	returns, err := d.store.Returns(ctx)
+	if err != nil && !store.IsNoTable(err) {
+		return err
+	}
 	writerCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	writerErr := make(chan error, 1)
 	go func() { writerErr <- d.writer.Run(writerCtx) }()
@@ -220,6 +234,23 @@ func (d *Database) removeCachedRows(ctx context.Context, progress func(step stri
 			return err
 		}
 		progress(fmt.Sprintf("account %s: deleted %d cache rows and relationships", account, rows))
+	}
+	return d.finishSweeps(ctx, returns)
+}
+
+// finishSweeps deletes the agents' rows of accounts whose bridges stopped before Clouddriver had polled them.
+func (d *Database) finishSweeps(ctx context.Context, returns map[string]store.AccountReturn) error {
+	for account := range returns {
+		fence, isVacant, err := d.store.VacantFence(ctx, account)
+		if err != nil {
+			return err
+		}
+		if !isVacant {
+			continue
+		}
+		if err := d.writer.DeleteRetainedRows(ctx, fence); err != nil {
+			return err
+		}
 	}
 	return nil
 }

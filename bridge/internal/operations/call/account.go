@@ -19,6 +19,8 @@ type Account struct {
 	// ExtraTableTypes lists the table types in which the account has rows, other than the default types and the
 	// declared kinds. It may be empty.
 	ExtraTableTypes []cats.Type
+	// ExtraCachingAgents lists other caching agents whose rows Clouddriver's cleanup must keep.
+	ExtraCachingAgents []string
 	// Labels are the account's labels, by which a group can select the account as a member.
 	Labels map[string]string
 	// IsGroup is true if the account represents a group.

@@ -48,6 +48,9 @@ const (
 	// AdminServiceRemoveAccountProcedure is the fully-qualified name of the AdminService's
 	// RemoveAccount RPC.
 	AdminServiceRemoveAccountProcedure = "/fairlead.admin.v1.AdminService/RemoveAccount"
+	// AdminServicePreviewAccountRemovalProcedure is the fully-qualified name of the AdminService's
+	// PreviewAccountRemoval RPC.
+	AdminServicePreviewAccountRemovalProcedure = "/fairlead.admin.v1.AdminService/PreviewAccountRemoval"
 	// AdminServiceReleaseAccountProcedure is the fully-qualified name of the AdminService's
 	// ReleaseAccount RPC.
 	AdminServiceReleaseAccountProcedure = "/fairlead.admin.v1.AdminService/ReleaseAccount"
@@ -218,6 +221,8 @@ type AdminServiceClient interface {
 	// RemoveAccount deletes an account's rows, links and definition. An agent that still declares the account recreates
 	// it.
 	RemoveAccount(context.Context, *connect.Request[v1.RemoveAccountRequest]) (*connect.Response[v1.RemoveAccountResponse], error)
+	// PreviewAccountRemoval returns the consequences of removing accounts together. It changes nothing.
+	PreviewAccountRemoval(context.Context, *connect.Request[v1.PreviewAccountRemovalRequest]) (*connect.Response[v1.PreviewAccountRemovalResponse], error)
 	// ReleaseAccount returns an account to Clouddriver's own polling. It deletes the account's cached data and then
 	// removes the account from the list. Agents that declare the account are rejected until ResumeAccount is called.
 	ReleaseAccount(context.Context, *connect.Request[v1.ReleaseAccountRequest]) (*connect.Response[v1.ReleaseAccountResponse], error)
@@ -399,6 +404,12 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			httpClient,
 			baseURL+AdminServiceRemoveAccountProcedure,
 			connect.WithSchema(adminServiceMethods.ByName("RemoveAccount")),
+			connect.WithClientOptions(opts...),
+		),
+		previewAccountRemoval: connect.NewClient[v1.PreviewAccountRemovalRequest, v1.PreviewAccountRemovalResponse](
+			httpClient,
+			baseURL+AdminServicePreviewAccountRemovalProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("PreviewAccountRemoval")),
 			connect.WithClientOptions(opts...),
 		),
 		releaseAccount: connect.NewClient[v1.ReleaseAccountRequest, v1.ReleaseAccountResponse](
@@ -741,6 +752,7 @@ type adminServiceClient struct {
 	getAccount             *connect.Client[v1.GetAccountRequest, v1.GetAccountResponse]
 	listAgents             *connect.Client[v1.ListAgentsRequest, v1.ListAgentsResponse]
 	removeAccount          *connect.Client[v1.RemoveAccountRequest, v1.RemoveAccountResponse]
+	previewAccountRemoval  *connect.Client[v1.PreviewAccountRemovalRequest, v1.PreviewAccountRemovalResponse]
 	releaseAccount         *connect.Client[v1.ReleaseAccountRequest, v1.ReleaseAccountResponse]
 	pauseAccount           *connect.Client[v1.PauseAccountRequest, v1.PauseAccountResponse]
 	resumeAccount          *connect.Client[v1.ResumeAccountRequest, v1.ResumeAccountResponse]
@@ -821,6 +833,11 @@ func (c *adminServiceClient) ListAgents(ctx context.Context, req *connect.Reques
 // RemoveAccount calls fairlead.admin.v1.AdminService.RemoveAccount.
 func (c *adminServiceClient) RemoveAccount(ctx context.Context, req *connect.Request[v1.RemoveAccountRequest]) (*connect.Response[v1.RemoveAccountResponse], error) {
 	return c.removeAccount.CallUnary(ctx, req)
+}
+
+// PreviewAccountRemoval calls fairlead.admin.v1.AdminService.PreviewAccountRemoval.
+func (c *adminServiceClient) PreviewAccountRemoval(ctx context.Context, req *connect.Request[v1.PreviewAccountRemovalRequest]) (*connect.Response[v1.PreviewAccountRemovalResponse], error) {
+	return c.previewAccountRemoval.CallUnary(ctx, req)
 }
 
 // ReleaseAccount calls fairlead.admin.v1.AdminService.ReleaseAccount.
@@ -1111,6 +1128,8 @@ type AdminServiceHandler interface {
 	// RemoveAccount deletes an account's rows, links and definition. An agent that still declares the account recreates
 	// it.
 	RemoveAccount(context.Context, *connect.Request[v1.RemoveAccountRequest]) (*connect.Response[v1.RemoveAccountResponse], error)
+	// PreviewAccountRemoval returns the consequences of removing accounts together. It changes nothing.
+	PreviewAccountRemoval(context.Context, *connect.Request[v1.PreviewAccountRemovalRequest]) (*connect.Response[v1.PreviewAccountRemovalResponse], error)
 	// ReleaseAccount returns an account to Clouddriver's own polling. It deletes the account's cached data and then
 	// removes the account from the list. Agents that declare the account are rejected until ResumeAccount is called.
 	ReleaseAccount(context.Context, *connect.Request[v1.ReleaseAccountRequest]) (*connect.Response[v1.ReleaseAccountResponse], error)
@@ -1288,6 +1307,12 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		AdminServiceRemoveAccountProcedure,
 		svc.RemoveAccount,
 		connect.WithSchema(adminServiceMethods.ByName("RemoveAccount")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServicePreviewAccountRemovalHandler := connect.NewUnaryHandler(
+		AdminServicePreviewAccountRemovalProcedure,
+		svc.PreviewAccountRemoval,
+		connect.WithSchema(adminServiceMethods.ByName("PreviewAccountRemoval")),
 		connect.WithHandlerOptions(opts...),
 	)
 	adminServiceReleaseAccountHandler := connect.NewUnaryHandler(
@@ -1632,6 +1657,8 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceListAgentsHandler.ServeHTTP(w, r)
 		case AdminServiceRemoveAccountProcedure:
 			adminServiceRemoveAccountHandler.ServeHTTP(w, r)
+		case AdminServicePreviewAccountRemovalProcedure:
+			adminServicePreviewAccountRemovalHandler.ServeHTTP(w, r)
 		case AdminServiceReleaseAccountProcedure:
 			adminServiceReleaseAccountHandler.ServeHTTP(w, r)
 		case AdminServicePauseAccountProcedure:
@@ -1769,6 +1796,10 @@ func (UnimplementedAdminServiceHandler) ListAgents(context.Context, *connect.Req
 
 func (UnimplementedAdminServiceHandler) RemoveAccount(context.Context, *connect.Request[v1.RemoveAccountRequest]) (*connect.Response[v1.RemoveAccountResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.RemoveAccount is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) PreviewAccountRemoval(context.Context, *connect.Request[v1.PreviewAccountRemovalRequest]) (*connect.Response[v1.PreviewAccountRemovalResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.PreviewAccountRemoval is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) ReleaseAccount(context.Context, *connect.Request[v1.ReleaseAccountRequest]) (*connect.Response[v1.ReleaseAccountResponse], error) {
