@@ -109,6 +109,8 @@ type Options struct {
 	// Pod runs Clouddriver as if in a pod of the first cluster, with the stock account's token at the service account
 	// mount path. It requires Stock and permission to mount (CanMount).
 	Pod bool `json:"pod,omitempty"`
+	// PodNamespace is the namespace of that pod. The default is "default".
+	PodNamespace string `json:"podNamespace,omitempty"`
 	// JavaArgs are additional JVM arguments for Clouddriver. The defaults favor a small heap and a quick start over
 	// request speed.
 	JavaArgs []string `json:"java,omitempty"`

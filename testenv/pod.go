@@ -1,6 +1,7 @@
 package testenv
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -19,6 +20,7 @@ import (
 type podSimulator struct {
 	// dir receives the files. kubeconfig is the service account's kubeconfig, with an inline token and CA.
 	dir, kubeconfig string
+	namespace       string
 }
 
 // CanMount reports whether the current user can give a process a private /run mount, as Options.Pod requires.
@@ -58,5 +60,5 @@ func (p *podSimulator) writeCredentials(cluster *api.Cluster, user *api.AuthInfo
 	return errors.Join(os.MkdirAll(p.dir, 0o700),
 		os.WriteFile(filepath.Join(p.dir, "token"), []byte(user.Token), 0o600),
 		os.WriteFile(filepath.Join(p.dir, "ca.crt"), cluster.CertificateAuthorityData, 0o600),
-		os.WriteFile(filepath.Join(p.dir, "namespace"), []byte("default"), 0o600))
+		os.WriteFile(filepath.Join(p.dir, "namespace"), []byte(cmp.Or(p.namespace, "default")), 0o600))
 }

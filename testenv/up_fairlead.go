@@ -163,7 +163,8 @@ func (u *launcher) startClouddriver(ctx context.Context, c *clouddriverComponent
 		}
 	}
 	if u.options.Pod {
-		c.pod = &podSimulator{dir: c.file("pod"), kubeconfig: c.stockAccounts[0].kubeconfig}
+		c.pod = &podSimulator{dir: c.file("pod"), kubeconfig: c.stockAccounts[0].kubeconfig,
+			namespace: u.options.PodNamespace}
 	}
 	c.fiat, c.front50, c.orca = u.env.Fiat, u.env.Front50, u.env.Orca
 	spec, err := c.install()

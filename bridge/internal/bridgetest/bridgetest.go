@@ -28,6 +28,8 @@ type Bridge struct {
 	Config *config.Config
 	// URL is the base URL of the admin endpoint.
 	URL string
+	// Instance is nil if the bridge runs as another process.
+	Instance *bridge.Bridge
 
 	t      testing.TB
 	token  string
@@ -89,7 +91,9 @@ func RunVersion(t testing.TB, c *config.Config, version string) *Bridge {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return start(t, c, log, instance.Run)
+	b := start(t, c, log, instance.Run)
+	b.Instance = instance
+	return b
 }
 
 // start calls run in the background. The context of run ends when the test ends or calls Stop.

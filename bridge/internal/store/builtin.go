@@ -46,7 +46,6 @@ func (s *Store) RenewBuiltInReport(ctx context.Context, replica, digest string) 
 
 // BuiltInReplica is the last report of a Clouddriver replica. Its times are those of the database.
 type BuiltInReplica struct {
-	ID           string
 	Digest       string
 	AccountsJSON string
 	ReportedAt   time.Time
@@ -59,7 +58,7 @@ func (s *Store) BuiltInReplicas(ctx context.Context, withAccounts bool) ([]Built
 	if withAccounts {
 		accounts = "accounts"
 	}
-	rows, err := s.db.QueryContext(ctx, `SELECT replica, digest, `+accounts+`, reported_at, `+nowExpression+`
+	rows, err := s.db.QueryContext(ctx, `SELECT digest, `+accounts+`, reported_at, `+nowExpression+`
  FROM fairlead_builtin ORDER BY replica`)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read Clouddriver's built-in accounts: %w", err)
@@ -70,7 +69,7 @@ func (s *Store) BuiltInReplicas(ctx context.Context, withAccounts bool) ([]Built
 	for rows.Next() {
 		var r BuiltInReplica
 		var reportedAt, readAt int64
-		if err := rows.Scan(&r.ID, &r.Digest, &r.AccountsJSON, &reportedAt, &readAt); err != nil {
+		if err := rows.Scan(&r.Digest, &r.AccountsJSON, &reportedAt, &readAt); err != nil {
 			return nil, err
 		}
 		r.ReportedAt = time.UnixMilli(reportedAt)

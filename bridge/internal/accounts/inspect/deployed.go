@@ -13,7 +13,7 @@ import (
 )
 
 // Deployed returns the resources that Spinnaker has deployed within the namespaces and kinds of a built-in account,
-// sorted. It skips the kinds that the account may not list. It runs two commands, unless the account has several
+// sorted. It skips the kinds that the account may not list. It runs three commands, unless the account has several
 // namespaces and may not list across them.
 func (i *Inspector) Deployed(ctx context.Context, settings *linkv1.Account) ([]*linkv1.DeployedResource, error) {
 	s := search{inspector: i, settings: settings, found: map[string]*linkv1.DeployedResource{}}
@@ -65,6 +65,9 @@ func (s *search) discover(ctx context.Context) ([]apiResource, error) {
 	s.hasLabels = out.GetAppliesAppLabels() && strategy == builtin.DefaultNamingStrategy
 
 	kinds, err := parseAPIResources(out)
+	if slices.ContainsFunc(kinds, apiResource.isAPIService) {
+		err = s.inspector.checkAPIServices(ctx, s.settings.GetName())
+	}
 	return slices.DeleteFunc(kinds, func(r apiResource) bool { return r.isEvent() || !r.isSelectedBy(s.settings) }), err
 }
 

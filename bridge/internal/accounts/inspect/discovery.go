@@ -1,6 +1,8 @@
 package inspect
 
 import (
+	"context"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,6 +12,8 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
+
+const availabilityTemplate = `{range .items[*]}{.metadata.name}={.status.conditions[?(@.type=="Available")].status} {end}`
 
 // failedGroupPattern captures the API groups in kubectl's error for an incomplete discovery.
 var failedGroupPattern = regexp.MustCompile(`(?:APIs:|,) (?:([a-z0-9.-]+)/)?v\d\w*: `)
@@ -72,9 +76,32 @@ func isMetricsDiscoveryError(line string) bool {
 	}
 	failures := failedGroupPattern.FindAllStringSubmatch(line, -1)
 	for _, failure := range failures {
-		if !strings.HasSuffix("."+failure[1], ".metrics.k8s.io") {
+		if !isMetricsAPI(failure[1]) {
 			return false
 		}
 	}
 	return len(failures) > 0
+}
+
+func isMetricsAPI(name string) bool { return strings.HasSuffix("."+name, ".metrics.k8s.io") }
+
+// checkAPIServices returns an error if an aggregated API is unavailable, provided that the account may list those APIs.
+// With aggregated discovery, kubectl omits the kinds of such an API without an error.
+func (i *Inspector) checkAPIServices(ctx context.Context, account string) error {
+	out, err := i.run(ctx, account, command{timeout: requestTimeout,
+		arguments: []string{"get", "apiservices", "--output=jsonpath=" + availabilityTemplate}})
+	if err != nil {
+		return err
+	}
+	for entry := range strings.FieldsSeq(out.text()) {
+		name, isUnavailable := strings.CutSuffix(entry, "=False")
+		if isUnavailable && !isMetricsAPI(name) {
+			return fmt.Errorf("the APIService %q is unavailable; repair or delete it", name)
+		}
+	}
+	return out.check(isForbidden)
+}
+
+func (r apiResource) isAPIService() bool {
+	return r.Group == "apiregistration.k8s.io" && r.kind == "APIService"
 }

@@ -15,7 +15,7 @@ import (
 const (
 	// requestTimeout limits a command for one resource, and batchTimeout limits any other command.
 	requestTimeout = 45 * time.Second
-	batchTimeout   = 2 * time.Minute
+	batchTimeout   = 3 * time.Minute
 	// maxOutputBytes fits about 50,000 deployed resources.
 	maxOutputBytes = 8 << 20
 	maxErrorLength = 500

@@ -217,6 +217,26 @@ class AccountStorageProxyTest {
   }
 
   @Test
+  void renewsReportUntilOwnerChangesOrReportIsLost() throws Exception {
+    delegate.create(new FakeAccount("prod"));
+    sendListAndAwait(FakeBridge.list(true), () -> accounts.problem() == null);
+    namesLoadedDuring(() -> {});
+    List<Boolean> renewals = new CopyOnWriteArrayList<>(List.of(true, false));
+    bridge.handle("RenewBuiltInReport", request -> "{\"renewed\":" + renewals.remove(0) + "}");
+    Map<String, Owner> owners = new TreeMap<>(Map.of("prod", Owner.OWNER_BUILT_IN));
+    BuiltInReporter reporter =
+        new BuiltInReporter(new BridgeClient(bridge.settings()), accounts, owners::get, List::of, List::of);
+
+    reporter.poll();
+    reporter.poll();
+    owners.put("prod", Owner.OWNER_AGENT);
+    reporter.poll();
+    reporter.poll();
+    assertEquals(List.of("OWNER_BUILT_IN", "OWNER_AGENT", "OWNER_AGENT"),
+        bridge.builtInReports.stream().map(r -> r.findPath("owner").asText()).collect(Collectors.toList()));
+  }
+
+  @Test
   void keepsAccountThatChangesSourceDuringLoad() throws Exception {
     delegate.create(new FakeAccount("take-a"));
     delegate.create(new FakeAccount("take-b"));

@@ -129,7 +129,7 @@ final class FakeBridge implements AutoCloseable {
     }));
     server.createContext(service + "ReportBuiltInAccounts", e -> unary(e, request -> {
       builtInReports.add(request);
-      return "{}";
+      return "{\"digest\":\"stored\"}";
     }));
     server.createContext(service + "WatchAccounts", e -> stream(e, (request, out) -> {
       for (String list = accountLists.take(); !list.isEmpty(); list = accountLists.take()) {

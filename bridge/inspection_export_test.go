@@ -1,0 +1,10 @@
+package bridge
+
+import (
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
+)
+
+func (b *Bridge) Inspector() *inspect.Inspector { return b.inspector }
+
+func (b *Bridge) AccountRegistry() *accounts.Registry { return b.accountRegistry }
