@@ -49,7 +49,7 @@ import org.springframework.util.ReflectionUtils;
  *          cats         Provider, ProviderRegistry, ProviderCache, Agent, CachingAgent, AgentDataType, AgentExecution,
  *                       CacheResult, CacheData, Cache
  *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment, ProxyFactory,
- *                       RequestContextHolder, RequestAttributes
+ *                       RequestContextHolder, RequestAttributes, BeanUtils
  *          others       Jackson's ObjectMapper, slf4j with its MDC, jOOQ's DSLContext and execute listeners, OkHttp,
  *                       Caffeine
  * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its

@@ -45,6 +45,7 @@ final class RequiredClasses {
       "com.netflix.spinnaker.credentials.definition.CredentialsDefinition",
       "com.netflix.spinnaker.credentials.definition.CredentialsDefinitionSource",
       "com.netflix.spinnaker.credentials.definition.CredentialsParser",
+      "org.springframework.beans.BeanUtils",
       "org.springframework.context.ApplicationEvent",
       "org.springframework.context.ApplicationListener",
       "org.springframework.core.ResolvableType",
