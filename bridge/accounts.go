@@ -34,6 +34,9 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 		Polling:               b.cfg.Cache.IsPolling(),
 		Log:                   b.log,
 		DisconnectedRetention: b.cfg.Accounts.RemoveAfter,
+		RequireMoveApproval:   b.cfg.Accounts.RequireMoveApproval,
+		IsRejected:            b.isRejected,
+		BridgeName:            b.cfg.Name,
 		Limits: accounts.Limits{
 			MaxAccounts: b.cfg.Accounts.Maximum, MaxAccountsPerIdentity: b.cfg.Accounts.MaximumOfIdentity,
 			MaxBytes: b.cfg.Accounts.MaximumBytes, MaxBytesPerIdentity: b.cfg.Accounts.MaximumBytesOfIdentity,
@@ -65,6 +68,8 @@ func (b *Bridge) newDynamicAccountService() *dynamic.Service {
 		Keyring:    b.keyring,
 		BridgeName: b.cfg.Name,
 		Log:        b.log,
+
+		EnforcedBinding: b.accountRegistry.EnforcedBinding,
 	})
 }
 
@@ -96,5 +101,12 @@ func (b *Bridge) rejections() []rejected.Account {
 	return slices.DeleteFunc(b.rejectionTracker.List(), func(r rejected.Account) bool {
 		_, isReleased := released[r.Name]
 		return isReleased
+	})
+}
+
+// isRejected reports whether any bridge rejects a declaration of an account.
+func (b *Bridge) isRejected(account string) bool {
+	return slices.ContainsFunc(b.rejectionTracker.List(), func(r rejected.Account) bool {
+		return r.Name == account && r.LoadFailure == ""
 	})
 }

@@ -24,6 +24,7 @@ var mutatingCalls = map[string]struct {
 	"ReleaseAccount":    {`{"name":"gone"}`, "account.release", "gone", `account "gone" not found`},
 	"PauseAccount":      {`{"name":"gone"}`, "account.pause", "gone", `account "gone" not found`},
 	"ResumeAccount":     {`{"name":"gone"}`, "account.resume", "gone", "not_found"},
+	"AllowClusterMove":  {`{"name":"gone","cluster":"uid:1"}`, "account.allow-move", "gone", "not found"},
 	"AllowReplacement":  {`{"name":"gone"}`, "account.approve", "gone", "no built-in account"},
 	"ResyncAccount":     {`{"name":"gone","kind":"pod"}`, "account.resync", "gone", `account "gone" not found`},
 	"CreateToken":       {`{"accounts":["a-*","b"],"description":"for a"}`, "token.create", "a-*,b", "ok"},

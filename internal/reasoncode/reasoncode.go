@@ -137,6 +137,10 @@ const (
 	NameConflict Code = "NameConflict"
 	// NotApproved means that an account needs approval to replace a built-in account, or to be synced.
 	NotApproved Code = "NotApproved"
+	// ClusterMoved means that an account has moved to another cluster without approval.
+	ClusterMoved Code = "ClusterMoved"
+	// ClusterMismatch means that the kubeconfig of a dynamic account is for another cluster than the account's.
+	ClusterMismatch Code = "ClusterMismatch"
 )
 
 // These codes describe the result of a request to the admin API.

@@ -176,13 +176,13 @@ func (a *Agent) receiveAccountDecision(v *linkv1.AccountVerdict) {
 		if policy == nil {
 			policy = &linkv1.CachePolicy{} // an older bridge omits the field; use the defaults
 		}
-		acc.setCachePolicy(a, policy)
 		settings := v.GetSettings()
 		if settings == nil {
 			settings = &linkv1.AccountSettings{}
 		}
 		a.operations.setAccountLimit(a.now, acc.name, int(settings.GetOperationsAtOnce()))
 		a.emit(Configure{Account: acc.name, Settings: settings})
+		acc.setCachePolicy(a, policy) // This starts the watches, which need the bound cluster from the settings.
 		a.emit(Note{What: NoteAccepted, Account: acc.name})
 		return
 	}

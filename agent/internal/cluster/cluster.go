@@ -25,7 +25,7 @@ type Options struct {
 	Access *credentials.ClusterAccess
 	// OnUnauthorized is called when the API server rejects the credentials. It must not block, and may be nil.
 	OnUnauthorized func()
-	// OnClusterIdentified is called when the cluster's UID is first read, which changes the result of Cluster.Identity.
+	// OnClusterIdentified is called when a response of the API server changes the result of Cluster.DeclaredIdentity.
 	// It must not block, and may be nil.
 	OnClusterIdentified func()
 	// OnClusterReplaced is called once if the API server turns out to belong to a different cluster, or was restored to
@@ -61,8 +61,10 @@ type Cluster struct {
 	retrySignals  retrySignalSet
 	// lastPermittedList describes the last list of a cached kind that the API server permitted, or is nil.
 	lastPermittedList atomic.Pointer[listWatcher]
-	// uid is the cluster's UID, or nil if it is unknown.
-	uid                 atomic.Pointer[string]
+	// boundCluster is the argument of SetBoundCluster, or nil.
+	boundCluster atomic.Pointer[[]string]
+	// verified is nil until the API server has responded to a request for the cluster's UID.
+	verified            atomic.Pointer[verifiedIdentity]
 	onClusterIdentified func()
 	// wasReplaced is set once the agent detects that the cluster was rebuilt or restored from a backup. The flag
 	// ensures that onClusterReplaced is called only once.
@@ -135,6 +137,7 @@ func New(account config.Account, opts Options) (*Cluster, error) {
 		configChanged:       make(chan struct{}, 1),
 		rediscoverLimiter:   rate.NewLimiter(rate.Every(minRediscoverInterval), rediscoverBurst),
 	}
+	connection.transports.checkBinding = c.checkBinding
 	c.reachability.onChange = func() {
 		problem := c.reachability.currentProblem()
 		if problem.code != "" {

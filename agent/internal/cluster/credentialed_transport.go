@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/credentials"
 	"github.com/fairlead/fairlead/internal/clusterid"
 	"github.com/fairlead/fairlead/internal/netproxy"
+	"github.com/fairlead/fairlead/internal/wake"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/connrotation"
@@ -40,6 +41,9 @@ type credentialedTransport struct {
 	replaced chan struct{}
 	// hasNoReplacement is true if a reload has found no other credentials, and these are still being rejected.
 	hasNoReplacement atomic.Bool
+	// lostConnections increases whenever a connection ends, because the next one may reach another cluster.
+	lostConnections *atomic.Uint64
+	lastUID         atomic.Pointer[uidReading]
 }
 
 // transportSet holds an account's current transport and its previous transports. New credentials create a new
@@ -50,6 +54,8 @@ type transportSet struct {
 	current atomic.Pointer[credentialedTransport]
 	// onUnauthorized is called for every 401 response. It may be nil.
 	onUnauthorized func()
+	// checkBinding returns an error if a request must not be sent. It may be nil.
+	checkBinding func(context.Context, *credentialedTransport) error
 	// authCheckRequests signals that the credentials need to be checked. Its capacity is one.
 	authCheckRequests chan struct{}
 	metrics           *metrics
@@ -105,6 +111,11 @@ func (r *transportSet) awaitRefresh(ctx context.Context, rejected *credentialedT
 }
 
 func (r *transportSet) send(t *credentialedTransport, request *http.Request) (*http.Response, error) {
+	if r.checkBinding != nil {
+		if err := r.checkBinding(request.Context(), t); err != nil {
+			return failUnsentRequest(request, err)
+		}
+	}
 	// Send a copy, because an exec plugin's transport adds its token to the request, and never replaces a token.
 	response, err := t.authTransport.RoundTrip(utilnet.CloneRequest(request))
 	if r.metrics != nil {
@@ -183,7 +194,9 @@ func newCredentialedTransport(account config.Account, access *credentials.Cluste
 	if err != nil {
 		return nil, fmt.Errorf("TLS for API server %s: %w", server, err)
 	}
-	dialer := connrotation.NewDialer((&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext)
+	lostConnections := &atomic.Uint64{}
+	tcpDialer := &net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}
+	dialer := connrotation.NewDialer(countLostConnections(tcpDialer.DialContext, lostConnections))
 	// Give client-go the dialer. When an exec plugin rotates the client certificate, client-go closes the connections
 	// that use the previous certificate, but only if they were opened through its dialer.
 	c.Dial = dialer.DialContext
@@ -216,7 +229,7 @@ func newCredentialedTransport(account config.Account, access *credentials.Cluste
 	return &credentialedTransport{server: address, clusterIdentity: clusterIdentity(c, address),
 		namespace: cmp.Or(account.DefaultNamespace, access.DefaultNamespace),
 		access:    access, authTransport: certRotationTransport{authenticated}, baseTransport: base, dialer: dialer,
-		replaced: make(chan struct{})}, nil
+		replaced: make(chan struct{}), lostConnections: lostConnections}, nil
 }
 
 // certRotationTransport retries a GET request once if its connection was closed locally. client-go closes all
@@ -252,6 +265,9 @@ func (c *Cluster) UpdateCredentials(access *credentials.ClusterAccess) error {
 		return err
 	}
 	c.infoCollector.setProblem(credentialsProblemKey, accountProblem{})
+	if _, isVerified := c.DeclaredIdentity(); !isVerified || c.isOtherCluster() {
+		wake.Notify(c.configChanged) // Identify the cluster now.
+	}
 	return nil
 }
 

@@ -34,3 +34,17 @@ func Probe(ctx context.Context, account config.Account, opts Options) error {
 	}
 	return nil
 }
+
+// ProbeIdentity returns the identifiers of the cluster that an account's credentials lead to.
+func ProbeIdentity(ctx context.Context, account config.Account, opts Options) ([]string, error) {
+	c, err := newConnection(account, opts)
+	if err != nil {
+		return nil, err
+	}
+	defer c.close()
+	id, err := identifyCluster(ctx, c.inventoryConfig(ctx))
+	if err != nil {
+		return nil, classifyConnectionError(err).Wrap(err)
+	}
+	return withUID(c.transports.current.Load().clusterIdentity, id.uid), nil
+}

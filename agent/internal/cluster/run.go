@@ -75,12 +75,11 @@ func (r *watchManager) run(ctx context.Context) {
 	unservedRetry := backoff.Backoff{BaseDelay: c.timing.retryDelay, MaxDelay: time.Minute}
 	for {
 		startedAt, changed := time.Now(), c.catalogCache.changedChan()
-		catalog, err := c.catalogCache.get(ctx)
+		catalog, err := r.discover(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if err != nil {
-			c.reachability.recordFailure(err)
 			wait := retry.Next()
 			c.log.Warn("API discovery failed", "server", c.connection.server, "error", err,
 				"wait", wait)
@@ -93,9 +92,6 @@ func (r *watchManager) run(ctx context.Context) {
 			continue
 		}
 		retry.Reset()
-		c.reachability.recordSuccess()
-		r.updateServerVersion(ctx)
-		r.checkIdentity(ctx)
 		r.reconcile(ctx, catalog)
 		c.discoveryProgress.markSynced(startedAt)
 		delay := c.timing.rediscoverInterval
@@ -108,6 +104,32 @@ func (r *watchManager) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// discover identifies the cluster and returns its kinds. It fails for any cluster but the bound one, whose cached kinds
+// would otherwise be dropped.
+func (r *watchManager) discover(ctx context.Context) (*catalog, error) {
+	c := r.cluster
+	catalog, err := c.catalogCache.get(ctx)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	if errors.Is(err, errOtherCluster) {
+		r.checkIdentity(ctx)
+		return nil, err
+	}
+	if err != nil {
+		c.reachability.recordFailure(err)
+		return nil, err
+	}
+
+	c.reachability.recordSuccess()
+	r.updateServerVersion(ctx)
+	r.checkIdentity(ctx)
+	if c.isOtherCluster() {
+		return nil, errOtherCluster
+	}
+	return catalog, nil
 }
 
 // waitForChange blocks until the kinds need to be reconciled again. It returns false if ctx is canceled.

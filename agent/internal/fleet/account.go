@@ -75,11 +75,13 @@ func (f *Fleet) applyBridgeSettings(account string, settings *linkv1.AccountSett
 		f.mu.Unlock()
 		return
 	}
-	shouldLog := m.bridgeSettings != nil || !proto.Equal(settings, &linkv1.AccountSettings{})
+	defaults := &linkv1.AccountSettings{BoundCluster: settings.GetBoundCluster()}
+	shouldLog := m.bridgeSettings != nil || !proto.Equal(settings, defaults)
 	m.bridgeSettings = settings
 	m.logLevel.set(settings.GetLogLevel())
 	if m.cluster != nil {
 		m.cluster.SetLimits(settings)
+		m.cluster.SetBoundCluster(settings.GetBoundCluster())
 	}
 	f.mu.Unlock()
 	if shouldLog {
@@ -157,11 +159,12 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.ClusterAcc
 	}
 	if previous := m.cluster; previous != nil {
 		if !c.InheritIdentity(previous) {
-			m.previousClusterID = previous.Identity()
+			m.previousClusterID = m.formerCluster()
 		}
 		previous.ReleaseResources()
 	}
 	c.SetLimits(m.bridgeSettings)
+	c.SetBoundCluster(m.bridgeSettings.GetBoundCluster())
 	m.cluster, m.clusterStale, m.credentialsError = c, false, ""
 	f.publishProblems(m)
 	m.executor = f.newExecutor(c, f.settings, m.log)
@@ -185,7 +188,9 @@ func (f *Fleet) newExecutor(c *cluster.Cluster, settings sharedSettings, log *sl
 // newDeclaration returns an account's settings, with the values that depend on its credentials.
 func newDeclaration(account config.Account, c *cluster.Cluster) *linkv1.Account {
 	declaration := account.Link()
-	declaration.Cluster = c.Identity()
+	identity, isVerified := c.DeclaredIdentity()
+	declaration.Cluster = identity
+	declaration.ClusterUnverified = !isVerified
 	declaration.DefaultNamespace = c.DefaultNamespace()
 	return declaration
 }

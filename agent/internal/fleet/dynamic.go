@@ -100,7 +100,7 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 	if err != nil {
 		return err
 	}
-	if err := f.probeAPIServer(ctx, account, settings); err != nil {
+	if err := f.probeAPIServer(ctx, a, account, settings); err != nil {
 		return err
 	}
 	f.mu.Lock()
@@ -157,7 +157,7 @@ func (f *Fleet) checkDeclarationSize(account config.Account) error {
 	return nil
 }
 
-func (f *Fleet) probeAPIServer(ctx context.Context, account config.Account, s sharedSettings) error {
+func (f *Fleet) probeAPIServer(ctx context.Context, a *linkv1.Assign, account config.Account, s sharedSettings) error {
 	select {
 	case f.probeSlots <- struct{}{}:
 	case <-ctx.Done():
@@ -171,8 +171,11 @@ func (f *Fleet) probeAPIServer(ctx context.Context, account config.Account, s sh
 		return err
 	}
 	err = cluster.Probe(ctx, account, opts)
+	if err == nil {
+		return checkAssignedCluster(ctx, a, account, opts)
+	}
 	// Add the API server's address only if the error does not already include it.
-	if server := opts.Access.RESTConfig.Host; err != nil && !strings.Contains(err.Error(), server) {
+	if server := opts.Access.RESTConfig.Host; !strings.Contains(err.Error(), server) {
 		return fmt.Errorf("API server %s: %w", server, err)
 	}
 	return err

@@ -28,6 +28,8 @@ type accountSink struct {
 	watchCtx      context.Context
 	removed       bool
 	standby       standbyState
+	// hasSettings is true if the bridge has accepted the account, and its settings are in effect.
+	hasSettings bool
 	// relist is the relist that the bridge is waiting for, or nil.
 	relist *relistState
 	// hasWatchedKinds is set once the cluster has called SetWatchedKinds.

@@ -14,7 +14,7 @@ import (
 func (s *Session) execute(ctx context.Context, action link.StartOperation) {
 	outcome := &linkv1.Outcome{State: linkv1.Outcome_STATE_NOT_STARTED, Reason: "this agent does not serve the account"}
 	start := time.Now()
-	if executor := s.executor(action.Account); executor != nil {
+	if executor := s.awaitExecutor(ctx, action.Account); executor != nil {
 		outcome = executor.Run(ctx, action.Operation, &outputWriter{session: s, ctx: ctx, id: action.ID})
 	}
 	s.metrics.operationBusyTime.Since(start)
@@ -23,16 +23,6 @@ func (s *Session) execute(ctx context.Context, action link.StartOperation) {
 		delete(s.runningOperations, action.ID)
 		s.stateMachine.Finish(now, action.ID, outcome)
 	})
-}
-
-// executor returns the account's executor, or nil if the account is not served.
-func (s *Session) executor(account string) Executor {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if a := s.accounts[account]; a != nil {
-		return a.Executor
-	}
-	return nil
 }
 
 // outputWriter streams an operation's output to the bridge. A write blocks until the bridge's flow control allows more

@@ -99,6 +99,9 @@ func (s *Session) handleEvent(n link.Note) {
 	case link.NoteRefused:
 		s.mu.Lock()
 		s.state.RejectedAccounts[n.Account] = n.Reason
+		if a := s.accounts[n.Account]; a != nil {
+			a.hasSettings = false
+		}
 		s.mu.Unlock()
 		log.Error("bridge rejected the account", "reason", n.Reason)
 	case link.NoteAttached, link.NoteContinued:

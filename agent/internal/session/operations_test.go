@@ -44,6 +44,7 @@ func TestOperation_DeliversResultAfterReconnect(t *testing.T) {
 	})
 	p := b.nextSession()
 	p.sendWelcome(1 << 20)
+	p.sendAttached(1)
 	ops := must.Receive(t, waitTimeout, "the operations stream", p.operations)
 	ops.mustSend(startFrame("op", true, 1<<20, 0))
 	must.Receive(t, waitTimeout, "the operation's start", running)
@@ -82,6 +83,7 @@ func TestOperation_FlowControlDoesNotBlockOthers(t *testing.T) {
 	})
 	p := b.nextSession()
 	p.sendWelcome(1 << 20)
+	p.sendAttached(1)
 	ops := must.Receive(t, waitTimeout, "the operations stream", p.operations)
 	const credit = 128 << 10
 	ops.mustSend(startFrame("slow", false, credit, 0))
@@ -127,6 +129,7 @@ func TestOperation_CancelUnblocksOutput(t *testing.T) {
 	})
 	p := b.nextSession()
 	p.sendWelcome(1 << 20)
+	p.sendAttached(1)
 	ops := must.Receive(t, waitTimeout, "the operations stream", p.operations)
 	ops.mustSend(startFrame("op", false, 64<<10, 0))
 	must.Receive(t, waitTimeout, "output", ops.up)
@@ -139,4 +142,22 @@ func TestOperation_CancelUnblocksOutput(t *testing.T) {
 		o.GetReason() != "nobody waits" {
 		t.Errorf("outcome %v", o)
 	}
+}
+
+func TestOperation_DoesNotStartBeforeItsAccountIsAccepted(t *testing.T) {
+	b := newFakeBridge(t)
+	startAgent(t, b.address, func(_ *Config, s *fakeBackend) {
+		s.run = func(context.Context, *linkv1.Operation, io.Writer) *linkv1.Outcome {
+			t.Error("the operation started without the account's settings")
+			return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
+		}
+	})
+	p := b.nextSession()
+	p.sendWelcome(1 << 20)
+	ops := must.Receive(t, waitTimeout, "the operations stream", p.operations)
+
+	start := startFrame("op", true, 1<<20, 0)
+	start.GetStart().DeadlineMs = 200
+	ops.mustSend(start)
+	must.ReceiveFirst(t, waitTimeout, "the outcome", ops.up, isOutcomeOf("op"))
 }

@@ -407,9 +407,7 @@ func (s *Session) handleAction(ctx context.Context, wg *sync.WaitGroup, action l
 			a.Cluster.SetCachePolicy(act.Policy)
 		}
 	case link.Configure:
-		if a := s.lookupAccount(act.Account); a != nil && a.ApplySettings != nil {
-			a.ApplySettings(act.Settings)
-		}
+		s.applySettings(act)
 	case link.Committed:
 		for _, wait := range act.Waits {
 			s.metrics.commitSeconds.Observe(wait.Seconds())

@@ -4,18 +4,17 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/internal/shell"
+	"github.com/fairlead/fairlead/internal/clusterid"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // This file binds an account name to its cluster. The binding is stored with the declaration and lasts until the
 // account is removed, by a user or after accounts.removeAfter. A disconnected agent does not free the name. Otherwise
 // an agent that was misconfigured with the name would take over the account, its pipelines and its rows whenever the
-// correct agent restarts.
+// correct agent restarts. See cluster_move.go for how a name moves to another cluster.
 
 // clusterConflictKey identifies an agent instance and the account that it declared.
 type clusterConflictKey struct{ account, instance string }
@@ -25,13 +24,12 @@ type clusterConflictKey struct{ account, instance string }
 const maxClusterConflicts = 10_000
 
 // checkClusterBinding returns the reason to reject a declaration whose name is bound to another cluster, and records
-// the conflict. It returns "" if there is no conflict.
-func (r *Registry) checkClusterBinding(agent *linkv1.Agent, d *linkv1.Account) string {
+// the conflict. It returns "" if there is no conflict. existing is nil for a new account.
+func (r *Registry) checkClusterBinding(agent *linkv1.Agent, existing *accountEntry, d *linkv1.Account) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	key := clusterConflictKey{d.GetName(), agent.GetInstance()}
-	existing := r.accounts[key.account]
-	if existing == nil || matchesBinding(existing.Declaration, d) {
+	if r.matchesBinding(existing, d) {
 		delete(r.clusterConflicts, key)
 		return ""
 	}
@@ -39,10 +37,9 @@ func (r *Registry) checkClusterBinding(agent *linkv1.Agent, d *linkv1.Account) s
 		clear(r.clusterConflicts)
 	}
 	r.clusterConflicts[key] = d
-	return fmt.Sprintf("name: account %q already belongs to a different cluster, declared by agent %s (existing cluster %s, this cluster %s); choose another name. "+
-		`To reassign the name to this cluster, stop the agents that use it for the other cluster and run "fairlead account remove %s --yes"`,
-		key.account, existing.DeclaringAgent, formatCluster(existing.Declaration.GetCluster()),
-		formatCluster(d.GetCluster()), shell.Quote(key.account))
+	return fmt.Sprintf("name: %s. The existing cluster was declared by agent %s",
+		clusterid.DescribeConflict(key.account, existing.Declaration.GetCluster(), d.GetCluster()),
+		existing.DeclaringAgent)
 }
 
 // HasClusterConflict reports whether an agent's declaration was rejected because the name is bound to another cluster.
@@ -60,41 +57,98 @@ func (r *Registry) IsConflictResolved(name, instance string) bool {
 	if d == nil || r.removalsInProgress[name] {
 		return false
 	}
-	a := r.accounts[name]
-	return a == nil || matchesBinding(a.Declaration, d)
+	return r.matchesBinding(r.accounts[name], d)
 }
 
-// matchesBinding reports whether d is for the cluster that the account name is bound to. It also returns true if a user
-// moved the account to d's cluster. A user moves an account by changing the credentials of the agent that serves it, or
-// by redefining a dynamic account.
-func matchesBinding(bound, d *linkv1.Account) bool {
-	return isSameCluster(bound.GetCluster(), d.GetCluster()) ||
-		len(d.GetFormerCluster()) > 0 && isSameCluster(bound.GetCluster(), d.GetFormerCluster()) ||
-		bound.GetDynamic() != 0 && d.GetDynamic() != 0
-}
-
-// withClusterBinding returns the declaration to store. It preserves the existing binding if the agent reports no
-// cluster, or has not read the cluster's UID yet.
-func (r *Registry) withClusterBinding(d *linkv1.Account) *linkv1.Account {
+// MatchesBinding reports whether the cluster of a declaration may use the account's name now.
+func (r *Registry) MatchesBinding(d *linkv1.Account) bool {
 	r.mu.Lock()
-	var bound []string
-	if a := r.accounts[d.GetName()]; a != nil {
-		bound = a.Declaration.GetCluster()
+	defer r.mu.Unlock()
+	return r.matchesBinding(r.accounts[d.GetName()], d)
+}
+
+// matchesBinding reports whether d is for the cluster that the name is bound to, or for one that it may move to.
+func (r *Registry) matchesBinding(existing *accountEntry, d *linkv1.Account) bool {
+	if existing == nil {
+		return true
 	}
-	r.mu.Unlock()
-	cluster := d.GetCluster()
-	switch id := clusterUID(bound); {
-	case len(cluster) == 0:
-		cluster = bound
-	case id != "" && clusterUID(cluster) == "" && isSameCluster(bound, cluster):
-		cluster = append(slices.Clone(cluster), id)
+	bound := existing.Declaration
+	if clusterid.IsSame(bound.GetCluster(), d.GetCluster()) || isMoveApproved(bound, d) {
+		return true
 	}
-	if len(cluster) == len(d.GetCluster()) && len(d.GetFormerCluster()) == 0 {
-		return d
+	if !hasNewCredentials(bound, d) {
+		return false
 	}
-	d = proto.CloneOf(d)
-	d.Cluster, d.FormerCluster = cluster, nil
-	return d
+	if d.GetClusterUnverified() {
+		return true // This may be the bound cluster with a new CA. The agent checks that before it uses the cluster.
+	}
+	return !r.opts.RequireMoveApproval
+}
+
+// hasNewCredentials reports whether a user has changed the credentials of the agent that served the bound cluster, or
+// has redefined a dynamic account.
+func hasNewCredentials(bound, d *linkv1.Account) bool {
+	if bound.GetDynamic() != 0 && d.GetDynamic() != 0 {
+		return true
+	}
+	return len(d.GetFormerCluster()) > 0 && clusterid.IsSame(bound.GetCluster(), d.GetFormerCluster())
+}
+
+// withClusterBinding returns the declaration to store, for a declaration that matchesBinding accepts.
+func withClusterBinding(existing *accountEntry, d *linkv1.Account) *linkv1.Account {
+	var bound *linkv1.Account
+	if existing != nil {
+		bound = existing.Declaration
+	}
+	next := proto.CloneOf(d)
+	next.Cluster = clusterToBind(bound.GetCluster(), d)
+	next.FormerCluster = nil
+	next.ClusterUnverified = false
+	next.ApprovedCluster = bound.GetApprovedCluster()
+	next.MovedFrom = bound.GetMovedFrom()
+	if !clusterid.IsSame(bound.GetCluster(), next.GetCluster()) {
+		next.ApprovedCluster = ""
+		next.MovedFrom = unapprovedOrigin(bound, next)
+	}
+	return next
+}
+
+// clusterToBind returns the identifiers to store. It preserves whatever the agent does not know.
+func clusterToBind(bound []string, d *linkv1.Account) []string {
+	declared := slices.Clone(d.GetCluster())
+	if len(bound) == 0 {
+		return declared
+	}
+	if len(declared) == 0 || d.GetClusterUnverified() {
+		return bound
+	}
+	lacksUID := clusterid.UID(bound) != "" && clusterid.UID(declared) == ""
+	if lacksUID && clusterid.IsSame(bound, declared) {
+		return append(declared, clusterid.UID(bound))
+	}
+	return declared
+}
+
+// EnforcedBinding returns the only cluster that agents may use for an account, and the identifier of the cluster that
+// it may move to. Both are empty if moves need no approval.
+func (r *Registry) EnforcedBinding(name string) (bound []string, approved string) {
+	if !r.opts.RequireMoveApproval {
+		return nil, ""
+	}
+	d := r.Declaration(name)
+	return d.GetCluster(), d.GetApprovedCluster()
+}
+
+// withBoundCluster adds the enforced binding to an account's settings. A rejection alone would come too late, because
+// an agent uses new credentials before the bridge learns about them.
+func (r *Registry) withBoundCluster(name string, settings *linkv1.AccountSettings) *linkv1.AccountSettings {
+	bound, _ := r.EnforcedBinding(name)
+	if len(bound) == 0 {
+		return settings
+	}
+	result := &linkv1.AccountSettings{BoundCluster: bound}
+	proto.Merge(result, settings)
+	return result
 }
 
 // loadMissingAccounts queries the database for the declared accounts that are not in memory. Another bridge may have
@@ -133,37 +187,4 @@ func (r *Registry) loadMissingAccounts(ctx context.Context, declared []*linkv1.A
 		r.putEntry(row.Name, a)
 	}
 	return unverified, nil
-}
-
-// isSameCluster reports whether two lists of cluster identifiers refer to the same cluster. If both lists have a UID,
-// only the UIDs are compared, because addresses and CAs change and many clusters can share a CA. Otherwise one common
-// CA or address is enough, because CAs are rotated one at a time.
-func isSameCluster(a, b []string) bool {
-	if len(a) == 0 || len(b) == 0 {
-		return true // An agent that does not report its cluster matches any cluster.
-	}
-	if uidA, uidB := clusterUID(a), clusterUID(b); uidA != "" && uidB != "" {
-		return uidA == uidB
-	}
-	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
-}
-
-// clusterUID returns the identifier that holds the cluster's UID, or "" if there is none.
-func clusterUID(cluster []string) string {
-	if i := slices.IndexFunc(cluster, func(s string) bool { return strings.HasPrefix(s, "uid:") }); i >= 0 {
-		return cluster[i]
-	}
-	return ""
-}
-
-// formatCluster returns a short description of a cluster for error messages.
-func formatCluster(cluster []string) string {
-	first, id := cluster[0], clusterUID(cluster)
-	if authority, ok := strings.CutPrefix(first, "ca:"); ok && len(authority) > 12 {
-		first = "ca:" + authority[:12] + "…"
-	}
-	if id != "" && id != first {
-		return first + " " + id
-	}
-	return first
 }

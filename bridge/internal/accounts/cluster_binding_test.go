@@ -35,7 +35,7 @@ func TestClusterBinding_SurvivesDisconnectAndRestart(t *testing.T) {
 	addSession(r, "s1", "prod")
 	reason := declareProd(t, r, "staging", staging())
 	for _, want := range []string{`account "prod"`, "agent host of prod", "existing cluster ca:aa",
-		"this cluster ca:cc", "choose another name", `"fairlead account remove prod --yes"`} {
+		"this cluster ca:cc", "choose another name", `"fairlead account allow-replacement prod --cluster ca:cc"`} {
 		if !strings.Contains(reason, want) {
 			t.Errorf("%q lacks %q", reason, want)
 		}

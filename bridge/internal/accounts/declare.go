@@ -74,7 +74,8 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 		}
 		verdict := &linkv1.AccountVerdict{Account: d.GetName(), Accepted: reason == "", Reason: reason}
 		if verdict.GetAccepted() {
-			verdict.Cache, verdict.Settings = r.agentCachePolicy(policy.Cache), policy.Settings
+			verdict.Cache = r.agentCachePolicy(policy.Cache)
+			verdict.Settings = r.withBoundCluster(d.GetName(), policy.Settings)
 		}
 		verdicts = append(verdicts, verdict)
 	}
@@ -116,10 +117,10 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 	r.mu.Lock()
 	existing, removing := r.accounts[name], r.removalsInProgress[name]
 	r.mu.Unlock()
-	if reason := r.checkClusterBinding(agent, d); reason != "" {
+	if reason := r.checkClusterBinding(agent, existing, d); reason != "" {
 		return reason, nil
 	}
-	d = r.policyFor(name).applyTo(withAgentZone(agent, r.withClusterBinding(d)))
+	d = r.policyFor(name).applyTo(withAgentZone(agent, withClusterBinding(existing, d)))
 	if reason, err := r.checkTeamDeclaration(ctx, scope, dynamicAccounts, d); reason != "" || err != nil {
 		return reason, err
 	}
@@ -162,6 +163,7 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 	if d.GetDynamic() != 0 && dynamicAccounts != nil {
 		checks.Admission = dynamicAccounts.Admission()
 	}
+	checks.AuditEntry = r.moveAuditEntry(existing, next)
 	row, err := r.opts.Store.PutAccount(ctx, name, text, declaredBy, checks)
 	if errors.Is(err, store.ErrAccountChanged) {
 		r.recordWrite(name, existing, current)
@@ -177,6 +179,10 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 	}
 	if err != nil {
 		return "", err
+	}
+	if move := checks.AuditEntry; move != nil {
+		r.opts.Log.Info("audit", "actor", move.Actor, "action", move.Action, "target", name, "detail", move.Detail,
+			"outcome", move.Outcome)
 	}
 	// No poll reads this revision again, so the entry needs the parts of the row that others have written. Cluster
 	// information that cannot be decoded is replaced by the agent's next report.

@@ -36,7 +36,8 @@ func (r *Registry) removeExpired(ctx context.Context) error {
 	if database := time.UnixMilli(clock); database.Before(now) {
 		now = database
 	}
-	return forEach(ctx, r.expiredAccounts(now), func(ctx context.Context, name string) error {
+	expired := slices.DeleteFunc(r.expiredAccounts(now), r.isAwaitingApproval)
+	return forEach(ctx, expired, func(ctx context.Context, name string) error {
 		keptReason, err := r.RemoveUnlessShared(ctx, name)
 		if keptReason == "" && err == nil {
 			r.opts.Log.Warn("removed account: disconnected for longer than accounts.removeAfter",

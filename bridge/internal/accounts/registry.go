@@ -108,6 +108,12 @@ type Options struct {
 	DrainPeriod time.Duration
 	// IsSealed reports whether Clouddriver's stored account lacks its kubeconfig, and so cannot load. It may be nil.
 	IsSealed func(ctx context.Context, name string) (bool, error)
+	// RequireMoveApproval rejects new credentials for another cluster until AllowClusterMove is called.
+	RequireMoveApproval bool
+	// IsRejected reports whether any bridge rejects a connected agent's declaration of an account. It may be nil.
+	IsRejected func(account string) bool
+	// BridgeName identifies this bridge in audit entries.
+	BridgeName string
 	// Limits bounds the accounts that agents can declare.
 	Limits Limits
 	// ApplicationsTable is Clouddriver's application table, which is used to find the names of Clouddriver's own

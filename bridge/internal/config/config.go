@@ -171,6 +171,8 @@ type Accounts struct {
 	// MaximumOfIdentity and MaximumBytesOfIdentity are the same limits for each agent identity. Zero means no limit.
 	Maximum, MaximumBytes                     int
 	MaximumOfIdentity, MaximumBytesOfIdentity int
+	// RequireMoveApproval keeps an account from moving to another cluster until an operator allows it.
+	RequireMoveApproval bool
 	// RemoveAfter is how long an account may be disconnected before it is removed. Zero means never.
 	RemoveAfter time.Duration
 	Dynamic     Dynamic

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // CALockoutAdvice is the first thing to check for a disconnected agent during a CA rotation.
@@ -35,6 +36,8 @@ const (
 type AccountsStatus struct {
 	List  []*adminv1.Account
 	Error string
+	// Declarations holds the stored declarations of the accounts in List, or nil for an account without one.
+	Declarations []*linkv1.Account
 	// PollProblems lists the failed, denied and missing polls in polling mode.
 	PollProblems []polls.Problem
 	// ByCacheFields lists the connected accounts by their agent's setting.
@@ -54,6 +57,8 @@ func accountChecks() []check {
 		}, checkAccounts},
 		{"accounts-permissions", "the permissions of every account allow some role to deploy", accountsSkipReason,
 			checkPermissions},
+		{"accounts-moved", "no account has moved to another cluster without approval", accountsSkipReason,
+			checkClusterMoves},
 	}
 }
 
@@ -134,8 +139,9 @@ func describeAccountProblem(a *adminv1.Account, now time.Time, defaultFix string
 		if findings := a.GetFindings(); len(findings) > 0 { // The account's problem can predate the disconnection.
 			f.ProblemCode, f.Fix = reasoncode.Code(findings[0].GetReasonCode()), findings[0].GetFix()
 		}
+		hasKnownCause := accounthealth.IsNotLoaded(a) || code == reasoncode.DeclarationRejected
 		switch f.Text = "no agent is connected for " + namesPlaceholder + ", so deployments fail"; {
-		case accounthealth.IsNotLoaded(a):
+		case hasKnownCause:
 			f.Text = "deployments to " + accountsPlaceholder + " fail: " + a.GetProblem()
 		case a.GetProblem() == "":
 			f.Text += " and Spinnaker shows the last known state"
@@ -146,7 +152,7 @@ func describeAccountProblem(a *adminv1.Account, now time.Time, defaultFix string
 		}
 		// A dynamic account is not stale while it is being assigned, and gets a problem if that takes too long.
 		f.IsNote = code == "" && a.GetState() != "stale" ||
-			now.Sub(a.GetSince().AsTime()) < agentRestartTimeout && !accounthealth.IsNotLoaded(a)
+			now.Sub(a.GetSince().AsTime()) < agentRestartTimeout && !hasKnownCause
 	}
 	return f
 }

@@ -128,6 +128,7 @@ func (s *Service) allSessions() []*session {
 //   - a user has handed the account back to Clouddriver's built-in provider, or has reversed that
 //   - an accepted account is missing from the registry, for example after a database restore
 //   - the account's name no longer belongs to another cluster
+//   - an accepted account has moved to another cluster
 func (s *Service) reevaluateStaleSessions() {
 	if !s.cfg.Accounts.IsComplete() {
 		return
@@ -135,7 +136,7 @@ func (s *Service) reevaluateStaleSessions() {
 	released := s.cfg.Accounts.ReleasedAccounts()
 	for _, sess := range s.allSessions() {
 		sess.mu.Lock()
-		stale := false
+		stale := slices.ContainsFunc(sess.declarations, sess.servesFormerCluster)
 		for account, wasReleased := range sess.declaredAccounts {
 			_, isReleased := released[account]
 			if isReleased != wasReleased || sess.acceptedAccounts[account] && !s.cfg.Accounts.Has(account) ||
@@ -149,6 +150,12 @@ func (s *Service) reevaluateStaleSessions() {
 			sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Reconsider(now) })
 		}
 	}
+}
+
+// servesFormerCluster reports whether the session serves an account that has since moved to another cluster. The caller
+// must hold sess.mu.
+func (sess *session) servesFormerCluster(d *linkv1.Account) bool {
+	return sess.acceptedAccounts[d.GetName()] && !sess.service.cfg.Accounts.MatchesBinding(d)
 }
 
 // ReevaluateAccounts checks the accounts of all sessions against the registry, and notifies the agents which accounts
@@ -178,6 +185,7 @@ func (s *Service) ReevaluateRejectedAccounts() {
 func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, released map[string]time.Time) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
+	sess.declarations = accounts
 	sess.declaredAccounts = make(map[string]bool, len(accounts))
 	for _, a := range accounts {
 		_, sess.declaredAccounts[a.GetName()] = released[a.GetName()]

@@ -79,6 +79,8 @@ type session struct {
 	// when the registry last evaluated it. A released account is one that a user has handed back to Clouddriver's
 	// built-in provider, so that agents may not serve it.
 	declaredAccounts map[string]bool
+	// declarations is the list that the registry last evaluated.
+	declarations []*linkv1.Account
 	// attachEpochs holds the epoch of each attached account. resyncs holds the running resyncs that Service.Resync has
 	// started, by account.
 	attachEpochs map[string]uint64

@@ -149,6 +149,8 @@ type AccountPreconditions struct {
 	Admission AdmissionFunc
 	// IsExpected reports whether the declaration may replace a row that exists and is not being removed.
 	IsExpected func(stored Account) bool
+	// AuditEntry, if set, must be stored too.
+	AuditEntry *AuditEntry
 }
 
 // PutAccount stores an agent's declaration of an account and returns the account's whole row. If the account is
@@ -204,9 +206,42 @@ func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
 		if err := checkNotReleased(ctx, tx, name); err != nil { // The bridge may not have seen the release yet.
 			return err
 		}
+		if checks.AuditEntry != nil {
+			if err := addAuditEntry(ctx, tx, *checks.AuditEntry); err != nil {
+				return err
+			}
+		}
 		return tx.QueryRowContext(ctx, selectAccounts+`WHERE name = ?`, name).Scan(accountFields(&row)...)
 	})
 	return row, err
+}
+
+// UpdateDeclaration replaces an account's declaration with the result of update, which may be called more than once.
+// It reports whether the account exists. The statements use the primary key.
+func (s *Store) UpdateDeclaration(ctx context.Context, name string,
+	update func(Account) (string, error)) (found bool, err error) {
+	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+		var row Account
+		err := tx.QueryRowContext(ctx,
+			selectAccounts+`WHERE name = ? AND NOT removing FOR UPDATE`, name).Scan(accountFields(&row)...)
+		if err != nil {
+			return err
+		}
+		declaration, err := update(row)
+		if err != nil {
+			return err
+		}
+		_, err = tx.ExecContext(ctx, `UPDATE fairlead_account SET declaration = ?, revision = `+nextRevisionExpression+
+			` WHERE name = ?`, declaration, name)
+		return err
+	})
+	if errors.Is(err, sql.ErrNoRows) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("cannot update account %q: %w", name, err)
+	}
+	return true, nil
 }
 
 // conflictingName returns the account whose name differs from name only in case. It returns "" if there is none or the

@@ -317,11 +317,15 @@ func (s *Service) sendAssignment(name string, revision uint64, kubeconfig []byte
 			s.triggerReconcile()
 			continue
 		}
-		sess.SendAssignment(&linkv1.Assign{
+		assign := &linkv1.Assign{
 			Account:    name,
 			Revision:   revision,
 			Definition: []byte(row.Definition),
 			Kubeconfig: kubeconfig,
-		})
+		}
+		if s.opts.EnforcedBinding != nil {
+			assign.BoundCluster, assign.ApprovedCluster = s.opts.EnforcedBinding(name)
+		}
+		sess.SendAssignment(assign)
 	}
 }

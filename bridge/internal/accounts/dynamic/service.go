@@ -60,6 +60,8 @@ type Options struct {
 	// Directory tracks the connected agents.
 	Directory *directory.Directory
 	Keyring   *identity.Keyring
+	// EnforcedBinding is accounts.Registry.EnforcedBinding. It may be nil.
+	EnforcedBinding func(account string) (bound []string, approved string)
 	// BridgeName is this bridge's name.
 	BridgeName string
 	Log        *slog.Logger

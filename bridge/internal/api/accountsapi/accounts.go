@@ -210,12 +210,21 @@ func (l *AccountsHandler) withRejectedAccounts(ctx context.Context, list []*admi
 			// The load failure replaces whatever the previous agent reported last.
 			a.Agent, a.Bridges, a.Problem = r.Agent, []string{r.Bridge}, ""
 		}
+		if hasOutdatedProblem(a) {
+			a.Problem = ""
+		}
 		if a.GetProblem() == "" {
 			a.Problem, a.Since = r.String(), timestamppb.New(r.Since)
 			a.ProblemCode = string(cmp.Or(r.LoadFailure, reasoncode.DeclarationRejected))
 		}
 	}
 	return list
+}
+
+// hasOutdatedProblem reports whether an account's problem may be from before its agent was rejected.
+func hasOutdatedProblem(a *adminv1.Account) bool {
+	code := reasoncode.Code(a.GetProblemCode())
+	return a.GetState() == "stale" && code != reasoncode.Revoked && code != reasoncode.Expired
 }
 
 // listRejections returns one rejection for each rejected account. A team role gets the agent and the reason only for a

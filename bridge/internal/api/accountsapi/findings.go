@@ -127,6 +127,11 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 					`If the cluster is retired, run "fairlead account remove %s --yes"`, shell.Quote(name)))
 			return list
 		}
+		if code == reasoncode.DeclarationRejected {
+			add(code, "refused", "fault", a.GetProblem(),
+				"resolve the rejection, or start the account's own agent if the rejected agent is another one")
+			return list
+		}
 		cause, target := "no agent has connected for this account", "the bridges"
 		if a.GetAgent() != "" {
 			cause = "agent " + a.GetAgent() + " is not connected to any bridge, or no longer declares the account"
@@ -169,6 +174,8 @@ func suggestFix(code reasoncode.Code) string {
 	case reasoncode.InvalidConfiguration:
 		return "fix the error in the agent configuration or the kubeconfig. The agent reloads both within seconds. " +
 			"If the agent restarts before the fix, it stops serving the account"
+	case reasoncode.ClusterMismatch:
+		return "restore the account's kubeconfig, or allow the move. The agent retries within a minute"
 	case reasoncode.CacheRepairPending:
 		return "wait for the automatic repair; deployments still work. If it does not finish, " +
 			"check for kinds that are not synced or cannot be listed, and for bridges of version 0.4.0 or earlier"

@@ -99,6 +99,7 @@ var accessRules = map[string]accessRule{
 	"SyncGroup":       {teamScope, groupManager((*adminv1.SyncGroupRequest).GetGroup)},
 
 	// The installation.
+	"AllowClusterMove":       {installationScope, operatorOnly},
 	"AllowReplacement":       {installationScope, operatorOnly},
 	"DisconnectAgent":        {installationScope, operatorOnly},
 	"GetSupport":             {installationScope, operatorOnly},

@@ -36,6 +36,8 @@ func describeRequest(procedure string, request any) (action, target, detail stri
 		return "account.pause", m.GetName(), ""
 	case *adminv1.ResumeAccountRequest:
 		return "account.resume", m.GetName(), ""
+	case *adminv1.AllowClusterMoveRequest:
+		return "account.allow-move", m.GetName(), "cluster=" + m.GetCluster()
 	case *adminv1.ResyncAccountRequest:
 		return "account.resync", m.GetName(), m.GetKind()
 	case *adminv1.AllowReplacementRequest:

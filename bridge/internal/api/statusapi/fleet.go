@@ -88,6 +88,7 @@ func (s *StatusHandler) listAccounts(ctx context.Context) *doctor.AccountsStatus
 	}
 	for _, a := range result.List {
 		registered, _ := s.Registry.Get(a.GetName())
+		result.Declarations = append(result.Declarations, registered.Declaration)
 		if !registered.IsConnected() {
 			continue
 		}

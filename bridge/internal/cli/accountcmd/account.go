@@ -33,7 +33,8 @@ agents.`,
 	}
 	accounts.AddCommand(dynamicCommands(o)...)
 	accounts.AddCommand(listAccountsCommand(o), showCommand(o), removeAccountCommand(o), evictCommand(o),
-		pauseCommand(o), releaseCommand(o), resumeCommand(o), resyncCommand(o), allowReplacementCommand(o))
+		pauseCommand(o), releaseCommand(o), resumeCommand(o), resyncCommand(o),
+		withClusterFlag(o, allowReplacementCommand(o)))
 	return accounts
 }
 

@@ -24,6 +24,7 @@ func VariableSource(name string) string {
 		TableNamespaceEnvVar: "Clouddriver's sql.table-namespace", FiatURLEnvVar: "--fiat-url",
 		AdvertiseAddressEnvVar: "--agent-address", AgentTLSNamesEnvVar: "--tls-name", RegistryEnvVar: "--registry",
 		PullSecretEnvVar: "--image-pull-secret", HealthFailAfterEnvVar: "--fail-after", CacheModeEnvVar: "--cache-mode",
+		MoveApprovalEnvVar: "accounts.requireMoveApproval in --bridge-config",
 	}[name]
 }
 

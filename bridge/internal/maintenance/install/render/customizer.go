@@ -48,6 +48,7 @@ func (c *customizer) bridgeVariables() []envVar {
 			c.AgentAccess.AdvertiseAddress},
 		envVar{detect.RegistryEnvVar, c.Registry}, envVar{detect.PullSecretEnvVar, c.Bridge.PullSecret},
 		envVar{detect.HealthFailAfterEnvVar, c.Bridge.HealthFailAfter},
+		envVar{detect.MoveApprovalEnvVar, c.Bridge.MoveApproval},
 		envVar{detect.CacheModeEnvVar, c.Cache.Variable})
 	if c.AgentAccess.CoexistsWithArmory {
 		variables = append(variables, envVar{detect.ListenAddressEnvVar, ":" +

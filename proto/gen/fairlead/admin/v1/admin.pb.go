@@ -78,7 +78,7 @@ func (x RotationProgress_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RotationProgress_State.Descriptor instead.
 func (RotationProgress_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{57, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{59, 0}
 }
 
 // ErrorDetail is attached to NOT_FOUND errors, and to the errors for an invalid setting of a group.
@@ -2478,6 +2478,104 @@ func (*ResumeAccountResponse) Descriptor() ([]byte, []int) {
 	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
+type AllowClusterMoveRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// One fingerprint of the cluster, such as "uid:" and the UID of its kube-system namespace.
+	Cluster       string `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AllowClusterMoveRequest) Reset() {
+	*x = AllowClusterMoveRequest{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AllowClusterMoveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AllowClusterMoveRequest) ProtoMessage() {}
+
+func (x *AllowClusterMoveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AllowClusterMoveRequest.ProtoReflect.Descriptor instead.
+func (*AllowClusterMoveRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *AllowClusterMoveRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AllowClusterMoveRequest) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+type AllowClusterMoveResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The account is already bound to the cluster. Any earlier approval was withdrawn.
+	Current       bool `protobuf:"varint,1,opt,name=current,proto3" json:"current,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AllowClusterMoveResponse) Reset() {
+	*x = AllowClusterMoveResponse{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AllowClusterMoveResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AllowClusterMoveResponse) ProtoMessage() {}
+
+func (x *AllowClusterMoveResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AllowClusterMoveResponse.ProtoReflect.Descriptor instead.
+func (*AllowClusterMoveResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *AllowClusterMoveResponse) GetCurrent() bool {
+	if x != nil {
+		return x.Current
+	}
+	return false
+}
+
 type AllowReplacementRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -2491,7 +2589,7 @@ type AllowReplacementRequest struct {
 
 func (x *AllowReplacementRequest) Reset() {
 	*x = AllowReplacementRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2503,7 +2601,7 @@ func (x *AllowReplacementRequest) String() string {
 func (*AllowReplacementRequest) ProtoMessage() {}
 
 func (x *AllowReplacementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2516,7 +2614,7 @@ func (x *AllowReplacementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowReplacementRequest.ProtoReflect.Descriptor instead.
 func (*AllowReplacementRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AllowReplacementRequest) GetName() string {
@@ -2548,7 +2646,7 @@ type AllowReplacementResponse struct {
 
 func (x *AllowReplacementResponse) Reset() {
 	*x = AllowReplacementResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2560,7 +2658,7 @@ func (x *AllowReplacementResponse) String() string {
 func (*AllowReplacementResponse) ProtoMessage() {}
 
 func (x *AllowReplacementResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2573,7 +2671,7 @@ func (x *AllowReplacementResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowReplacementResponse.ProtoReflect.Descriptor instead.
 func (*AllowReplacementResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 // AccountPermissions lists the Spinnaker roles that can use an account. Without any role, every user has access.
@@ -2587,7 +2685,7 @@ type AccountPermissions struct {
 
 func (x *AccountPermissions) Reset() {
 	*x = AccountPermissions{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2599,7 +2697,7 @@ func (x *AccountPermissions) String() string {
 func (*AccountPermissions) ProtoMessage() {}
 
 func (x *AccountPermissions) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2612,7 +2710,7 @@ func (x *AccountPermissions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountPermissions.ProtoReflect.Descriptor instead.
 func (*AccountPermissions) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AccountPermissions) GetRead() []string {
@@ -2640,7 +2738,7 @@ type ResyncAccountRequest struct {
 
 func (x *ResyncAccountRequest) Reset() {
 	*x = ResyncAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2652,7 +2750,7 @@ func (x *ResyncAccountRequest) String() string {
 func (*ResyncAccountRequest) ProtoMessage() {}
 
 func (x *ResyncAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2665,7 +2763,7 @@ func (x *ResyncAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncAccountRequest.ProtoReflect.Descriptor instead.
 func (*ResyncAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ResyncAccountRequest) GetName() string {
@@ -2696,7 +2794,7 @@ type ResyncAccountResponse struct {
 
 func (x *ResyncAccountResponse) Reset() {
 	*x = ResyncAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2708,7 +2806,7 @@ func (x *ResyncAccountResponse) String() string {
 func (*ResyncAccountResponse) ProtoMessage() {}
 
 func (x *ResyncAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2721,7 +2819,7 @@ func (x *ResyncAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncAccountResponse.ProtoReflect.Descriptor instead.
 func (*ResyncAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ResyncAccountResponse) GetGroups() []*ResyncedGroup {
@@ -2761,7 +2859,7 @@ type ResyncedGroup struct {
 
 func (x *ResyncedGroup) Reset() {
 	*x = ResyncedGroup{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2773,7 +2871,7 @@ func (x *ResyncedGroup) String() string {
 func (*ResyncedGroup) ProtoMessage() {}
 
 func (x *ResyncedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2786,7 +2884,7 @@ func (x *ResyncedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncedGroup.ProtoReflect.Descriptor instead.
 func (*ResyncedGroup) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ResyncedGroup) GetKind() string {
@@ -2842,7 +2940,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2854,7 +2952,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2867,7 +2965,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CreateTokenRequest) GetAccounts() []string {
@@ -2933,7 +3031,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2945,7 +3043,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3056,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CreateTokenResponse) GetId() string {
@@ -2997,7 +3095,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3009,7 +3107,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3022,7 +3120,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{45}
 }
 
 type ListTokensResponse struct {
@@ -3034,7 +3132,7 @@ type ListTokensResponse struct {
 
 func (x *ListTokensResponse) Reset() {
 	*x = ListTokensResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3046,7 +3144,7 @@ func (x *ListTokensResponse) String() string {
 func (*ListTokensResponse) ProtoMessage() {}
 
 func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3059,7 +3157,7 @@ func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListTokensResponse) GetTokens() []*Token {
@@ -3092,7 +3190,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3104,7 +3202,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3117,7 +3215,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Token) GetId() string {
@@ -3213,7 +3311,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3225,7 +3323,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3238,7 +3336,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -3256,7 +3354,7 @@ type RevokeTokenResponse struct {
 
 func (x *RevokeTokenResponse) Reset() {
 	*x = RevokeTokenResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3268,7 +3366,7 @@ func (x *RevokeTokenResponse) String() string {
 func (*RevokeTokenResponse) ProtoMessage() {}
 
 func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3281,7 +3379,7 @@ func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{49}
 }
 
 type ExecuteRequest struct {
@@ -3301,7 +3399,7 @@ type ExecuteRequest struct {
 
 func (x *ExecuteRequest) Reset() {
 	*x = ExecuteRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3313,7 +3411,7 @@ func (x *ExecuteRequest) String() string {
 func (*ExecuteRequest) ProtoMessage() {}
 
 func (x *ExecuteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3326,7 +3424,7 @@ func (x *ExecuteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteRequest.ProtoReflect.Descriptor instead.
 func (*ExecuteRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ExecuteRequest) GetAccount() string {
@@ -3386,7 +3484,7 @@ type ExecuteResponse struct {
 
 func (x *ExecuteResponse) Reset() {
 	*x = ExecuteResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3398,7 +3496,7 @@ func (x *ExecuteResponse) String() string {
 func (*ExecuteResponse) ProtoMessage() {}
 
 func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3411,7 +3509,7 @@ func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteResponse.ProtoReflect.Descriptor instead.
 func (*ExecuteResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ExecuteResponse) GetFrame() isExecuteResponse_Frame {
@@ -3507,7 +3605,7 @@ type ListAuditRequest struct {
 
 func (x *ListAuditRequest) Reset() {
 	*x = ListAuditRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3519,7 +3617,7 @@ func (x *ListAuditRequest) String() string {
 func (*ListAuditRequest) ProtoMessage() {}
 
 func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3532,7 +3630,7 @@ func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListAuditRequest) GetLimit() uint32 {
@@ -3593,7 +3691,7 @@ type ListAuditResponse struct {
 
 func (x *ListAuditResponse) Reset() {
 	*x = ListAuditResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3605,7 +3703,7 @@ func (x *ListAuditResponse) String() string {
 func (*ListAuditResponse) ProtoMessage() {}
 
 func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3618,7 +3716,7 @@ func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ListAuditResponse) GetEntries() []*AuditEntry {
@@ -3658,7 +3756,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3670,7 +3768,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3683,7 +3781,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AuditEntry) GetId() uint64 {
@@ -3792,7 +3890,7 @@ type RotateKeyRequest struct {
 
 func (x *RotateKeyRequest) Reset() {
 	*x = RotateKeyRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3804,7 +3902,7 @@ func (x *RotateKeyRequest) String() string {
 func (*RotateKeyRequest) ProtoMessage() {}
 
 func (x *RotateKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3817,7 +3915,7 @@ func (x *RotateKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateKeyRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{55}
 }
 
 type RotateKeyResponse struct {
@@ -3831,7 +3929,7 @@ type RotateKeyResponse struct {
 
 func (x *RotateKeyResponse) Reset() {
 	*x = RotateKeyResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3843,7 +3941,7 @@ func (x *RotateKeyResponse) String() string {
 func (*RotateKeyResponse) ProtoMessage() {}
 
 func (x *RotateKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3856,7 +3954,7 @@ func (x *RotateKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateKeyResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RotateKeyResponse) GetKeyId() string {
@@ -3888,7 +3986,7 @@ type ReplaceAuthorityRequest struct {
 
 func (x *ReplaceAuthorityRequest) Reset() {
 	*x = ReplaceAuthorityRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3900,7 +3998,7 @@ func (x *ReplaceAuthorityRequest) String() string {
 func (*ReplaceAuthorityRequest) ProtoMessage() {}
 
 func (x *ReplaceAuthorityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3913,7 +4011,7 @@ func (x *ReplaceAuthorityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthorityRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthorityRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ReplaceAuthorityRequest) GetStep() string {
@@ -3958,7 +4056,7 @@ type ReplaceAuthorityResponse struct {
 
 func (x *ReplaceAuthorityResponse) Reset() {
 	*x = ReplaceAuthorityResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3970,7 +4068,7 @@ func (x *ReplaceAuthorityResponse) String() string {
 func (*ReplaceAuthorityResponse) ProtoMessage() {}
 
 func (x *ReplaceAuthorityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3983,7 +4081,7 @@ func (x *ReplaceAuthorityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthorityResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthorityResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ReplaceAuthorityResponse) GetPin() string {
@@ -4043,7 +4141,7 @@ type RotationProgress struct {
 
 func (x *RotationProgress) Reset() {
 	*x = RotationProgress{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4055,7 +4153,7 @@ func (x *RotationProgress) String() string {
 func (*RotationProgress) ProtoMessage() {}
 
 func (x *RotationProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4068,7 +4166,7 @@ func (x *RotationProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationProgress.ProtoReflect.Descriptor instead.
 func (*RotationProgress) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RotationProgress) GetStep() string {
@@ -4122,7 +4220,7 @@ type ListOperationsRequest struct {
 
 func (x *ListOperationsRequest) Reset() {
 	*x = ListOperationsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4134,7 +4232,7 @@ func (x *ListOperationsRequest) String() string {
 func (*ListOperationsRequest) ProtoMessage() {}
 
 func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4147,7 +4245,7 @@ func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperationsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListOperationsRequest) GetAccount() string {
@@ -4243,7 +4341,7 @@ type ListOperationsResponse struct {
 
 func (x *ListOperationsResponse) Reset() {
 	*x = ListOperationsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4255,7 +4353,7 @@ func (x *ListOperationsResponse) String() string {
 func (*ListOperationsResponse) ProtoMessage() {}
 
 func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4268,7 +4366,7 @@ func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperationsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ListOperationsResponse) GetOperations() []*Operation {
@@ -4327,7 +4425,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4339,7 +4437,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4352,7 +4450,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Operation) GetId() string {
@@ -4510,7 +4608,7 @@ type ListOperationsModesRequest struct {
 
 func (x *ListOperationsModesRequest) Reset() {
 	*x = ListOperationsModesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4522,7 +4620,7 @@ func (x *ListOperationsModesRequest) String() string {
 func (*ListOperationsModesRequest) ProtoMessage() {}
 
 func (x *ListOperationsModesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4535,7 +4633,7 @@ func (x *ListOperationsModesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsModesRequest.ProtoReflect.Descriptor instead.
 func (*ListOperationsModesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{63}
 }
 
 type ListOperationsModesResponse struct {
@@ -4549,7 +4647,7 @@ type ListOperationsModesResponse struct {
 
 func (x *ListOperationsModesResponse) Reset() {
 	*x = ListOperationsModesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4561,7 +4659,7 @@ func (x *ListOperationsModesResponse) String() string {
 func (*ListOperationsModesResponse) ProtoMessage() {}
 
 func (x *ListOperationsModesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4574,7 +4672,7 @@ func (x *ListOperationsModesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsModesResponse.ProtoReflect.Descriptor instead.
 func (*ListOperationsModesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListOperationsModesResponse) GetDefaultMode() string {
@@ -4604,7 +4702,7 @@ type OperationsMode struct {
 
 func (x *OperationsMode) Reset() {
 	*x = OperationsMode{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4616,7 +4714,7 @@ func (x *OperationsMode) String() string {
 func (*OperationsMode) ProtoMessage() {}
 
 func (x *OperationsMode) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4629,7 +4727,7 @@ func (x *OperationsMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationsMode.ProtoReflect.Descriptor instead.
 func (*OperationsMode) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{63}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *OperationsMode) GetPattern() string {
@@ -4665,7 +4763,7 @@ type SetOperationsModeRequest struct {
 
 func (x *SetOperationsModeRequest) Reset() {
 	*x = SetOperationsModeRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4677,7 +4775,7 @@ func (x *SetOperationsModeRequest) String() string {
 func (*SetOperationsModeRequest) ProtoMessage() {}
 
 func (x *SetOperationsModeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4690,7 +4788,7 @@ func (x *SetOperationsModeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOperationsModeRequest.ProtoReflect.Descriptor instead.
 func (*SetOperationsModeRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{64}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SetOperationsModeRequest) GetPattern() string {
@@ -4715,7 +4813,7 @@ type SetOperationsModeResponse struct {
 
 func (x *SetOperationsModeResponse) Reset() {
 	*x = SetOperationsModeResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4727,7 +4825,7 @@ func (x *SetOperationsModeResponse) String() string {
 func (*SetOperationsModeResponse) ProtoMessage() {}
 
 func (x *SetOperationsModeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4740,7 +4838,7 @@ func (x *SetOperationsModeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOperationsModeResponse.ProtoReflect.Descriptor instead.
 func (*SetOperationsModeResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{65}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{67}
 }
 
 type IssuePluginCertificateRequest struct {
@@ -4756,7 +4854,7 @@ type IssuePluginCertificateRequest struct {
 
 func (x *IssuePluginCertificateRequest) Reset() {
 	*x = IssuePluginCertificateRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4768,7 +4866,7 @@ func (x *IssuePluginCertificateRequest) String() string {
 func (*IssuePluginCertificateRequest) ProtoMessage() {}
 
 func (x *IssuePluginCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4781,7 +4879,7 @@ func (x *IssuePluginCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssuePluginCertificateRequest.ProtoReflect.Descriptor instead.
 func (*IssuePluginCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{66}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *IssuePluginCertificateRequest) GetCsr() []byte {
@@ -4820,7 +4918,7 @@ type IssuePluginCertificateResponse struct {
 
 func (x *IssuePluginCertificateResponse) Reset() {
 	*x = IssuePluginCertificateResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4832,7 +4930,7 @@ func (x *IssuePluginCertificateResponse) String() string {
 func (*IssuePluginCertificateResponse) ProtoMessage() {}
 
 func (x *IssuePluginCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4845,7 +4943,7 @@ func (x *IssuePluginCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssuePluginCertificateResponse.ProtoReflect.Descriptor instead.
 func (*IssuePluginCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{67}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *IssuePluginCertificateResponse) GetId() string {
@@ -4892,7 +4990,7 @@ type ListDynamicAccountsRequest struct {
 
 func (x *ListDynamicAccountsRequest) Reset() {
 	*x = ListDynamicAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4904,7 +5002,7 @@ func (x *ListDynamicAccountsRequest) String() string {
 func (*ListDynamicAccountsRequest) ProtoMessage() {}
 
 func (x *ListDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4917,7 +5015,7 @@ func (x *ListDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDynamicAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListDynamicAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{68}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListDynamicAccountsRequest) GetNames() []string {
@@ -4973,7 +5071,7 @@ type ListDynamicAccountsResponse struct {
 
 func (x *ListDynamicAccountsResponse) Reset() {
 	*x = ListDynamicAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4985,7 +5083,7 @@ func (x *ListDynamicAccountsResponse) String() string {
 func (*ListDynamicAccountsResponse) ProtoMessage() {}
 
 func (x *ListDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4998,7 +5096,7 @@ func (x *ListDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDynamicAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListDynamicAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{69}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ListDynamicAccountsResponse) GetAccounts() []*DynamicAccount {
@@ -5042,7 +5140,7 @@ type FoundAccounts struct {
 
 func (x *FoundAccounts) Reset() {
 	*x = FoundAccounts{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5054,7 +5152,7 @@ func (x *FoundAccounts) String() string {
 func (*FoundAccounts) ProtoMessage() {}
 
 func (x *FoundAccounts) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5067,7 +5165,7 @@ func (x *FoundAccounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAccounts.ProtoReflect.Descriptor instead.
 func (*FoundAccounts) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{70}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *FoundAccounts) GetSource() string {
@@ -5187,7 +5285,7 @@ type DynamicAccount struct {
 
 func (x *DynamicAccount) Reset() {
 	*x = DynamicAccount{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5199,7 +5297,7 @@ func (x *DynamicAccount) String() string {
 func (*DynamicAccount) ProtoMessage() {}
 
 func (x *DynamicAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5212,7 +5310,7 @@ func (x *DynamicAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DynamicAccount.ProtoReflect.Descriptor instead.
 func (*DynamicAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{71}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DynamicAccount) GetName() string {
@@ -5332,7 +5430,7 @@ type PutDynamicAccountsRequest struct {
 
 func (x *PutDynamicAccountsRequest) Reset() {
 	*x = PutDynamicAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5344,7 +5442,7 @@ func (x *PutDynamicAccountsRequest) String() string {
 func (*PutDynamicAccountsRequest) ProtoMessage() {}
 
 func (x *PutDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5357,7 +5455,7 @@ func (x *PutDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDynamicAccountsRequest.ProtoReflect.Descriptor instead.
 func (*PutDynamicAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *PutDynamicAccountsRequest) GetDefinitions() []string {
@@ -5405,7 +5503,7 @@ type PutDynamicAccountsResponse struct {
 
 func (x *PutDynamicAccountsResponse) Reset() {
 	*x = PutDynamicAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5417,7 +5515,7 @@ func (x *PutDynamicAccountsResponse) String() string {
 func (*PutDynamicAccountsResponse) ProtoMessage() {}
 
 func (x *PutDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5430,7 +5528,7 @@ func (x *PutDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDynamicAccountsResponse.ProtoReflect.Descriptor instead.
 func (*PutDynamicAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *PutDynamicAccountsResponse) GetResults() []*DynamicResult {
@@ -5457,7 +5555,7 @@ type DynamicResult struct {
 
 func (x *DynamicResult) Reset() {
 	*x = DynamicResult{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5469,7 +5567,7 @@ func (x *DynamicResult) String() string {
 func (*DynamicResult) ProtoMessage() {}
 
 func (x *DynamicResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5482,7 +5580,7 @@ func (x *DynamicResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DynamicResult.ProtoReflect.Descriptor instead.
 func (*DynamicResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{74}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *DynamicResult) GetName() string {
@@ -5539,7 +5637,7 @@ type ChangeDynamicAccountsRequest struct {
 
 func (x *ChangeDynamicAccountsRequest) Reset() {
 	*x = ChangeDynamicAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5551,7 +5649,7 @@ func (x *ChangeDynamicAccountsRequest) String() string {
 func (*ChangeDynamicAccountsRequest) ProtoMessage() {}
 
 func (x *ChangeDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5564,7 +5662,7 @@ func (x *ChangeDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDynamicAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeDynamicAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{75}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ChangeDynamicAccountsRequest) GetNames() []string {
@@ -5618,7 +5716,7 @@ type ChangeDynamicAccountsResponse struct {
 
 func (x *ChangeDynamicAccountsResponse) Reset() {
 	*x = ChangeDynamicAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5630,7 +5728,7 @@ func (x *ChangeDynamicAccountsResponse) String() string {
 func (*ChangeDynamicAccountsResponse) ProtoMessage() {}
 
 func (x *ChangeDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5643,7 +5741,7 @@ func (x *ChangeDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDynamicAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ChangeDynamicAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{76}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ChangeDynamicAccountsResponse) GetResults() []*DynamicResult {
@@ -5665,7 +5763,7 @@ type PlanAgentUpgradeRequest struct {
 
 func (x *PlanAgentUpgradeRequest) Reset() {
 	*x = PlanAgentUpgradeRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5677,7 +5775,7 @@ func (x *PlanAgentUpgradeRequest) String() string {
 func (*PlanAgentUpgradeRequest) ProtoMessage() {}
 
 func (x *PlanAgentUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5690,7 +5788,7 @@ func (x *PlanAgentUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanAgentUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*PlanAgentUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{77}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PlanAgentUpgradeRequest) GetAccounts() []string {
@@ -5719,7 +5817,7 @@ type PlanAgentUpgradeResponse struct {
 
 func (x *PlanAgentUpgradeResponse) Reset() {
 	*x = PlanAgentUpgradeResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5731,7 +5829,7 @@ func (x *PlanAgentUpgradeResponse) String() string {
 func (*PlanAgentUpgradeResponse) ProtoMessage() {}
 
 func (x *PlanAgentUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5744,7 +5842,7 @@ func (x *PlanAgentUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanAgentUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*PlanAgentUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{78}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *PlanAgentUpgradeResponse) GetVersion() string {
@@ -5777,7 +5875,7 @@ type UpgradeAgentRequest struct {
 
 func (x *UpgradeAgentRequest) Reset() {
 	*x = UpgradeAgentRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5789,7 +5887,7 @@ func (x *UpgradeAgentRequest) String() string {
 func (*UpgradeAgentRequest) ProtoMessage() {}
 
 func (x *UpgradeAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5802,7 +5900,7 @@ func (x *UpgradeAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeAgentRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeAgentRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{79}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *UpgradeAgentRequest) GetAccount() string {
@@ -5849,7 +5947,7 @@ type UpgradeAgentResponse struct {
 
 func (x *UpgradeAgentResponse) Reset() {
 	*x = UpgradeAgentResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5861,7 +5959,7 @@ func (x *UpgradeAgentResponse) String() string {
 func (*UpgradeAgentResponse) ProtoMessage() {}
 
 func (x *UpgradeAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5874,7 +5972,7 @@ func (x *UpgradeAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeAgentResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeAgentResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{80}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *UpgradeAgentResponse) GetAgent() *AgentUpgrade {
@@ -5913,7 +6011,7 @@ type AgentUpgrade struct {
 
 func (x *AgentUpgrade) Reset() {
 	*x = AgentUpgrade{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5925,7 +6023,7 @@ func (x *AgentUpgrade) String() string {
 func (*AgentUpgrade) ProtoMessage() {}
 
 func (x *AgentUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5938,7 +6036,7 @@ func (x *AgentUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentUpgrade.ProtoReflect.Descriptor instead.
 func (*AgentUpgrade) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{81}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *AgentUpgrade) GetAccount() string {
@@ -6028,7 +6126,7 @@ type DisconnectAgentRequest struct {
 
 func (x *DisconnectAgentRequest) Reset() {
 	*x = DisconnectAgentRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6040,7 +6138,7 @@ func (x *DisconnectAgentRequest) String() string {
 func (*DisconnectAgentRequest) ProtoMessage() {}
 
 func (x *DisconnectAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6053,7 +6151,7 @@ func (x *DisconnectAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectAgentRequest.ProtoReflect.Descriptor instead.
 func (*DisconnectAgentRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{82}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *DisconnectAgentRequest) GetAgent() string {
@@ -6072,7 +6170,7 @@ type DisconnectAgentResponse struct {
 
 func (x *DisconnectAgentResponse) Reset() {
 	*x = DisconnectAgentResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6084,7 +6182,7 @@ func (x *DisconnectAgentResponse) String() string {
 func (*DisconnectAgentResponse) ProtoMessage() {}
 
 func (x *DisconnectAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6097,7 +6195,7 @@ func (x *DisconnectAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectAgentResponse.ProtoReflect.Descriptor instead.
 func (*DisconnectAgentResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DisconnectAgentResponse) GetSessions() uint32 {
@@ -6145,7 +6243,7 @@ type MigrationScope struct {
 
 func (x *MigrationScope) Reset() {
 	*x = MigrationScope{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6157,7 +6255,7 @@ func (x *MigrationScope) String() string {
 func (*MigrationScope) ProtoMessage() {}
 
 func (x *MigrationScope) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6170,7 +6268,7 @@ func (x *MigrationScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationScope.ProtoReflect.Descriptor instead.
 func (*MigrationScope) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *MigrationScope) GetAccounts() []string {
@@ -6273,7 +6371,7 @@ type MigrationEntry struct {
 
 func (x *MigrationEntry) Reset() {
 	*x = MigrationEntry{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6285,7 +6383,7 @@ func (x *MigrationEntry) String() string {
 func (*MigrationEntry) ProtoMessage() {}
 
 func (x *MigrationEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6298,7 +6396,7 @@ func (x *MigrationEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationEntry.ProtoReflect.Descriptor instead.
 func (*MigrationEntry) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *MigrationEntry) GetFile() string {
@@ -6345,7 +6443,7 @@ type PlanMigrationRequest struct {
 
 func (x *PlanMigrationRequest) Reset() {
 	*x = PlanMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6357,7 +6455,7 @@ func (x *PlanMigrationRequest) String() string {
 func (*PlanMigrationRequest) ProtoMessage() {}
 
 func (x *PlanMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6370,7 +6468,7 @@ func (x *PlanMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanMigrationRequest.ProtoReflect.Descriptor instead.
 func (*PlanMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PlanMigrationRequest) GetScope() *MigrationScope {
@@ -6393,7 +6491,7 @@ type PlanMigrationResponse struct {
 
 func (x *PlanMigrationResponse) Reset() {
 	*x = PlanMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6405,7 +6503,7 @@ func (x *PlanMigrationResponse) String() string {
 func (*PlanMigrationResponse) ProtoMessage() {}
 
 func (x *PlanMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6418,7 +6516,7 @@ func (x *PlanMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanMigrationResponse.ProtoReflect.Descriptor instead.
 func (*PlanMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *PlanMigrationResponse) GetSteps() []*MigrationStep {
@@ -6461,7 +6559,7 @@ type MigrationStep struct {
 
 func (x *MigrationStep) Reset() {
 	*x = MigrationStep{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6473,7 +6571,7 @@ func (x *MigrationStep) String() string {
 func (*MigrationStep) ProtoMessage() {}
 
 func (x *MigrationStep) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6486,7 +6584,7 @@ func (x *MigrationStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationStep.ProtoReflect.Descriptor instead.
 func (*MigrationStep) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *MigrationStep) GetAccount() string {
@@ -6592,7 +6690,7 @@ type HandoverComparison struct {
 
 func (x *HandoverComparison) Reset() {
 	*x = HandoverComparison{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6604,7 +6702,7 @@ func (x *HandoverComparison) String() string {
 func (*HandoverComparison) ProtoMessage() {}
 
 func (x *HandoverComparison) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6617,7 +6715,7 @@ func (x *HandoverComparison) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverComparison.ProtoReflect.Descriptor instead.
 func (*HandoverComparison) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *HandoverComparison) GetAgent() string {
@@ -6675,7 +6773,7 @@ type HandoverDifference struct {
 
 func (x *HandoverDifference) Reset() {
 	*x = HandoverDifference{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6687,7 +6785,7 @@ func (x *HandoverDifference) String() string {
 func (*HandoverDifference) ProtoMessage() {}
 
 func (x *HandoverDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6700,7 +6798,7 @@ func (x *HandoverDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverDifference.ProtoReflect.Descriptor instead.
 func (*HandoverDifference) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *HandoverDifference) GetSubject() string {
@@ -6744,7 +6842,7 @@ type MigrationSecret struct {
 
 func (x *MigrationSecret) Reset() {
 	*x = MigrationSecret{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6756,7 +6854,7 @@ func (x *MigrationSecret) String() string {
 func (*MigrationSecret) ProtoMessage() {}
 
 func (x *MigrationSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6769,7 +6867,7 @@ func (x *MigrationSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSecret.ProtoReflect.Descriptor instead.
 func (*MigrationSecret) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *MigrationSecret) GetNamespace() string {
@@ -6802,7 +6900,7 @@ type ApplyMigrationRequest struct {
 
 func (x *ApplyMigrationRequest) Reset() {
 	*x = ApplyMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6814,7 +6912,7 @@ func (x *ApplyMigrationRequest) String() string {
 func (*ApplyMigrationRequest) ProtoMessage() {}
 
 func (x *ApplyMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6827,7 +6925,7 @@ func (x *ApplyMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyMigrationRequest.ProtoReflect.Descriptor instead.
 func (*ApplyMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ApplyMigrationRequest) GetScope() *MigrationScope {
@@ -6850,7 +6948,7 @@ type ApplyMigrationResponse struct {
 
 func (x *ApplyMigrationResponse) Reset() {
 	*x = ApplyMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6862,7 +6960,7 @@ func (x *ApplyMigrationResponse) String() string {
 func (*ApplyMigrationResponse) ProtoMessage() {}
 
 func (x *ApplyMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6875,7 +6973,7 @@ func (x *ApplyMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyMigrationResponse.ProtoReflect.Descriptor instead.
 func (*ApplyMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ApplyMigrationResponse) GetWave() uint64 {
@@ -6913,7 +7011,7 @@ type MigrationResult struct {
 
 func (x *MigrationResult) Reset() {
 	*x = MigrationResult{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6925,7 +7023,7 @@ func (x *MigrationResult) String() string {
 func (*MigrationResult) ProtoMessage() {}
 
 func (x *MigrationResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6938,7 +7036,7 @@ func (x *MigrationResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationResult.ProtoReflect.Descriptor instead.
 func (*MigrationResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *MigrationResult) GetAccount() string {
@@ -6985,7 +7083,7 @@ type RollbackMigrationRequest struct {
 
 func (x *RollbackMigrationRequest) Reset() {
 	*x = RollbackMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6997,7 +7095,7 @@ func (x *RollbackMigrationRequest) String() string {
 func (*RollbackMigrationRequest) ProtoMessage() {}
 
 func (x *RollbackMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7010,7 +7108,7 @@ func (x *RollbackMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMigrationRequest.ProtoReflect.Descriptor instead.
 func (*RollbackMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *RollbackMigrationRequest) GetWave() uint64 {
@@ -7050,7 +7148,7 @@ type RollbackMigrationResponse struct {
 
 func (x *RollbackMigrationResponse) Reset() {
 	*x = RollbackMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7062,7 +7160,7 @@ func (x *RollbackMigrationResponse) String() string {
 func (*RollbackMigrationResponse) ProtoMessage() {}
 
 func (x *RollbackMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7075,7 +7173,7 @@ func (x *RollbackMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMigrationResponse.ProtoReflect.Descriptor instead.
 func (*RollbackMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RollbackMigrationResponse) GetResults() []*MigrationResult {
@@ -7097,7 +7195,7 @@ type ListWavesRequest struct {
 
 func (x *ListWavesRequest) Reset() {
 	*x = ListWavesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7109,7 +7207,7 @@ func (x *ListWavesRequest) String() string {
 func (*ListWavesRequest) ProtoMessage() {}
 
 func (x *ListWavesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7122,7 +7220,7 @@ func (x *ListWavesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWavesRequest.ProtoReflect.Descriptor instead.
 func (*ListWavesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ListWavesRequest) GetWaves() []uint64 {
@@ -7149,7 +7247,7 @@ type ListWavesResponse struct {
 
 func (x *ListWavesResponse) Reset() {
 	*x = ListWavesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7161,7 +7259,7 @@ func (x *ListWavesResponse) String() string {
 func (*ListWavesResponse) ProtoMessage() {}
 
 func (x *ListWavesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7174,7 +7272,7 @@ func (x *ListWavesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWavesResponse.ProtoReflect.Descriptor instead.
 func (*ListWavesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{98}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ListWavesResponse) GetWaves() []*Wave {
@@ -7197,7 +7295,7 @@ type Wave struct {
 
 func (x *Wave) Reset() {
 	*x = Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7209,7 +7307,7 @@ func (x *Wave) String() string {
 func (*Wave) ProtoMessage() {}
 
 func (x *Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7222,7 +7320,7 @@ func (x *Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wave.ProtoReflect.Descriptor instead.
 func (*Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{99}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Wave) GetWave() uint64 {
@@ -7284,7 +7382,7 @@ type WaveAccount struct {
 
 func (x *WaveAccount) Reset() {
 	*x = WaveAccount{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7296,7 +7394,7 @@ func (x *WaveAccount) String() string {
 func (*WaveAccount) ProtoMessage() {}
 
 func (x *WaveAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7309,7 +7407,7 @@ func (x *WaveAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAccount.ProtoReflect.Descriptor instead.
 func (*WaveAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{100}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *WaveAccount) GetAccount() string {
@@ -7397,7 +7495,7 @@ type GetActivityRequest struct {
 
 func (x *GetActivityRequest) Reset() {
 	*x = GetActivityRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7409,7 +7507,7 @@ func (x *GetActivityRequest) String() string {
 func (*GetActivityRequest) ProtoMessage() {}
 
 func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7422,7 +7520,7 @@ func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityRequest.ProtoReflect.Descriptor instead.
 func (*GetActivityRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{101}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{103}
 }
 
 type GetActivityResponse struct {
@@ -7435,7 +7533,7 @@ type GetActivityResponse struct {
 
 func (x *GetActivityResponse) Reset() {
 	*x = GetActivityResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7447,7 +7545,7 @@ func (x *GetActivityResponse) String() string {
 func (*GetActivityResponse) ProtoMessage() {}
 
 func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7460,7 +7558,7 @@ func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityResponse.ProtoReflect.Descriptor instead.
 func (*GetActivityResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{102}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *GetActivityResponse) GetMinutes() []*Minute {
@@ -7487,7 +7585,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7499,7 +7597,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7512,7 +7610,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{103}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Minute) GetBegins() *timestamppb.Timestamp {
@@ -7572,7 +7670,7 @@ type ListApplicationsRequest struct {
 
 func (x *ListApplicationsRequest) Reset() {
 	*x = ListApplicationsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7584,7 +7682,7 @@ func (x *ListApplicationsRequest) String() string {
 func (*ListApplicationsRequest) ProtoMessage() {}
 
 func (x *ListApplicationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7597,7 +7695,7 @@ func (x *ListApplicationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationsRequest.ProtoReflect.Descriptor instead.
 func (*ListApplicationsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{104}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ListApplicationsRequest) GetContains() string {
@@ -7639,7 +7737,7 @@ type ListApplicationsResponse struct {
 
 func (x *ListApplicationsResponse) Reset() {
 	*x = ListApplicationsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7651,7 +7749,7 @@ func (x *ListApplicationsResponse) String() string {
 func (*ListApplicationsResponse) ProtoMessage() {}
 
 func (x *ListApplicationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7664,7 +7762,7 @@ func (x *ListApplicationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationsResponse.ProtoReflect.Descriptor instead.
 func (*ListApplicationsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{105}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListApplicationsResponse) GetApplications() []*Application {
@@ -7692,7 +7790,7 @@ type Application struct {
 
 func (x *Application) Reset() {
 	*x = Application{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7704,7 +7802,7 @@ func (x *Application) String() string {
 func (*Application) ProtoMessage() {}
 
 func (x *Application) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7717,7 +7815,7 @@ func (x *Application) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Application.ProtoReflect.Descriptor instead.
 func (*Application) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{106}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Application) GetName() string {
@@ -7745,7 +7843,7 @@ type GetApplicationRequest struct {
 
 func (x *GetApplicationRequest) Reset() {
 	*x = GetApplicationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7757,7 +7855,7 @@ func (x *GetApplicationRequest) String() string {
 func (*GetApplicationRequest) ProtoMessage() {}
 
 func (x *GetApplicationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7770,7 +7868,7 @@ func (x *GetApplicationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationRequest.ProtoReflect.Descriptor instead.
 func (*GetApplicationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{107}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *GetApplicationRequest) GetName() string {
@@ -7799,7 +7897,7 @@ type GetApplicationResponse struct {
 
 func (x *GetApplicationResponse) Reset() {
 	*x = GetApplicationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7811,7 +7909,7 @@ func (x *GetApplicationResponse) String() string {
 func (*GetApplicationResponse) ProtoMessage() {}
 
 func (x *GetApplicationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7824,7 +7922,7 @@ func (x *GetApplicationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationResponse.ProtoReflect.Descriptor instead.
 func (*GetApplicationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{108}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *GetApplicationResponse) GetObjects() []*CachedObject {
@@ -7881,7 +7979,7 @@ type CachedObject struct {
 
 func (x *CachedObject) Reset() {
 	*x = CachedObject{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7893,7 +7991,7 @@ func (x *CachedObject) String() string {
 func (*CachedObject) ProtoMessage() {}
 
 func (x *CachedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7906,7 +8004,7 @@ func (x *CachedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedObject.ProtoReflect.Descriptor instead.
 func (*CachedObject) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{109}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *CachedObject) GetAccount() string {
@@ -8051,7 +8149,7 @@ type InventoryStatus struct {
 
 func (x *InventoryStatus) Reset() {
 	*x = InventoryStatus{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8063,7 +8161,7 @@ func (x *InventoryStatus) String() string {
 func (*InventoryStatus) ProtoMessage() {}
 
 func (x *InventoryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8076,7 +8174,7 @@ func (x *InventoryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryStatus.ProtoReflect.Descriptor instead.
 func (*InventoryStatus) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *InventoryStatus) GetComplete() bool {
@@ -8142,7 +8240,7 @@ type HealthCounts struct {
 
 func (x *HealthCounts) Reset() {
 	*x = HealthCounts{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8154,7 +8252,7 @@ func (x *HealthCounts) String() string {
 func (*HealthCounts) ProtoMessage() {}
 
 func (x *HealthCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8167,7 +8265,7 @@ func (x *HealthCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCounts.ProtoReflect.Descriptor instead.
 func (*HealthCounts) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *HealthCounts) GetFailed() uint32 {
@@ -8221,7 +8319,7 @@ type ListApplicationHealthRequest struct {
 
 func (x *ListApplicationHealthRequest) Reset() {
 	*x = ListApplicationHealthRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8233,7 +8331,7 @@ func (x *ListApplicationHealthRequest) String() string {
 func (*ListApplicationHealthRequest) ProtoMessage() {}
 
 func (x *ListApplicationHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8246,7 +8344,7 @@ func (x *ListApplicationHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationHealthRequest.ProtoReflect.Descriptor instead.
 func (*ListApplicationHealthRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{112}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ListApplicationHealthRequest) GetContains() string {
@@ -8294,7 +8392,7 @@ type ListApplicationHealthResponse struct {
 
 func (x *ListApplicationHealthResponse) Reset() {
 	*x = ListApplicationHealthResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8306,7 +8404,7 @@ func (x *ListApplicationHealthResponse) String() string {
 func (*ListApplicationHealthResponse) ProtoMessage() {}
 
 func (x *ListApplicationHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8319,7 +8417,7 @@ func (x *ListApplicationHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationHealthResponse.ProtoReflect.Descriptor instead.
 func (*ListApplicationHealthResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ListApplicationHealthResponse) GetApplications() []*ApplicationHealth {
@@ -8374,7 +8472,7 @@ type ApplicationHealth struct {
 
 func (x *ApplicationHealth) Reset() {
 	*x = ApplicationHealth{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8386,7 +8484,7 @@ func (x *ApplicationHealth) String() string {
 func (*ApplicationHealth) ProtoMessage() {}
 
 func (x *ApplicationHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8399,7 +8497,7 @@ func (x *ApplicationHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplicationHealth.ProtoReflect.Descriptor instead.
 func (*ApplicationHealth) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ApplicationHealth) GetName() string {
@@ -8450,7 +8548,7 @@ type GetApplicationVersionsRequest struct {
 
 func (x *GetApplicationVersionsRequest) Reset() {
 	*x = GetApplicationVersionsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8462,7 +8560,7 @@ func (x *GetApplicationVersionsRequest) String() string {
 func (*GetApplicationVersionsRequest) ProtoMessage() {}
 
 func (x *GetApplicationVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8475,7 +8573,7 @@ func (x *GetApplicationVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationVersionsRequest.ProtoReflect.Descriptor instead.
 func (*GetApplicationVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{115}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *GetApplicationVersionsRequest) GetName() string {
@@ -8515,7 +8613,7 @@ type GetApplicationVersionsResponse struct {
 
 func (x *GetApplicationVersionsResponse) Reset() {
 	*x = GetApplicationVersionsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8527,7 +8625,7 @@ func (x *GetApplicationVersionsResponse) String() string {
 func (*GetApplicationVersionsResponse) ProtoMessage() {}
 
 func (x *GetApplicationVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8540,7 +8638,7 @@ func (x *GetApplicationVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationVersionsResponse.ProtoReflect.Descriptor instead.
 func (*GetApplicationVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *GetApplicationVersionsResponse) GetSummary() string {
@@ -8599,7 +8697,7 @@ type VersionGroup struct {
 
 func (x *VersionGroup) Reset() {
 	*x = VersionGroup{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8611,7 +8709,7 @@ func (x *VersionGroup) String() string {
 func (*VersionGroup) ProtoMessage() {}
 
 func (x *VersionGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8624,7 +8722,7 @@ func (x *VersionGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionGroup.ProtoReflect.Descriptor instead.
 func (*VersionGroup) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *VersionGroup) GetVersion() string {
@@ -8685,7 +8783,7 @@ type SearchResourcesRequest struct {
 
 func (x *SearchResourcesRequest) Reset() {
 	*x = SearchResourcesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8697,7 +8795,7 @@ func (x *SearchResourcesRequest) String() string {
 func (*SearchResourcesRequest) ProtoMessage() {}
 
 func (x *SearchResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8710,7 +8808,7 @@ func (x *SearchResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResourcesRequest.ProtoReflect.Descriptor instead.
 func (*SearchResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *SearchResourcesRequest) GetQuery() string {
@@ -8761,7 +8859,7 @@ type SearchResourcesResponse struct {
 
 func (x *SearchResourcesResponse) Reset() {
 	*x = SearchResourcesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8773,7 +8871,7 @@ func (x *SearchResourcesResponse) String() string {
 func (*SearchResourcesResponse) ProtoMessage() {}
 
 func (x *SearchResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8786,7 +8884,7 @@ func (x *SearchResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResourcesResponse.ProtoReflect.Descriptor instead.
 func (*SearchResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SearchResourcesResponse) GetWorkloads() []*CachedObject {
@@ -8865,7 +8963,7 @@ type SearchMatch struct {
 
 func (x *SearchMatch) Reset() {
 	*x = SearchMatch{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8877,7 +8975,7 @@ func (x *SearchMatch) String() string {
 func (*SearchMatch) ProtoMessage() {}
 
 func (x *SearchMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8890,7 +8988,7 @@ func (x *SearchMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchMatch.ProtoReflect.Descriptor instead.
 func (*SearchMatch) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *SearchMatch) GetName() string {
@@ -8934,7 +9032,7 @@ type GetResourceRequest struct {
 
 func (x *GetResourceRequest) Reset() {
 	*x = GetResourceRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8946,7 +9044,7 @@ func (x *GetResourceRequest) String() string {
 func (*GetResourceRequest) ProtoMessage() {}
 
 func (x *GetResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8959,7 +9057,7 @@ func (x *GetResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResourceRequest.ProtoReflect.Descriptor instead.
 func (*GetResourceRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{121}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *GetResourceRequest) GetAccount() string {
@@ -9007,7 +9105,7 @@ type GetResourceResponse struct {
 
 func (x *GetResourceResponse) Reset() {
 	*x = GetResourceResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9019,7 +9117,7 @@ func (x *GetResourceResponse) String() string {
 func (*GetResourceResponse) ProtoMessage() {}
 
 func (x *GetResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9032,7 +9130,7 @@ func (x *GetResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResourceResponse.ProtoReflect.Descriptor instead.
 func (*GetResourceResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *GetResourceResponse) GetResource() *CachedObject {
@@ -9103,7 +9201,7 @@ type ResourceContainer struct {
 
 func (x *ResourceContainer) Reset() {
 	*x = ResourceContainer{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9115,7 +9213,7 @@ func (x *ResourceContainer) String() string {
 func (*ResourceContainer) ProtoMessage() {}
 
 func (x *ResourceContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9128,7 +9226,7 @@ func (x *ResourceContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceContainer.ProtoReflect.Descriptor instead.
 func (*ResourceContainer) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{123}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ResourceContainer) GetName() string {
@@ -9200,7 +9298,7 @@ type ResourceCondition struct {
 
 func (x *ResourceCondition) Reset() {
 	*x = ResourceCondition{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9212,7 +9310,7 @@ func (x *ResourceCondition) String() string {
 func (*ResourceCondition) ProtoMessage() {}
 
 func (x *ResourceCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9225,7 +9323,7 @@ func (x *ResourceCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceCondition.ProtoReflect.Descriptor instead.
 func (*ResourceCondition) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{124}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ResourceCondition) GetType() string {
@@ -9271,7 +9369,7 @@ type ListFreezesRequest struct {
 
 func (x *ListFreezesRequest) Reset() {
 	*x = ListFreezesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9283,7 +9381,7 @@ func (x *ListFreezesRequest) String() string {
 func (*ListFreezesRequest) ProtoMessage() {}
 
 func (x *ListFreezesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9296,7 +9394,7 @@ func (x *ListFreezesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFreezesRequest.ProtoReflect.Descriptor instead.
 func (*ListFreezesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127}
 }
 
 type ListFreezesResponse struct {
@@ -9309,7 +9407,7 @@ type ListFreezesResponse struct {
 
 func (x *ListFreezesResponse) Reset() {
 	*x = ListFreezesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9321,7 +9419,7 @@ func (x *ListFreezesResponse) String() string {
 func (*ListFreezesResponse) ProtoMessage() {}
 
 func (x *ListFreezesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9334,7 +9432,7 @@ func (x *ListFreezesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFreezesResponse.ProtoReflect.Descriptor instead.
 func (*ListFreezesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{126}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListFreezesResponse) GetFreezes() []*Freeze {
@@ -9363,7 +9461,7 @@ type Freeze struct {
 
 func (x *Freeze) Reset() {
 	*x = Freeze{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9375,7 +9473,7 @@ func (x *Freeze) String() string {
 func (*Freeze) ProtoMessage() {}
 
 func (x *Freeze) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9388,7 +9486,7 @@ func (x *Freeze) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Freeze.ProtoReflect.Descriptor instead.
 func (*Freeze) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Freeze) GetPattern() string {
@@ -9447,7 +9545,7 @@ type FreezeAccountsRequest struct {
 
 func (x *FreezeAccountsRequest) Reset() {
 	*x = FreezeAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9459,7 +9557,7 @@ func (x *FreezeAccountsRequest) String() string {
 func (*FreezeAccountsRequest) ProtoMessage() {}
 
 func (x *FreezeAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9472,7 +9570,7 @@ func (x *FreezeAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeAccountsRequest.ProtoReflect.Descriptor instead.
 func (*FreezeAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{128}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *FreezeAccountsRequest) GetPatterns() []string {
@@ -9504,7 +9602,7 @@ type FreezeAccountsResponse struct {
 
 func (x *FreezeAccountsResponse) Reset() {
 	*x = FreezeAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9516,7 +9614,7 @@ func (x *FreezeAccountsResponse) String() string {
 func (*FreezeAccountsResponse) ProtoMessage() {}
 
 func (x *FreezeAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9529,7 +9627,7 @@ func (x *FreezeAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeAccountsResponse.ProtoReflect.Descriptor instead.
 func (*FreezeAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{129}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{131}
 }
 
 type UnfreezeAccountsRequest struct {
@@ -9542,7 +9640,7 @@ type UnfreezeAccountsRequest struct {
 
 func (x *UnfreezeAccountsRequest) Reset() {
 	*x = UnfreezeAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9554,7 +9652,7 @@ func (x *UnfreezeAccountsRequest) String() string {
 func (*UnfreezeAccountsRequest) ProtoMessage() {}
 
 func (x *UnfreezeAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9567,7 +9665,7 @@ func (x *UnfreezeAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeAccountsRequest.ProtoReflect.Descriptor instead.
 func (*UnfreezeAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *UnfreezeAccountsRequest) GetPatterns() []string {
@@ -9585,7 +9683,7 @@ type UnfreezeAccountsResponse struct {
 
 func (x *UnfreezeAccountsResponse) Reset() {
 	*x = UnfreezeAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9597,7 +9695,7 @@ func (x *UnfreezeAccountsResponse) String() string {
 func (*UnfreezeAccountsResponse) ProtoMessage() {}
 
 func (x *UnfreezeAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9610,7 +9708,7 @@ func (x *UnfreezeAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeAccountsResponse.ProtoReflect.Descriptor instead.
 func (*UnfreezeAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{131}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{133}
 }
 
 type ListReceiptsRequest struct {
@@ -9631,7 +9729,7 @@ type ListReceiptsRequest struct {
 
 func (x *ListReceiptsRequest) Reset() {
 	*x = ListReceiptsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9643,7 +9741,7 @@ func (x *ListReceiptsRequest) String() string {
 func (*ListReceiptsRequest) ProtoMessage() {}
 
 func (x *ListReceiptsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9656,7 +9754,7 @@ func (x *ListReceiptsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceiptsRequest.ProtoReflect.Descriptor instead.
 func (*ListReceiptsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{132}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListReceiptsRequest) GetSinceSeconds() uint64 {
@@ -9716,7 +9814,7 @@ type ListReceiptsResponse struct {
 
 func (x *ListReceiptsResponse) Reset() {
 	*x = ListReceiptsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9728,7 +9826,7 @@ func (x *ListReceiptsResponse) String() string {
 func (*ListReceiptsResponse) ProtoMessage() {}
 
 func (x *ListReceiptsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9741,7 +9839,7 @@ func (x *ListReceiptsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceiptsResponse.ProtoReflect.Descriptor instead.
 func (*ListReceiptsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{133}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListReceiptsResponse) GetReceipts() []string {
@@ -9773,7 +9871,7 @@ type GetReceiptKeyRequest struct {
 
 func (x *GetReceiptKeyRequest) Reset() {
 	*x = GetReceiptKeyRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9785,7 +9883,7 @@ func (x *GetReceiptKeyRequest) String() string {
 func (*GetReceiptKeyRequest) ProtoMessage() {}
 
 func (x *GetReceiptKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9798,7 +9896,7 @@ func (x *GetReceiptKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReceiptKeyRequest.ProtoReflect.Descriptor instead.
 func (*GetReceiptKeyRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{134}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{136}
 }
 
 type GetReceiptKeyResponse struct {
@@ -9811,7 +9909,7 @@ type GetReceiptKeyResponse struct {
 
 func (x *GetReceiptKeyResponse) Reset() {
 	*x = GetReceiptKeyResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9823,7 +9921,7 @@ func (x *GetReceiptKeyResponse) String() string {
 func (*GetReceiptKeyResponse) ProtoMessage() {}
 
 func (x *GetReceiptKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9836,7 +9934,7 @@ func (x *GetReceiptKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReceiptKeyResponse.ProtoReflect.Descriptor instead.
 func (*GetReceiptKeyResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{135}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *GetReceiptKeyResponse) GetPublicKey() string {
@@ -9854,7 +9952,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9866,7 +9964,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9879,7 +9977,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{136}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{138}
 }
 
 type ListGroupsResponse struct {
@@ -9893,7 +9991,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9905,7 +10003,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9918,7 +10016,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{137}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*Group {
@@ -9945,7 +10043,7 @@ type ListGroupProblemsRequest struct {
 
 func (x *ListGroupProblemsRequest) Reset() {
 	*x = ListGroupProblemsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9957,7 +10055,7 @@ func (x *ListGroupProblemsRequest) String() string {
 func (*ListGroupProblemsRequest) ProtoMessage() {}
 
 func (x *ListGroupProblemsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9970,7 +10068,7 @@ func (x *ListGroupProblemsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupProblemsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupProblemsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{138}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ListGroupProblemsRequest) GetAccount() string {
@@ -9998,7 +10096,7 @@ type ListGroupProblemsResponse struct {
 
 func (x *ListGroupProblemsResponse) Reset() {
 	*x = ListGroupProblemsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10010,7 +10108,7 @@ func (x *ListGroupProblemsResponse) String() string {
 func (*ListGroupProblemsResponse) ProtoMessage() {}
 
 func (x *ListGroupProblemsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10023,7 +10121,7 @@ func (x *ListGroupProblemsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupProblemsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupProblemsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{139}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ListGroupProblemsResponse) GetCircuitBreaker() string {
@@ -10080,7 +10178,7 @@ type BehindMembers struct {
 
 func (x *BehindMembers) Reset() {
 	*x = BehindMembers{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10092,7 +10190,7 @@ func (x *BehindMembers) String() string {
 func (*BehindMembers) ProtoMessage() {}
 
 func (x *BehindMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10105,7 +10203,7 @@ func (x *BehindMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BehindMembers.ProtoReflect.Descriptor instead.
 func (*BehindMembers) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{140}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *BehindMembers) GetGroup() string {
@@ -10162,7 +10260,7 @@ type GroupProblem struct {
 
 func (x *GroupProblem) Reset() {
 	*x = GroupProblem{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10174,7 +10272,7 @@ func (x *GroupProblem) String() string {
 func (*GroupProblem) ProtoMessage() {}
 
 func (x *GroupProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10187,7 +10285,7 @@ func (x *GroupProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupProblem.ProtoReflect.Descriptor instead.
 func (*GroupProblem) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{141}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *GroupProblem) GetGroup() string {
@@ -10240,7 +10338,7 @@ type RolloutProblem struct {
 
 func (x *RolloutProblem) Reset() {
 	*x = RolloutProblem{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10252,7 +10350,7 @@ func (x *RolloutProblem) String() string {
 func (*RolloutProblem) ProtoMessage() {}
 
 func (x *RolloutProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10265,7 +10363,7 @@ func (x *RolloutProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutProblem.ProtoReflect.Descriptor instead.
 func (*RolloutProblem) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *RolloutProblem) GetId() string {
@@ -10382,7 +10480,7 @@ type ListGroupValuesRequest struct {
 
 func (x *ListGroupValuesRequest) Reset() {
 	*x = ListGroupValuesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10394,7 +10492,7 @@ func (x *ListGroupValuesRequest) String() string {
 func (*ListGroupValuesRequest) ProtoMessage() {}
 
 func (x *ListGroupValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10407,7 +10505,7 @@ func (x *ListGroupValuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{143}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListGroupValuesRequest) GetGroup() string {
@@ -10431,7 +10529,7 @@ type ListGroupValuesResponse struct {
 
 func (x *ListGroupValuesResponse) Reset() {
 	*x = ListGroupValuesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10443,7 +10541,7 @@ func (x *ListGroupValuesResponse) String() string {
 func (*ListGroupValuesResponse) ProtoMessage() {}
 
 func (x *ListGroupValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10456,7 +10554,7 @@ func (x *ListGroupValuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{144}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListGroupValuesResponse) GetSubstitute() bool {
@@ -10497,7 +10595,7 @@ type SetGroupRequest struct {
 
 func (x *SetGroupRequest) Reset() {
 	*x = SetGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10509,7 +10607,7 @@ func (x *SetGroupRequest) String() string {
 func (*SetGroupRequest) ProtoMessage() {}
 
 func (x *SetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10522,7 +10620,7 @@ func (x *SetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupRequest.ProtoReflect.Descriptor instead.
 func (*SetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{145}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SetGroupRequest) GetDefinition() string {
@@ -10556,7 +10654,7 @@ type PreviewGroupRequest struct {
 
 func (x *PreviewGroupRequest) Reset() {
 	*x = PreviewGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10568,7 +10666,7 @@ func (x *PreviewGroupRequest) String() string {
 func (*PreviewGroupRequest) ProtoMessage() {}
 
 func (x *PreviewGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10581,7 +10679,7 @@ func (x *PreviewGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewGroupRequest.ProtoReflect.Descriptor instead.
 func (*PreviewGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{146}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *PreviewGroupRequest) GetChange() *SetGroupRequest {
@@ -10608,7 +10706,7 @@ type PreviewGroupResponse struct {
 
 func (x *PreviewGroupResponse) Reset() {
 	*x = PreviewGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10620,7 +10718,7 @@ func (x *PreviewGroupResponse) String() string {
 func (*PreviewGroupResponse) ProtoMessage() {}
 
 func (x *PreviewGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10633,7 +10731,7 @@ func (x *PreviewGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewGroupResponse.ProtoReflect.Descriptor instead.
 func (*PreviewGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{147}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *PreviewGroupResponse) GetGroup() *Group {
@@ -10680,7 +10778,7 @@ type GetGroupDefinitionRequest struct {
 
 func (x *GetGroupDefinitionRequest) Reset() {
 	*x = GetGroupDefinitionRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10692,7 +10790,7 @@ func (x *GetGroupDefinitionRequest) String() string {
 func (*GetGroupDefinitionRequest) ProtoMessage() {}
 
 func (x *GetGroupDefinitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10705,7 +10803,7 @@ func (x *GetGroupDefinitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDefinitionRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupDefinitionRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{148}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *GetGroupDefinitionRequest) GetName() string {
@@ -10732,7 +10830,7 @@ type GetGroupDefinitionResponse struct {
 
 func (x *GetGroupDefinitionResponse) Reset() {
 	*x = GetGroupDefinitionResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10744,7 +10842,7 @@ func (x *GetGroupDefinitionResponse) String() string {
 func (*GetGroupDefinitionResponse) ProtoMessage() {}
 
 func (x *GetGroupDefinitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10757,7 +10855,7 @@ func (x *GetGroupDefinitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDefinitionResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupDefinitionResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{149}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *GetGroupDefinitionResponse) GetDefinition() string {
@@ -10807,7 +10905,7 @@ type SetGroupResponse struct {
 
 func (x *SetGroupResponse) Reset() {
 	*x = SetGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10819,7 +10917,7 @@ func (x *SetGroupResponse) String() string {
 func (*SetGroupResponse) ProtoMessage() {}
 
 func (x *SetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10832,7 +10930,7 @@ func (x *SetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupResponse.ProtoReflect.Descriptor instead.
 func (*SetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{150}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *SetGroupResponse) GetWaveProblem() string {
@@ -10858,7 +10956,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10870,7 +10968,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10883,7 +10981,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{151}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *DeleteGroupRequest) GetName() string {
@@ -10901,7 +10999,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10913,7 +11011,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10926,7 +11024,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{152}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154}
 }
 
 type SyncGroupRequest struct {
@@ -10947,7 +11045,7 @@ type SyncGroupRequest struct {
 
 func (x *SyncGroupRequest) Reset() {
 	*x = SyncGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10959,7 +11057,7 @@ func (x *SyncGroupRequest) String() string {
 func (*SyncGroupRequest) ProtoMessage() {}
 
 func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10972,7 +11070,7 @@ func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupRequest.ProtoReflect.Descriptor instead.
 func (*SyncGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{153}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *SyncGroupRequest) GetGroup() string {
@@ -11034,7 +11132,7 @@ type SyncGroupResponse struct {
 
 func (x *SyncGroupResponse) Reset() {
 	*x = SyncGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11046,7 +11144,7 @@ func (x *SyncGroupResponse) String() string {
 func (*SyncGroupResponse) ProtoMessage() {}
 
 func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11059,7 +11157,7 @@ func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *SyncGroupResponse) GetObjects() uint32 {
@@ -11137,7 +11235,7 @@ type ListRolloutsRequest struct {
 
 func (x *ListRolloutsRequest) Reset() {
 	*x = ListRolloutsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11149,7 +11247,7 @@ func (x *ListRolloutsRequest) String() string {
 func (*ListRolloutsRequest) ProtoMessage() {}
 
 func (x *ListRolloutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11162,7 +11260,7 @@ func (x *ListRolloutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRolloutsRequest.ProtoReflect.Descriptor instead.
 func (*ListRolloutsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{155}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ListRolloutsRequest) GetGroup() string {
@@ -11218,7 +11316,7 @@ type ListRolloutsResponse struct {
 
 func (x *ListRolloutsResponse) Reset() {
 	*x = ListRolloutsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11230,7 +11328,7 @@ func (x *ListRolloutsResponse) String() string {
 func (*ListRolloutsResponse) ProtoMessage() {}
 
 func (x *ListRolloutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11243,7 +11341,7 @@ func (x *ListRolloutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRolloutsResponse.ProtoReflect.Descriptor instead.
 func (*ListRolloutsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{156}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ListRolloutsResponse) GetRollouts() []*Rollout {
@@ -11313,7 +11411,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11325,7 +11423,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11338,7 +11436,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{157}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *Rollout) GetId() string {
@@ -11505,7 +11603,7 @@ type Diff struct {
 
 func (x *Diff) Reset() {
 	*x = Diff{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11517,7 +11615,7 @@ func (x *Diff) String() string {
 func (*Diff) ProtoMessage() {}
 
 func (x *Diff) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11530,7 +11628,7 @@ func (x *Diff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff.ProtoReflect.Descriptor instead.
 func (*Diff) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Diff) GetAccountCount() uint32 {
@@ -11596,7 +11694,7 @@ type DiffManifestsRequest struct {
 
 func (x *DiffManifestsRequest) Reset() {
 	*x = DiffManifestsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11608,7 +11706,7 @@ func (x *DiffManifestsRequest) String() string {
 func (*DiffManifestsRequest) ProtoMessage() {}
 
 func (x *DiffManifestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11621,7 +11719,7 @@ func (x *DiffManifestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffManifestsRequest.ProtoReflect.Descriptor instead.
 func (*DiffManifestsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{159}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *DiffManifestsRequest) GetAccount() string {
@@ -11654,7 +11752,7 @@ type DiffManifestsResponse struct {
 
 func (x *DiffManifestsResponse) Reset() {
 	*x = DiffManifestsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11666,7 +11764,7 @@ func (x *DiffManifestsResponse) String() string {
 func (*DiffManifestsResponse) ProtoMessage() {}
 
 func (x *DiffManifestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11679,7 +11777,7 @@ func (x *DiffManifestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffManifestsResponse.ProtoReflect.Descriptor instead.
 func (*DiffManifestsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{160}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *DiffManifestsResponse) GetDiff() *Diff {
@@ -11700,7 +11798,7 @@ type GetGroupDriftRequest struct {
 
 func (x *GetGroupDriftRequest) Reset() {
 	*x = GetGroupDriftRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[161]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11712,7 +11810,7 @@ func (x *GetGroupDriftRequest) String() string {
 func (*GetGroupDriftRequest) ProtoMessage() {}
 
 func (x *GetGroupDriftRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[161]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11725,7 +11823,7 @@ func (x *GetGroupDriftRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDriftRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupDriftRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{161}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *GetGroupDriftRequest) GetGroup() string {
@@ -11751,7 +11849,7 @@ type GetGroupDriftResponse struct {
 
 func (x *GetGroupDriftResponse) Reset() {
 	*x = GetGroupDriftResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[162]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11763,7 +11861,7 @@ func (x *GetGroupDriftResponse) String() string {
 func (*GetGroupDriftResponse) ProtoMessage() {}
 
 func (x *GetGroupDriftResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[162]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11776,7 +11874,7 @@ func (x *GetGroupDriftResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDriftResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupDriftResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{162}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *GetGroupDriftResponse) GetDiff() *Diff {
@@ -11797,7 +11895,7 @@ type AbortRolloutsRequest struct {
 
 func (x *AbortRolloutsRequest) Reset() {
 	*x = AbortRolloutsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[163]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11809,7 +11907,7 @@ func (x *AbortRolloutsRequest) String() string {
 func (*AbortRolloutsRequest) ProtoMessage() {}
 
 func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[163]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11822,7 +11920,7 @@ func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsRequest.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{163}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *AbortRolloutsRequest) GetGroup() string {
@@ -11855,7 +11953,7 @@ type AbortRolloutsResponse struct {
 
 func (x *AbortRolloutsResponse) Reset() {
 	*x = AbortRolloutsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[164]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11867,7 +11965,7 @@ func (x *AbortRolloutsResponse) String() string {
 func (*AbortRolloutsResponse) ProtoMessage() {}
 
 func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[164]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11880,7 +11978,7 @@ func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsResponse.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{164}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *AbortRolloutsResponse) GetIds() []string {
@@ -11915,7 +12013,7 @@ type RollBackRolloutRequest struct {
 
 func (x *RollBackRolloutRequest) Reset() {
 	*x = RollBackRolloutRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[165]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11927,7 +12025,7 @@ func (x *RollBackRolloutRequest) String() string {
 func (*RollBackRolloutRequest) ProtoMessage() {}
 
 func (x *RollBackRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[165]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11940,7 +12038,7 @@ func (x *RollBackRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRolloutRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{165}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *RollBackRolloutRequest) GetGroup() string {
@@ -11988,7 +12086,7 @@ type RollBackRolloutResponse struct {
 
 func (x *RollBackRolloutResponse) Reset() {
 	*x = RollBackRolloutResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12000,7 +12098,7 @@ func (x *RollBackRolloutResponse) String() string {
 func (*RollBackRolloutResponse) ProtoMessage() {}
 
 func (x *RollBackRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12013,7 +12111,7 @@ func (x *RollBackRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRolloutResponse.ProtoReflect.Descriptor instead.
 func (*RollBackRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{166}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *RollBackRolloutResponse) GetRollout() *Rollout {
@@ -12047,7 +12145,7 @@ type Rollback struct {
 
 func (x *Rollback) Reset() {
 	*x = Rollback{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[167]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12059,7 +12157,7 @@ func (x *Rollback) String() string {
 func (*Rollback) ProtoMessage() {}
 
 func (x *Rollback) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[167]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12072,7 +12170,7 @@ func (x *Rollback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback.ProtoReflect.Descriptor instead.
 func (*Rollback) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{167}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *Rollback) GetState() string {
@@ -12125,7 +12223,7 @@ type ReleaseGroupsRequest struct {
 
 func (x *ReleaseGroupsRequest) Reset() {
 	*x = ReleaseGroupsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12137,7 +12235,7 @@ func (x *ReleaseGroupsRequest) String() string {
 func (*ReleaseGroupsRequest) ProtoMessage() {}
 
 func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12150,7 +12248,7 @@ func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{168}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{170}
 }
 
 type ReleaseGroupsResponse struct {
@@ -12161,7 +12259,7 @@ type ReleaseGroupsResponse struct {
 
 func (x *ReleaseGroupsResponse) Reset() {
 	*x = ReleaseGroupsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12173,7 +12271,7 @@ func (x *ReleaseGroupsResponse) String() string {
 func (*ReleaseGroupsResponse) ProtoMessage() {}
 
 func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12186,7 +12284,7 @@ func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{169}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{171}
 }
 
 type Group struct {
@@ -12223,7 +12321,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12235,7 +12333,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12248,7 +12346,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{170}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *Group) GetName() string {
@@ -12363,7 +12461,7 @@ type RotationProgress_Client struct {
 
 func (x *RotationProgress_Client) Reset() {
 	*x = RotationProgress_Client{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12375,7 +12473,7 @@ func (x *RotationProgress_Client) String() string {
 func (*RotationProgress_Client) ProtoMessage() {}
 
 func (x *RotationProgress_Client) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12388,7 +12486,7 @@ func (x *RotationProgress_Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationProgress_Client.ProtoReflect.Descriptor instead.
 func (*RotationProgress_Client) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{57, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{59, 0}
 }
 
 func (x *RotationProgress_Client) GetName() string {
@@ -12436,7 +12534,7 @@ type ListGroupValuesResponse_Value struct {
 
 func (x *ListGroupValuesResponse_Value) Reset() {
 	*x = ListGroupValuesResponse_Value{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[179]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12448,7 +12546,7 @@ func (x *ListGroupValuesResponse_Value) String() string {
 func (*ListGroupValuesResponse_Value) ProtoMessage() {}
 
 func (x *ListGroupValuesResponse_Value) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[179]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12461,7 +12559,7 @@ func (x *ListGroupValuesResponse_Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesResponse_Value.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesResponse_Value) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{144, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{146, 0}
 }
 
 func (x *ListGroupValuesResponse_Value) GetName() string {
@@ -12511,7 +12609,7 @@ type SyncGroupResponse_Account struct {
 
 func (x *SyncGroupResponse_Account) Reset() {
 	*x = SyncGroupResponse_Account{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[182]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12523,7 +12621,7 @@ func (x *SyncGroupResponse_Account) String() string {
 func (*SyncGroupResponse_Account) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[182]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12536,7 +12634,7 @@ func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Account.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154, 2}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{156, 2}
 }
 
 func (x *SyncGroupResponse_Account) GetName() string {
@@ -12573,7 +12671,7 @@ type SyncGroupResponse_Lacking struct {
 
 func (x *SyncGroupResponse_Lacking) Reset() {
 	*x = SyncGroupResponse_Lacking{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[183]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12585,7 +12683,7 @@ func (x *SyncGroupResponse_Lacking) String() string {
 func (*SyncGroupResponse_Lacking) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[183]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12598,7 +12696,7 @@ func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Lacking.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Lacking) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154, 3}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{156, 3}
 }
 
 func (x *SyncGroupResponse_Lacking) GetObject() string {
@@ -12658,7 +12756,7 @@ type Rollout_Wave struct {
 
 func (x *Rollout_Wave) Reset() {
 	*x = Rollout_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[184]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12670,7 +12768,7 @@ func (x *Rollout_Wave) String() string {
 func (*Rollout_Wave) ProtoMessage() {}
 
 func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[184]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12683,7 +12781,7 @@ func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout_Wave.ProtoReflect.Descriptor instead.
 func (*Rollout_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{157, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{159, 0}
 }
 
 func (x *Rollout_Wave) GetMembers() []*Rollout_Member {
@@ -12736,7 +12834,7 @@ type Rollout_Member struct {
 
 func (x *Rollout_Member) Reset() {
 	*x = Rollout_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[185]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12748,7 +12846,7 @@ func (x *Rollout_Member) String() string {
 func (*Rollout_Member) ProtoMessage() {}
 
 func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[185]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12761,7 +12859,7 @@ func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout_Member.ProtoReflect.Descriptor instead.
 func (*Rollout_Member) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{157, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{159, 1}
 }
 
 func (x *Rollout_Member) GetAccount() string {
@@ -12827,7 +12925,7 @@ type Diff_Resource struct {
 
 func (x *Diff_Resource) Reset() {
 	*x = Diff_Resource{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[186]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12839,7 +12937,7 @@ func (x *Diff_Resource) String() string {
 func (*Diff_Resource) ProtoMessage() {}
 
 func (x *Diff_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[186]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12852,7 +12950,7 @@ func (x *Diff_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Resource.ProtoReflect.Descriptor instead.
 func (*Diff_Resource) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{160, 0}
 }
 
 func (x *Diff_Resource) GetKind() string {
@@ -12906,7 +13004,7 @@ type Diff_Variant struct {
 
 func (x *Diff_Variant) Reset() {
 	*x = Diff_Variant{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[187]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12918,7 +13016,7 @@ func (x *Diff_Variant) String() string {
 func (*Diff_Variant) ProtoMessage() {}
 
 func (x *Diff_Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[187]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12931,7 +13029,7 @@ func (x *Diff_Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Variant.ProtoReflect.Descriptor instead.
 func (*Diff_Variant) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{160, 1}
 }
 
 func (x *Diff_Variant) GetAction() string {
@@ -13014,7 +13112,7 @@ type Diff_Change struct {
 
 func (x *Diff_Change) Reset() {
 	*x = Diff_Change{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[188]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13026,7 +13124,7 @@ func (x *Diff_Change) String() string {
 func (*Diff_Change) ProtoMessage() {}
 
 func (x *Diff_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[188]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13039,7 +13137,7 @@ func (x *Diff_Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Change.ProtoReflect.Descriptor instead.
 func (*Diff_Change) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158, 2}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{160, 2}
 }
 
 func (x *Diff_Change) GetPath() string {
@@ -13116,7 +13214,7 @@ type Rollback_Member struct {
 
 func (x *Rollback_Member) Reset() {
 	*x = Rollback_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[190]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13128,7 +13226,7 @@ func (x *Rollback_Member) String() string {
 func (*Rollback_Member) ProtoMessage() {}
 
 func (x *Rollback_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[190]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13141,7 +13239,7 @@ func (x *Rollback_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback_Member.ProtoReflect.Descriptor instead.
 func (*Rollback_Member) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{167, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{169, 0}
 }
 
 func (x *Rollback_Member) GetAccount() string {
@@ -13204,7 +13302,7 @@ type Rollback_Resource struct {
 
 func (x *Rollback_Resource) Reset() {
 	*x = Rollback_Resource{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[191]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13216,7 +13314,7 @@ func (x *Rollback_Resource) String() string {
 func (*Rollback_Resource) ProtoMessage() {}
 
 func (x *Rollback_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[191]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13229,7 +13327,7 @@ func (x *Rollback_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback_Resource.ProtoReflect.Descriptor instead.
 func (*Rollback_Resource) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{167, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{169, 1}
 }
 
 func (x *Rollback_Resource) GetKind() string {
@@ -13305,7 +13403,7 @@ type Group_Last struct {
 
 func (x *Group_Last) Reset() {
 	*x = Group_Last{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[192]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13317,7 +13415,7 @@ func (x *Group_Last) String() string {
 func (*Group_Last) ProtoMessage() {}
 
 func (x *Group_Last) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[192]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13330,7 +13428,7 @@ func (x *Group_Last) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Last.ProtoReflect.Descriptor instead.
 func (*Group_Last) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{170, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{172, 0}
 }
 
 func (x *Group_Last) GetVerb() string {
@@ -13423,7 +13521,7 @@ type Group_Wave struct {
 
 func (x *Group_Wave) Reset() {
 	*x = Group_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[193]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13435,7 +13533,7 @@ func (x *Group_Wave) String() string {
 func (*Group_Wave) ProtoMessage() {}
 
 func (x *Group_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[193]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13448,7 +13546,7 @@ func (x *Group_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Wave.ProtoReflect.Descriptor instead.
 func (*Group_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{170, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{172, 1}
 }
 
 func (x *Group_Wave) GetAccounts() []string {
@@ -13669,7 +13767,12 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x0fbuilt_in_return\x18\x02 \x01(\tR\rbuiltInReturn\"*\n" +
 	"\x14ResumeAccountRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x17\n" +
-	"\x15ResumeAccountResponse\"\x90\x01\n" +
+	"\x15ResumeAccountResponse\"G\n" +
+	"\x17AllowClusterMoveRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\acluster\x18\x02 \x01(\tR\acluster\"4\n" +
+	"\x18AllowClusterMoveResponse\x12\x18\n" +
+	"\acurrent\x18\x01 \x01(\bR\acurrent\"\x90\x01\n" +
 	"\x17AllowReplacementRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12G\n" +
 	"\vpermissions\x18\x02 \x01(\v2%.fairlead.admin.v1.AccountPermissionsR\vpermissions\x12\x18\n" +
@@ -14579,7 +14682,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x04Wave\x12\x1a\n" +
 	"\baccounts\x18\x01 \x03(\tR\baccounts\x12\x17\n" +
 	"\asoak_ms\x18\x02 \x01(\rR\x06soakMs\x12%\n" +
-	"\x0emax_concurrent\x18\x03 \x01(\rR\rmaxConcurrent2\xc70\n" +
+	"\x0emax_concurrent\x18\x03 \x01(\rR\rmaxConcurrent2\xb41\n" +
 	"\fAdminService\x12V\n" +
 	"\tGetStatus\x12#.fairlead.admin.v1.GetStatusRequest\x1a$.fairlead.admin.v1.GetStatusResponse\x12_\n" +
 	"\fListAccounts\x12&.fairlead.admin.v1.ListAccountsRequest\x1a'.fairlead.admin.v1.ListAccountsResponse\x12Y\n" +
@@ -14592,7 +14695,8 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x0eReleaseAccount\x12(.fairlead.admin.v1.ReleaseAccountRequest\x1a).fairlead.admin.v1.ReleaseAccountResponse\x12_\n" +
 	"\fPauseAccount\x12&.fairlead.admin.v1.PauseAccountRequest\x1a'.fairlead.admin.v1.PauseAccountResponse\x12b\n" +
 	"\rResumeAccount\x12'.fairlead.admin.v1.ResumeAccountRequest\x1a(.fairlead.admin.v1.ResumeAccountResponse\x12k\n" +
-	"\x10AllowReplacement\x12*.fairlead.admin.v1.AllowReplacementRequest\x1a+.fairlead.admin.v1.AllowReplacementResponse\x12b\n" +
+	"\x10AllowReplacement\x12*.fairlead.admin.v1.AllowReplacementRequest\x1a+.fairlead.admin.v1.AllowReplacementResponse\x12k\n" +
+	"\x10AllowClusterMove\x12*.fairlead.admin.v1.AllowClusterMoveRequest\x1a+.fairlead.admin.v1.AllowClusterMoveResponse\x12b\n" +
 	"\rResyncAccount\x12'.fairlead.admin.v1.ResyncAccountRequest\x1a(.fairlead.admin.v1.ResyncAccountResponse\x12\\\n" +
 	"\vCreateToken\x12%.fairlead.admin.v1.CreateTokenRequest\x1a&.fairlead.admin.v1.CreateTokenResponse\x12Y\n" +
 	"\n" +
@@ -14661,7 +14765,7 @@ func file_fairlead_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 195)
+var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 197)
 var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(RotationProgress_State)(0),            // 0: fairlead.admin.v1.RotationProgress.State
 	(*ErrorDetail)(nil),                    // 1: fairlead.admin.v1.ErrorDetail
@@ -14699,315 +14803,317 @@ var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(*ReleaseAccountResponse)(nil),         // 33: fairlead.admin.v1.ReleaseAccountResponse
 	(*ResumeAccountRequest)(nil),           // 34: fairlead.admin.v1.ResumeAccountRequest
 	(*ResumeAccountResponse)(nil),          // 35: fairlead.admin.v1.ResumeAccountResponse
-	(*AllowReplacementRequest)(nil),        // 36: fairlead.admin.v1.AllowReplacementRequest
-	(*AllowReplacementResponse)(nil),       // 37: fairlead.admin.v1.AllowReplacementResponse
-	(*AccountPermissions)(nil),             // 38: fairlead.admin.v1.AccountPermissions
-	(*ResyncAccountRequest)(nil),           // 39: fairlead.admin.v1.ResyncAccountRequest
-	(*ResyncAccountResponse)(nil),          // 40: fairlead.admin.v1.ResyncAccountResponse
-	(*ResyncedGroup)(nil),                  // 41: fairlead.admin.v1.ResyncedGroup
-	(*CreateTokenRequest)(nil),             // 42: fairlead.admin.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),            // 43: fairlead.admin.v1.CreateTokenResponse
-	(*ListTokensRequest)(nil),              // 44: fairlead.admin.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),             // 45: fairlead.admin.v1.ListTokensResponse
-	(*Token)(nil),                          // 46: fairlead.admin.v1.Token
-	(*RevokeTokenRequest)(nil),             // 47: fairlead.admin.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),            // 48: fairlead.admin.v1.RevokeTokenResponse
-	(*ExecuteRequest)(nil),                 // 49: fairlead.admin.v1.ExecuteRequest
-	(*ExecuteResponse)(nil),                // 50: fairlead.admin.v1.ExecuteResponse
-	(*ListAuditRequest)(nil),               // 51: fairlead.admin.v1.ListAuditRequest
-	(*ListAuditResponse)(nil),              // 52: fairlead.admin.v1.ListAuditResponse
-	(*AuditEntry)(nil),                     // 53: fairlead.admin.v1.AuditEntry
-	(*RotateKeyRequest)(nil),               // 54: fairlead.admin.v1.RotateKeyRequest
-	(*RotateKeyResponse)(nil),              // 55: fairlead.admin.v1.RotateKeyResponse
-	(*ReplaceAuthorityRequest)(nil),        // 56: fairlead.admin.v1.ReplaceAuthorityRequest
-	(*ReplaceAuthorityResponse)(nil),       // 57: fairlead.admin.v1.ReplaceAuthorityResponse
-	(*RotationProgress)(nil),               // 58: fairlead.admin.v1.RotationProgress
-	(*ListOperationsRequest)(nil),          // 59: fairlead.admin.v1.ListOperationsRequest
-	(*ListOperationsResponse)(nil),         // 60: fairlead.admin.v1.ListOperationsResponse
-	(*Operation)(nil),                      // 61: fairlead.admin.v1.Operation
-	(*ListOperationsModesRequest)(nil),     // 62: fairlead.admin.v1.ListOperationsModesRequest
-	(*ListOperationsModesResponse)(nil),    // 63: fairlead.admin.v1.ListOperationsModesResponse
-	(*OperationsMode)(nil),                 // 64: fairlead.admin.v1.OperationsMode
-	(*SetOperationsModeRequest)(nil),       // 65: fairlead.admin.v1.SetOperationsModeRequest
-	(*SetOperationsModeResponse)(nil),      // 66: fairlead.admin.v1.SetOperationsModeResponse
-	(*IssuePluginCertificateRequest)(nil),  // 67: fairlead.admin.v1.IssuePluginCertificateRequest
-	(*IssuePluginCertificateResponse)(nil), // 68: fairlead.admin.v1.IssuePluginCertificateResponse
-	(*ListDynamicAccountsRequest)(nil),     // 69: fairlead.admin.v1.ListDynamicAccountsRequest
-	(*ListDynamicAccountsResponse)(nil),    // 70: fairlead.admin.v1.ListDynamicAccountsResponse
-	(*FoundAccounts)(nil),                  // 71: fairlead.admin.v1.FoundAccounts
-	(*DynamicAccount)(nil),                 // 72: fairlead.admin.v1.DynamicAccount
-	(*PutDynamicAccountsRequest)(nil),      // 73: fairlead.admin.v1.PutDynamicAccountsRequest
-	(*PutDynamicAccountsResponse)(nil),     // 74: fairlead.admin.v1.PutDynamicAccountsResponse
-	(*DynamicResult)(nil),                  // 75: fairlead.admin.v1.DynamicResult
-	(*ChangeDynamicAccountsRequest)(nil),   // 76: fairlead.admin.v1.ChangeDynamicAccountsRequest
-	(*ChangeDynamicAccountsResponse)(nil),  // 77: fairlead.admin.v1.ChangeDynamicAccountsResponse
-	(*PlanAgentUpgradeRequest)(nil),        // 78: fairlead.admin.v1.PlanAgentUpgradeRequest
-	(*PlanAgentUpgradeResponse)(nil),       // 79: fairlead.admin.v1.PlanAgentUpgradeResponse
-	(*UpgradeAgentRequest)(nil),            // 80: fairlead.admin.v1.UpgradeAgentRequest
-	(*UpgradeAgentResponse)(nil),           // 81: fairlead.admin.v1.UpgradeAgentResponse
-	(*AgentUpgrade)(nil),                   // 82: fairlead.admin.v1.AgentUpgrade
-	(*DisconnectAgentRequest)(nil),         // 83: fairlead.admin.v1.DisconnectAgentRequest
-	(*DisconnectAgentResponse)(nil),        // 84: fairlead.admin.v1.DisconnectAgentResponse
-	(*MigrationScope)(nil),                 // 85: fairlead.admin.v1.MigrationScope
-	(*MigrationEntry)(nil),                 // 86: fairlead.admin.v1.MigrationEntry
-	(*PlanMigrationRequest)(nil),           // 87: fairlead.admin.v1.PlanMigrationRequest
-	(*PlanMigrationResponse)(nil),          // 88: fairlead.admin.v1.PlanMigrationResponse
-	(*MigrationStep)(nil),                  // 89: fairlead.admin.v1.MigrationStep
-	(*HandoverComparison)(nil),             // 90: fairlead.admin.v1.HandoverComparison
-	(*HandoverDifference)(nil),             // 91: fairlead.admin.v1.HandoverDifference
-	(*MigrationSecret)(nil),                // 92: fairlead.admin.v1.MigrationSecret
-	(*ApplyMigrationRequest)(nil),          // 93: fairlead.admin.v1.ApplyMigrationRequest
-	(*ApplyMigrationResponse)(nil),         // 94: fairlead.admin.v1.ApplyMigrationResponse
-	(*MigrationResult)(nil),                // 95: fairlead.admin.v1.MigrationResult
-	(*RollbackMigrationRequest)(nil),       // 96: fairlead.admin.v1.RollbackMigrationRequest
-	(*RollbackMigrationResponse)(nil),      // 97: fairlead.admin.v1.RollbackMigrationResponse
-	(*ListWavesRequest)(nil),               // 98: fairlead.admin.v1.ListWavesRequest
-	(*ListWavesResponse)(nil),              // 99: fairlead.admin.v1.ListWavesResponse
-	(*Wave)(nil),                           // 100: fairlead.admin.v1.Wave
-	(*WaveAccount)(nil),                    // 101: fairlead.admin.v1.WaveAccount
-	(*GetActivityRequest)(nil),             // 102: fairlead.admin.v1.GetActivityRequest
-	(*GetActivityResponse)(nil),            // 103: fairlead.admin.v1.GetActivityResponse
-	(*Minute)(nil),                         // 104: fairlead.admin.v1.Minute
-	(*ListApplicationsRequest)(nil),        // 105: fairlead.admin.v1.ListApplicationsRequest
-	(*ListApplicationsResponse)(nil),       // 106: fairlead.admin.v1.ListApplicationsResponse
-	(*Application)(nil),                    // 107: fairlead.admin.v1.Application
-	(*GetApplicationRequest)(nil),          // 108: fairlead.admin.v1.GetApplicationRequest
-	(*GetApplicationResponse)(nil),         // 109: fairlead.admin.v1.GetApplicationResponse
-	(*CachedObject)(nil),                   // 110: fairlead.admin.v1.CachedObject
-	(*InventoryStatus)(nil),                // 111: fairlead.admin.v1.InventoryStatus
-	(*HealthCounts)(nil),                   // 112: fairlead.admin.v1.HealthCounts
-	(*ListApplicationHealthRequest)(nil),   // 113: fairlead.admin.v1.ListApplicationHealthRequest
-	(*ListApplicationHealthResponse)(nil),  // 114: fairlead.admin.v1.ListApplicationHealthResponse
-	(*ApplicationHealth)(nil),              // 115: fairlead.admin.v1.ApplicationHealth
-	(*GetApplicationVersionsRequest)(nil),  // 116: fairlead.admin.v1.GetApplicationVersionsRequest
-	(*GetApplicationVersionsResponse)(nil), // 117: fairlead.admin.v1.GetApplicationVersionsResponse
-	(*VersionGroup)(nil),                   // 118: fairlead.admin.v1.VersionGroup
-	(*SearchResourcesRequest)(nil),         // 119: fairlead.admin.v1.SearchResourcesRequest
-	(*SearchResourcesResponse)(nil),        // 120: fairlead.admin.v1.SearchResourcesResponse
-	(*SearchMatch)(nil),                    // 121: fairlead.admin.v1.SearchMatch
-	(*GetResourceRequest)(nil),             // 122: fairlead.admin.v1.GetResourceRequest
-	(*GetResourceResponse)(nil),            // 123: fairlead.admin.v1.GetResourceResponse
-	(*ResourceContainer)(nil),              // 124: fairlead.admin.v1.ResourceContainer
-	(*ResourceCondition)(nil),              // 125: fairlead.admin.v1.ResourceCondition
-	(*ListFreezesRequest)(nil),             // 126: fairlead.admin.v1.ListFreezesRequest
-	(*ListFreezesResponse)(nil),            // 127: fairlead.admin.v1.ListFreezesResponse
-	(*Freeze)(nil),                         // 128: fairlead.admin.v1.Freeze
-	(*FreezeAccountsRequest)(nil),          // 129: fairlead.admin.v1.FreezeAccountsRequest
-	(*FreezeAccountsResponse)(nil),         // 130: fairlead.admin.v1.FreezeAccountsResponse
-	(*UnfreezeAccountsRequest)(nil),        // 131: fairlead.admin.v1.UnfreezeAccountsRequest
-	(*UnfreezeAccountsResponse)(nil),       // 132: fairlead.admin.v1.UnfreezeAccountsResponse
-	(*ListReceiptsRequest)(nil),            // 133: fairlead.admin.v1.ListReceiptsRequest
-	(*ListReceiptsResponse)(nil),           // 134: fairlead.admin.v1.ListReceiptsResponse
-	(*GetReceiptKeyRequest)(nil),           // 135: fairlead.admin.v1.GetReceiptKeyRequest
-	(*GetReceiptKeyResponse)(nil),          // 136: fairlead.admin.v1.GetReceiptKeyResponse
-	(*ListGroupsRequest)(nil),              // 137: fairlead.admin.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),             // 138: fairlead.admin.v1.ListGroupsResponse
-	(*ListGroupProblemsRequest)(nil),       // 139: fairlead.admin.v1.ListGroupProblemsRequest
-	(*ListGroupProblemsResponse)(nil),      // 140: fairlead.admin.v1.ListGroupProblemsResponse
-	(*BehindMembers)(nil),                  // 141: fairlead.admin.v1.BehindMembers
-	(*GroupProblem)(nil),                   // 142: fairlead.admin.v1.GroupProblem
-	(*RolloutProblem)(nil),                 // 143: fairlead.admin.v1.RolloutProblem
-	(*ListGroupValuesRequest)(nil),         // 144: fairlead.admin.v1.ListGroupValuesRequest
-	(*ListGroupValuesResponse)(nil),        // 145: fairlead.admin.v1.ListGroupValuesResponse
-	(*SetGroupRequest)(nil),                // 146: fairlead.admin.v1.SetGroupRequest
-	(*PreviewGroupRequest)(nil),            // 147: fairlead.admin.v1.PreviewGroupRequest
-	(*PreviewGroupResponse)(nil),           // 148: fairlead.admin.v1.PreviewGroupResponse
-	(*GetGroupDefinitionRequest)(nil),      // 149: fairlead.admin.v1.GetGroupDefinitionRequest
-	(*GetGroupDefinitionResponse)(nil),     // 150: fairlead.admin.v1.GetGroupDefinitionResponse
-	(*SetGroupResponse)(nil),               // 151: fairlead.admin.v1.SetGroupResponse
-	(*DeleteGroupRequest)(nil),             // 152: fairlead.admin.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),            // 153: fairlead.admin.v1.DeleteGroupResponse
-	(*SyncGroupRequest)(nil),               // 154: fairlead.admin.v1.SyncGroupRequest
-	(*SyncGroupResponse)(nil),              // 155: fairlead.admin.v1.SyncGroupResponse
-	(*ListRolloutsRequest)(nil),            // 156: fairlead.admin.v1.ListRolloutsRequest
-	(*ListRolloutsResponse)(nil),           // 157: fairlead.admin.v1.ListRolloutsResponse
-	(*Rollout)(nil),                        // 158: fairlead.admin.v1.Rollout
-	(*Diff)(nil),                           // 159: fairlead.admin.v1.Diff
-	(*DiffManifestsRequest)(nil),           // 160: fairlead.admin.v1.DiffManifestsRequest
-	(*DiffManifestsResponse)(nil),          // 161: fairlead.admin.v1.DiffManifestsResponse
-	(*GetGroupDriftRequest)(nil),           // 162: fairlead.admin.v1.GetGroupDriftRequest
-	(*GetGroupDriftResponse)(nil),          // 163: fairlead.admin.v1.GetGroupDriftResponse
-	(*AbortRolloutsRequest)(nil),           // 164: fairlead.admin.v1.AbortRolloutsRequest
-	(*AbortRolloutsResponse)(nil),          // 165: fairlead.admin.v1.AbortRolloutsResponse
-	(*RollBackRolloutRequest)(nil),         // 166: fairlead.admin.v1.RollBackRolloutRequest
-	(*RollBackRolloutResponse)(nil),        // 167: fairlead.admin.v1.RollBackRolloutResponse
-	(*Rollback)(nil),                       // 168: fairlead.admin.v1.Rollback
-	(*ReleaseGroupsRequest)(nil),           // 169: fairlead.admin.v1.ReleaseGroupsRequest
-	(*ReleaseGroupsResponse)(nil),          // 170: fairlead.admin.v1.ReleaseGroupsResponse
-	(*Group)(nil),                          // 171: fairlead.admin.v1.Group
-	nil,                                    // 172: fairlead.admin.v1.Account.LabelsEntry
-	(*RotationProgress_Client)(nil),        // 173: fairlead.admin.v1.RotationProgress.Client
-	nil,                                    // 174: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	nil,                                    // 175: fairlead.admin.v1.FoundAccounts.RefusedEntry
-	nil,                                    // 176: fairlead.admin.v1.FoundAccounts.RefusedCodesEntry
-	nil,                                    // 177: fairlead.admin.v1.DynamicAccount.LabelsEntry
-	nil,                                    // 178: fairlead.admin.v1.MigrationScope.ZonesEntry
-	nil,                                    // 179: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	(*ListGroupValuesResponse_Value)(nil),  // 180: fairlead.admin.v1.ListGroupValuesResponse.Value
-	nil,                                    // 181: fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
-	nil,                                    // 182: fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
-	(*SyncGroupResponse_Account)(nil),      // 183: fairlead.admin.v1.SyncGroupResponse.Account
-	(*SyncGroupResponse_Lacking)(nil),      // 184: fairlead.admin.v1.SyncGroupResponse.Lacking
-	(*Rollout_Wave)(nil),                   // 185: fairlead.admin.v1.Rollout.Wave
-	(*Rollout_Member)(nil),                 // 186: fairlead.admin.v1.Rollout.Member
-	(*Diff_Resource)(nil),                  // 187: fairlead.admin.v1.Diff.Resource
-	(*Diff_Variant)(nil),                   // 188: fairlead.admin.v1.Diff.Variant
-	(*Diff_Change)(nil),                    // 189: fairlead.admin.v1.Diff.Change
-	nil,                                    // 190: fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
-	(*Rollback_Member)(nil),                // 191: fairlead.admin.v1.Rollback.Member
-	(*Rollback_Resource)(nil),              // 192: fairlead.admin.v1.Rollback.Resource
-	(*Group_Last)(nil),                     // 193: fairlead.admin.v1.Group.Last
-	(*Group_Wave)(nil),                     // 194: fairlead.admin.v1.Group.Wave
-	nil,                                    // 195: fairlead.admin.v1.Group.Last.AccountsEntry
-	(*timestamppb.Timestamp)(nil),          // 196: google.protobuf.Timestamp
+	(*AllowClusterMoveRequest)(nil),        // 36: fairlead.admin.v1.AllowClusterMoveRequest
+	(*AllowClusterMoveResponse)(nil),       // 37: fairlead.admin.v1.AllowClusterMoveResponse
+	(*AllowReplacementRequest)(nil),        // 38: fairlead.admin.v1.AllowReplacementRequest
+	(*AllowReplacementResponse)(nil),       // 39: fairlead.admin.v1.AllowReplacementResponse
+	(*AccountPermissions)(nil),             // 40: fairlead.admin.v1.AccountPermissions
+	(*ResyncAccountRequest)(nil),           // 41: fairlead.admin.v1.ResyncAccountRequest
+	(*ResyncAccountResponse)(nil),          // 42: fairlead.admin.v1.ResyncAccountResponse
+	(*ResyncedGroup)(nil),                  // 43: fairlead.admin.v1.ResyncedGroup
+	(*CreateTokenRequest)(nil),             // 44: fairlead.admin.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),            // 45: fairlead.admin.v1.CreateTokenResponse
+	(*ListTokensRequest)(nil),              // 46: fairlead.admin.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),             // 47: fairlead.admin.v1.ListTokensResponse
+	(*Token)(nil),                          // 48: fairlead.admin.v1.Token
+	(*RevokeTokenRequest)(nil),             // 49: fairlead.admin.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),            // 50: fairlead.admin.v1.RevokeTokenResponse
+	(*ExecuteRequest)(nil),                 // 51: fairlead.admin.v1.ExecuteRequest
+	(*ExecuteResponse)(nil),                // 52: fairlead.admin.v1.ExecuteResponse
+	(*ListAuditRequest)(nil),               // 53: fairlead.admin.v1.ListAuditRequest
+	(*ListAuditResponse)(nil),              // 54: fairlead.admin.v1.ListAuditResponse
+	(*AuditEntry)(nil),                     // 55: fairlead.admin.v1.AuditEntry
+	(*RotateKeyRequest)(nil),               // 56: fairlead.admin.v1.RotateKeyRequest
+	(*RotateKeyResponse)(nil),              // 57: fairlead.admin.v1.RotateKeyResponse
+	(*ReplaceAuthorityRequest)(nil),        // 58: fairlead.admin.v1.ReplaceAuthorityRequest
+	(*ReplaceAuthorityResponse)(nil),       // 59: fairlead.admin.v1.ReplaceAuthorityResponse
+	(*RotationProgress)(nil),               // 60: fairlead.admin.v1.RotationProgress
+	(*ListOperationsRequest)(nil),          // 61: fairlead.admin.v1.ListOperationsRequest
+	(*ListOperationsResponse)(nil),         // 62: fairlead.admin.v1.ListOperationsResponse
+	(*Operation)(nil),                      // 63: fairlead.admin.v1.Operation
+	(*ListOperationsModesRequest)(nil),     // 64: fairlead.admin.v1.ListOperationsModesRequest
+	(*ListOperationsModesResponse)(nil),    // 65: fairlead.admin.v1.ListOperationsModesResponse
+	(*OperationsMode)(nil),                 // 66: fairlead.admin.v1.OperationsMode
+	(*SetOperationsModeRequest)(nil),       // 67: fairlead.admin.v1.SetOperationsModeRequest
+	(*SetOperationsModeResponse)(nil),      // 68: fairlead.admin.v1.SetOperationsModeResponse
+	(*IssuePluginCertificateRequest)(nil),  // 69: fairlead.admin.v1.IssuePluginCertificateRequest
+	(*IssuePluginCertificateResponse)(nil), // 70: fairlead.admin.v1.IssuePluginCertificateResponse
+	(*ListDynamicAccountsRequest)(nil),     // 71: fairlead.admin.v1.ListDynamicAccountsRequest
+	(*ListDynamicAccountsResponse)(nil),    // 72: fairlead.admin.v1.ListDynamicAccountsResponse
+	(*FoundAccounts)(nil),                  // 73: fairlead.admin.v1.FoundAccounts
+	(*DynamicAccount)(nil),                 // 74: fairlead.admin.v1.DynamicAccount
+	(*PutDynamicAccountsRequest)(nil),      // 75: fairlead.admin.v1.PutDynamicAccountsRequest
+	(*PutDynamicAccountsResponse)(nil),     // 76: fairlead.admin.v1.PutDynamicAccountsResponse
+	(*DynamicResult)(nil),                  // 77: fairlead.admin.v1.DynamicResult
+	(*ChangeDynamicAccountsRequest)(nil),   // 78: fairlead.admin.v1.ChangeDynamicAccountsRequest
+	(*ChangeDynamicAccountsResponse)(nil),  // 79: fairlead.admin.v1.ChangeDynamicAccountsResponse
+	(*PlanAgentUpgradeRequest)(nil),        // 80: fairlead.admin.v1.PlanAgentUpgradeRequest
+	(*PlanAgentUpgradeResponse)(nil),       // 81: fairlead.admin.v1.PlanAgentUpgradeResponse
+	(*UpgradeAgentRequest)(nil),            // 82: fairlead.admin.v1.UpgradeAgentRequest
+	(*UpgradeAgentResponse)(nil),           // 83: fairlead.admin.v1.UpgradeAgentResponse
+	(*AgentUpgrade)(nil),                   // 84: fairlead.admin.v1.AgentUpgrade
+	(*DisconnectAgentRequest)(nil),         // 85: fairlead.admin.v1.DisconnectAgentRequest
+	(*DisconnectAgentResponse)(nil),        // 86: fairlead.admin.v1.DisconnectAgentResponse
+	(*MigrationScope)(nil),                 // 87: fairlead.admin.v1.MigrationScope
+	(*MigrationEntry)(nil),                 // 88: fairlead.admin.v1.MigrationEntry
+	(*PlanMigrationRequest)(nil),           // 89: fairlead.admin.v1.PlanMigrationRequest
+	(*PlanMigrationResponse)(nil),          // 90: fairlead.admin.v1.PlanMigrationResponse
+	(*MigrationStep)(nil),                  // 91: fairlead.admin.v1.MigrationStep
+	(*HandoverComparison)(nil),             // 92: fairlead.admin.v1.HandoverComparison
+	(*HandoverDifference)(nil),             // 93: fairlead.admin.v1.HandoverDifference
+	(*MigrationSecret)(nil),                // 94: fairlead.admin.v1.MigrationSecret
+	(*ApplyMigrationRequest)(nil),          // 95: fairlead.admin.v1.ApplyMigrationRequest
+	(*ApplyMigrationResponse)(nil),         // 96: fairlead.admin.v1.ApplyMigrationResponse
+	(*MigrationResult)(nil),                // 97: fairlead.admin.v1.MigrationResult
+	(*RollbackMigrationRequest)(nil),       // 98: fairlead.admin.v1.RollbackMigrationRequest
+	(*RollbackMigrationResponse)(nil),      // 99: fairlead.admin.v1.RollbackMigrationResponse
+	(*ListWavesRequest)(nil),               // 100: fairlead.admin.v1.ListWavesRequest
+	(*ListWavesResponse)(nil),              // 101: fairlead.admin.v1.ListWavesResponse
+	(*Wave)(nil),                           // 102: fairlead.admin.v1.Wave
+	(*WaveAccount)(nil),                    // 103: fairlead.admin.v1.WaveAccount
+	(*GetActivityRequest)(nil),             // 104: fairlead.admin.v1.GetActivityRequest
+	(*GetActivityResponse)(nil),            // 105: fairlead.admin.v1.GetActivityResponse
+	(*Minute)(nil),                         // 106: fairlead.admin.v1.Minute
+	(*ListApplicationsRequest)(nil),        // 107: fairlead.admin.v1.ListApplicationsRequest
+	(*ListApplicationsResponse)(nil),       // 108: fairlead.admin.v1.ListApplicationsResponse
+	(*Application)(nil),                    // 109: fairlead.admin.v1.Application
+	(*GetApplicationRequest)(nil),          // 110: fairlead.admin.v1.GetApplicationRequest
+	(*GetApplicationResponse)(nil),         // 111: fairlead.admin.v1.GetApplicationResponse
+	(*CachedObject)(nil),                   // 112: fairlead.admin.v1.CachedObject
+	(*InventoryStatus)(nil),                // 113: fairlead.admin.v1.InventoryStatus
+	(*HealthCounts)(nil),                   // 114: fairlead.admin.v1.HealthCounts
+	(*ListApplicationHealthRequest)(nil),   // 115: fairlead.admin.v1.ListApplicationHealthRequest
+	(*ListApplicationHealthResponse)(nil),  // 116: fairlead.admin.v1.ListApplicationHealthResponse
+	(*ApplicationHealth)(nil),              // 117: fairlead.admin.v1.ApplicationHealth
+	(*GetApplicationVersionsRequest)(nil),  // 118: fairlead.admin.v1.GetApplicationVersionsRequest
+	(*GetApplicationVersionsResponse)(nil), // 119: fairlead.admin.v1.GetApplicationVersionsResponse
+	(*VersionGroup)(nil),                   // 120: fairlead.admin.v1.VersionGroup
+	(*SearchResourcesRequest)(nil),         // 121: fairlead.admin.v1.SearchResourcesRequest
+	(*SearchResourcesResponse)(nil),        // 122: fairlead.admin.v1.SearchResourcesResponse
+	(*SearchMatch)(nil),                    // 123: fairlead.admin.v1.SearchMatch
+	(*GetResourceRequest)(nil),             // 124: fairlead.admin.v1.GetResourceRequest
+	(*GetResourceResponse)(nil),            // 125: fairlead.admin.v1.GetResourceResponse
+	(*ResourceContainer)(nil),              // 126: fairlead.admin.v1.ResourceContainer
+	(*ResourceCondition)(nil),              // 127: fairlead.admin.v1.ResourceCondition
+	(*ListFreezesRequest)(nil),             // 128: fairlead.admin.v1.ListFreezesRequest
+	(*ListFreezesResponse)(nil),            // 129: fairlead.admin.v1.ListFreezesResponse
+	(*Freeze)(nil),                         // 130: fairlead.admin.v1.Freeze
+	(*FreezeAccountsRequest)(nil),          // 131: fairlead.admin.v1.FreezeAccountsRequest
+	(*FreezeAccountsResponse)(nil),         // 132: fairlead.admin.v1.FreezeAccountsResponse
+	(*UnfreezeAccountsRequest)(nil),        // 133: fairlead.admin.v1.UnfreezeAccountsRequest
+	(*UnfreezeAccountsResponse)(nil),       // 134: fairlead.admin.v1.UnfreezeAccountsResponse
+	(*ListReceiptsRequest)(nil),            // 135: fairlead.admin.v1.ListReceiptsRequest
+	(*ListReceiptsResponse)(nil),           // 136: fairlead.admin.v1.ListReceiptsResponse
+	(*GetReceiptKeyRequest)(nil),           // 137: fairlead.admin.v1.GetReceiptKeyRequest
+	(*GetReceiptKeyResponse)(nil),          // 138: fairlead.admin.v1.GetReceiptKeyResponse
+	(*ListGroupsRequest)(nil),              // 139: fairlead.admin.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),             // 140: fairlead.admin.v1.ListGroupsResponse
+	(*ListGroupProblemsRequest)(nil),       // 141: fairlead.admin.v1.ListGroupProblemsRequest
+	(*ListGroupProblemsResponse)(nil),      // 142: fairlead.admin.v1.ListGroupProblemsResponse
+	(*BehindMembers)(nil),                  // 143: fairlead.admin.v1.BehindMembers
+	(*GroupProblem)(nil),                   // 144: fairlead.admin.v1.GroupProblem
+	(*RolloutProblem)(nil),                 // 145: fairlead.admin.v1.RolloutProblem
+	(*ListGroupValuesRequest)(nil),         // 146: fairlead.admin.v1.ListGroupValuesRequest
+	(*ListGroupValuesResponse)(nil),        // 147: fairlead.admin.v1.ListGroupValuesResponse
+	(*SetGroupRequest)(nil),                // 148: fairlead.admin.v1.SetGroupRequest
+	(*PreviewGroupRequest)(nil),            // 149: fairlead.admin.v1.PreviewGroupRequest
+	(*PreviewGroupResponse)(nil),           // 150: fairlead.admin.v1.PreviewGroupResponse
+	(*GetGroupDefinitionRequest)(nil),      // 151: fairlead.admin.v1.GetGroupDefinitionRequest
+	(*GetGroupDefinitionResponse)(nil),     // 152: fairlead.admin.v1.GetGroupDefinitionResponse
+	(*SetGroupResponse)(nil),               // 153: fairlead.admin.v1.SetGroupResponse
+	(*DeleteGroupRequest)(nil),             // 154: fairlead.admin.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),            // 155: fairlead.admin.v1.DeleteGroupResponse
+	(*SyncGroupRequest)(nil),               // 156: fairlead.admin.v1.SyncGroupRequest
+	(*SyncGroupResponse)(nil),              // 157: fairlead.admin.v1.SyncGroupResponse
+	(*ListRolloutsRequest)(nil),            // 158: fairlead.admin.v1.ListRolloutsRequest
+	(*ListRolloutsResponse)(nil),           // 159: fairlead.admin.v1.ListRolloutsResponse
+	(*Rollout)(nil),                        // 160: fairlead.admin.v1.Rollout
+	(*Diff)(nil),                           // 161: fairlead.admin.v1.Diff
+	(*DiffManifestsRequest)(nil),           // 162: fairlead.admin.v1.DiffManifestsRequest
+	(*DiffManifestsResponse)(nil),          // 163: fairlead.admin.v1.DiffManifestsResponse
+	(*GetGroupDriftRequest)(nil),           // 164: fairlead.admin.v1.GetGroupDriftRequest
+	(*GetGroupDriftResponse)(nil),          // 165: fairlead.admin.v1.GetGroupDriftResponse
+	(*AbortRolloutsRequest)(nil),           // 166: fairlead.admin.v1.AbortRolloutsRequest
+	(*AbortRolloutsResponse)(nil),          // 167: fairlead.admin.v1.AbortRolloutsResponse
+	(*RollBackRolloutRequest)(nil),         // 168: fairlead.admin.v1.RollBackRolloutRequest
+	(*RollBackRolloutResponse)(nil),        // 169: fairlead.admin.v1.RollBackRolloutResponse
+	(*Rollback)(nil),                       // 170: fairlead.admin.v1.Rollback
+	(*ReleaseGroupsRequest)(nil),           // 171: fairlead.admin.v1.ReleaseGroupsRequest
+	(*ReleaseGroupsResponse)(nil),          // 172: fairlead.admin.v1.ReleaseGroupsResponse
+	(*Group)(nil),                          // 173: fairlead.admin.v1.Group
+	nil,                                    // 174: fairlead.admin.v1.Account.LabelsEntry
+	(*RotationProgress_Client)(nil),        // 175: fairlead.admin.v1.RotationProgress.Client
+	nil,                                    // 176: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	nil,                                    // 177: fairlead.admin.v1.FoundAccounts.RefusedEntry
+	nil,                                    // 178: fairlead.admin.v1.FoundAccounts.RefusedCodesEntry
+	nil,                                    // 179: fairlead.admin.v1.DynamicAccount.LabelsEntry
+	nil,                                    // 180: fairlead.admin.v1.MigrationScope.ZonesEntry
+	nil,                                    // 181: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	(*ListGroupValuesResponse_Value)(nil),  // 182: fairlead.admin.v1.ListGroupValuesResponse.Value
+	nil,                                    // 183: fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
+	nil,                                    // 184: fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
+	(*SyncGroupResponse_Account)(nil),      // 185: fairlead.admin.v1.SyncGroupResponse.Account
+	(*SyncGroupResponse_Lacking)(nil),      // 186: fairlead.admin.v1.SyncGroupResponse.Lacking
+	(*Rollout_Wave)(nil),                   // 187: fairlead.admin.v1.Rollout.Wave
+	(*Rollout_Member)(nil),                 // 188: fairlead.admin.v1.Rollout.Member
+	(*Diff_Resource)(nil),                  // 189: fairlead.admin.v1.Diff.Resource
+	(*Diff_Variant)(nil),                   // 190: fairlead.admin.v1.Diff.Variant
+	(*Diff_Change)(nil),                    // 191: fairlead.admin.v1.Diff.Change
+	nil,                                    // 192: fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
+	(*Rollback_Member)(nil),                // 193: fairlead.admin.v1.Rollback.Member
+	(*Rollback_Resource)(nil),              // 194: fairlead.admin.v1.Rollback.Resource
+	(*Group_Last)(nil),                     // 195: fairlead.admin.v1.Group.Last
+	(*Group_Wave)(nil),                     // 196: fairlead.admin.v1.Group.Wave
+	nil,                                    // 197: fairlead.admin.v1.Group.Last.AccountsEntry
+	(*timestamppb.Timestamp)(nil),          // 198: google.protobuf.Timestamp
 }
 var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
-	196, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
+	198, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
 	5,   // 1: fairlead.admin.v1.GetStatusResponse.sessions:type_name -> fairlead.admin.v1.Session
 	4,   // 2: fairlead.admin.v1.GetStatusResponse.bridges:type_name -> fairlead.admin.v1.Bridge
 	15,  // 3: fairlead.admin.v1.GetStatusResponse.findings:type_name -> fairlead.admin.v1.Finding
-	196, // 4: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
-	196, // 5: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
+	198, // 4: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
+	198, // 5: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
 	8,   // 6: fairlead.admin.v1.ListAgentsResponse.agents:type_name -> fairlead.admin.v1.Agent
-	196, // 7: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
+	198, // 7: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
 	11,  // 8: fairlead.admin.v1.ListAccountsResponse.accounts:type_name -> fairlead.admin.v1.Account
-	196, // 9: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
-	196, // 10: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
+	198, // 9: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
+	198, // 10: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
 	15,  // 11: fairlead.admin.v1.Account.findings:type_name -> fairlead.admin.v1.Finding
-	128, // 12: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
-	172, // 13: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
-	196, // 14: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
+	130, // 12: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
+	174, // 13: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
+	198, // 14: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
 	12,  // 15: fairlead.admin.v1.Account.list_failures:type_name -> fairlead.admin.v1.ListFailure
 	11,  // 16: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
 	15,  // 17: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
-	196, // 18: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	198, // 18: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
 	15,  // 19: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
-	196, // 20: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
+	198, // 20: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
 	18,  // 21: fairlead.admin.v1.DiagnoseResponse.database:type_name -> fairlead.admin.v1.DatabaseLocation
 	21,  // 22: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
 	30,  // 23: fairlead.admin.v1.PreviewAccountRemovalResponse.impacts:type_name -> fairlead.admin.v1.RemovalImpact
 	31,  // 24: fairlead.admin.v1.RemovalImpact.built_in:type_name -> fairlead.admin.v1.RemovalEffect
 	31,  // 25: fairlead.admin.v1.RemovalImpact.groups:type_name -> fairlead.admin.v1.RemovalEffect
 	31,  // 26: fairlead.admin.v1.RemovalImpact.tokens:type_name -> fairlead.admin.v1.RemovalEffect
-	38,  // 27: fairlead.admin.v1.AllowReplacementRequest.permissions:type_name -> fairlead.admin.v1.AccountPermissions
-	41,  // 28: fairlead.admin.v1.ResyncAccountResponse.groups:type_name -> fairlead.admin.v1.ResyncedGroup
+	40,  // 27: fairlead.admin.v1.AllowReplacementRequest.permissions:type_name -> fairlead.admin.v1.AccountPermissions
+	43,  // 28: fairlead.admin.v1.ResyncAccountResponse.groups:type_name -> fairlead.admin.v1.ResyncedGroup
 	12,  // 29: fairlead.admin.v1.ResyncAccountResponse.list_failures:type_name -> fairlead.admin.v1.ListFailure
-	38,  // 30: fairlead.admin.v1.CreateTokenRequest.declared_permissions:type_name -> fairlead.admin.v1.AccountPermissions
-	46,  // 31: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
-	196, // 32: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
-	196, // 33: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
-	196, // 34: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
-	196, // 35: fairlead.admin.v1.Token.last_rejected:type_name -> google.protobuf.Timestamp
-	53,  // 36: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
-	196, // 37: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
-	58,  // 38: fairlead.admin.v1.ReplaceAuthorityResponse.progress:type_name -> fairlead.admin.v1.RotationProgress
-	173, // 39: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
-	196, // 40: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
-	61,  // 41: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
-	196, // 42: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
-	196, // 43: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
-	196, // 44: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
-	196, // 45: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
-	196, // 46: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
-	64,  // 47: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
-	196, // 48: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
-	174, // 49: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	72,  // 50: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
-	71,  // 51: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
-	196, // 52: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
-	175, // 53: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
-	176, // 54: fairlead.admin.v1.FoundAccounts.refused_codes:type_name -> fairlead.admin.v1.FoundAccounts.RefusedCodesEntry
-	177, // 55: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
-	196, // 56: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
-	196, // 57: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
-	75,  // 58: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
-	72,  // 59: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
-	75,  // 60: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
-	82,  // 61: fairlead.admin.v1.PlanAgentUpgradeResponse.agents:type_name -> fairlead.admin.v1.AgentUpgrade
-	82,  // 62: fairlead.admin.v1.UpgradeAgentResponse.agent:type_name -> fairlead.admin.v1.AgentUpgrade
-	86,  // 63: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
-	178, // 64: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
-	179, // 65: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	85,  // 66: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
-	89,  // 67: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
+	40,  // 30: fairlead.admin.v1.CreateTokenRequest.declared_permissions:type_name -> fairlead.admin.v1.AccountPermissions
+	48,  // 31: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
+	198, // 32: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
+	198, // 33: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
+	198, // 34: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
+	198, // 35: fairlead.admin.v1.Token.last_rejected:type_name -> google.protobuf.Timestamp
+	55,  // 36: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
+	198, // 37: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
+	60,  // 38: fairlead.admin.v1.ReplaceAuthorityResponse.progress:type_name -> fairlead.admin.v1.RotationProgress
+	175, // 39: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
+	198, // 40: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
+	63,  // 41: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
+	198, // 42: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
+	198, // 43: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
+	198, // 44: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
+	198, // 45: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
+	198, // 46: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
+	66,  // 47: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
+	198, // 48: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
+	176, // 49: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	74,  // 50: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
+	73,  // 51: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
+	198, // 52: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
+	177, // 53: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
+	178, // 54: fairlead.admin.v1.FoundAccounts.refused_codes:type_name -> fairlead.admin.v1.FoundAccounts.RefusedCodesEntry
+	179, // 55: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
+	198, // 56: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
+	198, // 57: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
+	77,  // 58: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
+	74,  // 59: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
+	77,  // 60: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
+	84,  // 61: fairlead.admin.v1.PlanAgentUpgradeResponse.agents:type_name -> fairlead.admin.v1.AgentUpgrade
+	84,  // 62: fairlead.admin.v1.UpgradeAgentResponse.agent:type_name -> fairlead.admin.v1.AgentUpgrade
+	88,  // 63: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
+	180, // 64: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
+	181, // 65: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	87,  // 66: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
+	91,  // 67: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
 	15,  // 68: fairlead.admin.v1.PlanMigrationResponse.settings:type_name -> fairlead.admin.v1.Finding
-	92,  // 69: fairlead.admin.v1.MigrationStep.secret:type_name -> fairlead.admin.v1.MigrationSecret
-	90,  // 70: fairlead.admin.v1.MigrationStep.comparison:type_name -> fairlead.admin.v1.HandoverComparison
-	91,  // 71: fairlead.admin.v1.HandoverComparison.differences:type_name -> fairlead.admin.v1.HandoverDifference
-	85,  // 72: fairlead.admin.v1.ApplyMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
-	95,  // 73: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
-	95,  // 74: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
-	100, // 75: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
-	196, // 76: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
-	101, // 77: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
-	196, // 78: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
-	104, // 79: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
-	196, // 80: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
-	107, // 81: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
-	110, // 82: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
-	196, // 83: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
-	196, // 84: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
-	196, // 85: fairlead.admin.v1.InventoryStatus.as_of:type_name -> google.protobuf.Timestamp
-	115, // 86: fairlead.admin.v1.ListApplicationHealthResponse.applications:type_name -> fairlead.admin.v1.ApplicationHealth
-	111, // 87: fairlead.admin.v1.ListApplicationHealthResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	112, // 88: fairlead.admin.v1.ApplicationHealth.accounts:type_name -> fairlead.admin.v1.HealthCounts
-	118, // 89: fairlead.admin.v1.GetApplicationVersionsResponse.groups:type_name -> fairlead.admin.v1.VersionGroup
-	112, // 90: fairlead.admin.v1.GetApplicationVersionsResponse.accounts:type_name -> fairlead.admin.v1.HealthCounts
-	111, // 91: fairlead.admin.v1.GetApplicationVersionsResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	110, // 92: fairlead.admin.v1.VersionGroup.workloads:type_name -> fairlead.admin.v1.CachedObject
-	110, // 93: fairlead.admin.v1.SearchResourcesResponse.workloads:type_name -> fairlead.admin.v1.CachedObject
-	110, // 94: fairlead.admin.v1.SearchResourcesResponse.pods:type_name -> fairlead.admin.v1.CachedObject
-	121, // 95: fairlead.admin.v1.SearchResourcesResponse.namespaces:type_name -> fairlead.admin.v1.SearchMatch
-	121, // 96: fairlead.admin.v1.SearchResourcesResponse.images:type_name -> fairlead.admin.v1.SearchMatch
-	111, // 97: fairlead.admin.v1.SearchResourcesResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	110, // 98: fairlead.admin.v1.GetResourceResponse.resource:type_name -> fairlead.admin.v1.CachedObject
-	124, // 99: fairlead.admin.v1.GetResourceResponse.containers:type_name -> fairlead.admin.v1.ResourceContainer
-	125, // 100: fairlead.admin.v1.GetResourceResponse.conditions:type_name -> fairlead.admin.v1.ResourceCondition
-	110, // 101: fairlead.admin.v1.GetResourceResponse.dependents:type_name -> fairlead.admin.v1.CachedObject
-	111, // 102: fairlead.admin.v1.GetResourceResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	196, // 103: fairlead.admin.v1.ResourceCondition.changed:type_name -> google.protobuf.Timestamp
-	128, // 104: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
-	196, // 105: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
-	196, // 106: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
-	196, // 107: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
-	171, // 108: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
-	142, // 109: fairlead.admin.v1.ListGroupProblemsResponse.groups:type_name -> fairlead.admin.v1.GroupProblem
-	143, // 110: fairlead.admin.v1.ListGroupProblemsResponse.rollouts:type_name -> fairlead.admin.v1.RolloutProblem
-	141, // 111: fairlead.admin.v1.ListGroupProblemsResponse.behind:type_name -> fairlead.admin.v1.BehindMembers
-	196, // 112: fairlead.admin.v1.RolloutProblem.updated:type_name -> google.protobuf.Timestamp
-	180, // 113: fairlead.admin.v1.ListGroupValuesResponse.values:type_name -> fairlead.admin.v1.ListGroupValuesResponse.Value
-	146, // 114: fairlead.admin.v1.PreviewGroupRequest.change:type_name -> fairlead.admin.v1.SetGroupRequest
-	171, // 115: fairlead.admin.v1.PreviewGroupResponse.group:type_name -> fairlead.admin.v1.Group
-	196, // 116: fairlead.admin.v1.GetGroupDefinitionResponse.since:type_name -> google.protobuf.Timestamp
-	183, // 117: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
-	181, // 118: fairlead.admin.v1.SyncGroupResponse.outdated_causes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
-	182, // 119: fairlead.admin.v1.SyncGroupResponse.outdated_codes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
-	158, // 120: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
-	196, // 121: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
-	196, // 122: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
-	185, // 123: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
-	186, // 124: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
-	159, // 125: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
-	168, // 126: fairlead.admin.v1.Rollout.rollback:type_name -> fairlead.admin.v1.Rollback
-	187, // 127: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
-	188, // 128: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
-	159, // 129: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
-	159, // 130: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
-	190, // 131: fairlead.admin.v1.AbortRolloutsResponse.effects:type_name -> fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
-	158, // 132: fairlead.admin.v1.RollBackRolloutResponse.rollout:type_name -> fairlead.admin.v1.Rollout
-	191, // 133: fairlead.admin.v1.Rollback.members:type_name -> fairlead.admin.v1.Rollback.Member
-	194, // 134: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
-	196, // 135: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
-	193, // 136: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
-	141, // 137: fairlead.admin.v1.Group.behind:type_name -> fairlead.admin.v1.BehindMembers
+	94,  // 69: fairlead.admin.v1.MigrationStep.secret:type_name -> fairlead.admin.v1.MigrationSecret
+	92,  // 70: fairlead.admin.v1.MigrationStep.comparison:type_name -> fairlead.admin.v1.HandoverComparison
+	93,  // 71: fairlead.admin.v1.HandoverComparison.differences:type_name -> fairlead.admin.v1.HandoverDifference
+	87,  // 72: fairlead.admin.v1.ApplyMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
+	97,  // 73: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
+	97,  // 74: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
+	102, // 75: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
+	198, // 76: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
+	103, // 77: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
+	198, // 78: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
+	106, // 79: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
+	198, // 80: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
+	109, // 81: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
+	112, // 82: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
+	198, // 83: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
+	198, // 84: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
+	198, // 85: fairlead.admin.v1.InventoryStatus.as_of:type_name -> google.protobuf.Timestamp
+	117, // 86: fairlead.admin.v1.ListApplicationHealthResponse.applications:type_name -> fairlead.admin.v1.ApplicationHealth
+	113, // 87: fairlead.admin.v1.ListApplicationHealthResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	114, // 88: fairlead.admin.v1.ApplicationHealth.accounts:type_name -> fairlead.admin.v1.HealthCounts
+	120, // 89: fairlead.admin.v1.GetApplicationVersionsResponse.groups:type_name -> fairlead.admin.v1.VersionGroup
+	114, // 90: fairlead.admin.v1.GetApplicationVersionsResponse.accounts:type_name -> fairlead.admin.v1.HealthCounts
+	113, // 91: fairlead.admin.v1.GetApplicationVersionsResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	112, // 92: fairlead.admin.v1.VersionGroup.workloads:type_name -> fairlead.admin.v1.CachedObject
+	112, // 93: fairlead.admin.v1.SearchResourcesResponse.workloads:type_name -> fairlead.admin.v1.CachedObject
+	112, // 94: fairlead.admin.v1.SearchResourcesResponse.pods:type_name -> fairlead.admin.v1.CachedObject
+	123, // 95: fairlead.admin.v1.SearchResourcesResponse.namespaces:type_name -> fairlead.admin.v1.SearchMatch
+	123, // 96: fairlead.admin.v1.SearchResourcesResponse.images:type_name -> fairlead.admin.v1.SearchMatch
+	113, // 97: fairlead.admin.v1.SearchResourcesResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	112, // 98: fairlead.admin.v1.GetResourceResponse.resource:type_name -> fairlead.admin.v1.CachedObject
+	126, // 99: fairlead.admin.v1.GetResourceResponse.containers:type_name -> fairlead.admin.v1.ResourceContainer
+	127, // 100: fairlead.admin.v1.GetResourceResponse.conditions:type_name -> fairlead.admin.v1.ResourceCondition
+	112, // 101: fairlead.admin.v1.GetResourceResponse.dependents:type_name -> fairlead.admin.v1.CachedObject
+	113, // 102: fairlead.admin.v1.GetResourceResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	198, // 103: fairlead.admin.v1.ResourceCondition.changed:type_name -> google.protobuf.Timestamp
+	130, // 104: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
+	198, // 105: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
+	198, // 106: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
+	198, // 107: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
+	173, // 108: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
+	144, // 109: fairlead.admin.v1.ListGroupProblemsResponse.groups:type_name -> fairlead.admin.v1.GroupProblem
+	145, // 110: fairlead.admin.v1.ListGroupProblemsResponse.rollouts:type_name -> fairlead.admin.v1.RolloutProblem
+	143, // 111: fairlead.admin.v1.ListGroupProblemsResponse.behind:type_name -> fairlead.admin.v1.BehindMembers
+	198, // 112: fairlead.admin.v1.RolloutProblem.updated:type_name -> google.protobuf.Timestamp
+	182, // 113: fairlead.admin.v1.ListGroupValuesResponse.values:type_name -> fairlead.admin.v1.ListGroupValuesResponse.Value
+	148, // 114: fairlead.admin.v1.PreviewGroupRequest.change:type_name -> fairlead.admin.v1.SetGroupRequest
+	173, // 115: fairlead.admin.v1.PreviewGroupResponse.group:type_name -> fairlead.admin.v1.Group
+	198, // 116: fairlead.admin.v1.GetGroupDefinitionResponse.since:type_name -> google.protobuf.Timestamp
+	185, // 117: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
+	183, // 118: fairlead.admin.v1.SyncGroupResponse.outdated_causes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
+	184, // 119: fairlead.admin.v1.SyncGroupResponse.outdated_codes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
+	160, // 120: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
+	198, // 121: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
+	198, // 122: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
+	187, // 123: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
+	188, // 124: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
+	161, // 125: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
+	170, // 126: fairlead.admin.v1.Rollout.rollback:type_name -> fairlead.admin.v1.Rollback
+	189, // 127: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
+	190, // 128: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
+	161, // 129: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
+	161, // 130: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
+	192, // 131: fairlead.admin.v1.AbortRolloutsResponse.effects:type_name -> fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
+	160, // 132: fairlead.admin.v1.RollBackRolloutResponse.rollout:type_name -> fairlead.admin.v1.Rollout
+	193, // 133: fairlead.admin.v1.Rollback.members:type_name -> fairlead.admin.v1.Rollback.Member
+	196, // 134: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
+	198, // 135: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
+	195, // 136: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
+	143, // 137: fairlead.admin.v1.Group.behind:type_name -> fairlead.admin.v1.BehindMembers
 	0,   // 138: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
-	184, // 139: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
-	186, // 140: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
-	188, // 141: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
-	189, // 142: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
-	192, // 143: fairlead.admin.v1.Rollback.Member.resources:type_name -> fairlead.admin.v1.Rollback.Resource
-	196, // 144: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
-	195, // 145: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
+	186, // 139: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
+	188, // 140: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
+	190, // 141: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
+	191, // 142: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
+	194, // 143: fairlead.admin.v1.Rollback.Member.resources:type_name -> fairlead.admin.v1.Rollback.Resource
+	198, // 144: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
+	197, // 145: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
 	2,   // 146: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
 	9,   // 147: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
 	13,  // 148: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
@@ -15017,121 +15123,123 @@ var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
 	32,  // 152: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
 	24,  // 153: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
 	34,  // 154: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
-	36,  // 155: fairlead.admin.v1.AdminService.AllowReplacement:input_type -> fairlead.admin.v1.AllowReplacementRequest
-	39,  // 156: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
-	42,  // 157: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
-	44,  // 158: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
-	47,  // 159: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
-	49,  // 160: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
-	51,  // 161: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
-	54,  // 162: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
-	56,  // 163: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
-	59,  // 164: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
-	62,  // 165: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
-	69,  // 166: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
-	73,  // 167: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
-	76,  // 168: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
-	87,  // 169: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
-	93,  // 170: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
-	96,  // 171: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
-	98,  // 172: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
-	83,  // 173: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
-	78,  // 174: fairlead.admin.v1.AdminService.PlanAgentUpgrade:input_type -> fairlead.admin.v1.PlanAgentUpgradeRequest
-	80,  // 175: fairlead.admin.v1.AdminService.UpgradeAgent:input_type -> fairlead.admin.v1.UpgradeAgentRequest
-	65,  // 176: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
-	67,  // 177: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
-	16,  // 178: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
-	19,  // 179: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
-	22,  // 180: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
-	102, // 181: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
-	105, // 182: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
-	108, // 183: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
-	113, // 184: fairlead.admin.v1.AdminService.ListApplicationHealth:input_type -> fairlead.admin.v1.ListApplicationHealthRequest
-	116, // 185: fairlead.admin.v1.AdminService.GetApplicationVersions:input_type -> fairlead.admin.v1.GetApplicationVersionsRequest
-	119, // 186: fairlead.admin.v1.AdminService.SearchResources:input_type -> fairlead.admin.v1.SearchResourcesRequest
-	122, // 187: fairlead.admin.v1.AdminService.GetResource:input_type -> fairlead.admin.v1.GetResourceRequest
-	126, // 188: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
-	129, // 189: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
-	131, // 190: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
-	133, // 191: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
-	135, // 192: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
-	137, // 193: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
-	139, // 194: fairlead.admin.v1.AdminService.ListGroupProblems:input_type -> fairlead.admin.v1.ListGroupProblemsRequest
-	144, // 195: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
-	169, // 196: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
-	146, // 197: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
-	147, // 198: fairlead.admin.v1.AdminService.PreviewGroup:input_type -> fairlead.admin.v1.PreviewGroupRequest
-	149, // 199: fairlead.admin.v1.AdminService.GetGroupDefinition:input_type -> fairlead.admin.v1.GetGroupDefinitionRequest
-	152, // 200: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
-	154, // 201: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
-	160, // 202: fairlead.admin.v1.AdminService.DiffManifests:input_type -> fairlead.admin.v1.DiffManifestsRequest
-	162, // 203: fairlead.admin.v1.AdminService.GetGroupDrift:input_type -> fairlead.admin.v1.GetGroupDriftRequest
-	156, // 204: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
-	164, // 205: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
-	166, // 206: fairlead.admin.v1.AdminService.RollBackRollout:input_type -> fairlead.admin.v1.RollBackRolloutRequest
-	3,   // 207: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
-	10,  // 208: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
-	14,  // 209: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
-	7,   // 210: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
-	27,  // 211: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
-	29,  // 212: fairlead.admin.v1.AdminService.PreviewAccountRemoval:output_type -> fairlead.admin.v1.PreviewAccountRemovalResponse
-	33,  // 213: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
-	25,  // 214: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
-	35,  // 215: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
-	37,  // 216: fairlead.admin.v1.AdminService.AllowReplacement:output_type -> fairlead.admin.v1.AllowReplacementResponse
-	40,  // 217: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
-	43,  // 218: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
-	45,  // 219: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
-	48,  // 220: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
-	50,  // 221: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
-	52,  // 222: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
-	55,  // 223: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
-	57,  // 224: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
-	60,  // 225: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
-	63,  // 226: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
-	70,  // 227: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
-	74,  // 228: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
-	77,  // 229: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
-	88,  // 230: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
-	94,  // 231: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
-	97,  // 232: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
-	99,  // 233: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
-	84,  // 234: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
-	79,  // 235: fairlead.admin.v1.AdminService.PlanAgentUpgrade:output_type -> fairlead.admin.v1.PlanAgentUpgradeResponse
-	81,  // 236: fairlead.admin.v1.AdminService.UpgradeAgent:output_type -> fairlead.admin.v1.UpgradeAgentResponse
-	66,  // 237: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
-	68,  // 238: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
-	17,  // 239: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
-	20,  // 240: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
-	23,  // 241: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
-	103, // 242: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
-	106, // 243: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
-	109, // 244: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
-	114, // 245: fairlead.admin.v1.AdminService.ListApplicationHealth:output_type -> fairlead.admin.v1.ListApplicationHealthResponse
-	117, // 246: fairlead.admin.v1.AdminService.GetApplicationVersions:output_type -> fairlead.admin.v1.GetApplicationVersionsResponse
-	120, // 247: fairlead.admin.v1.AdminService.SearchResources:output_type -> fairlead.admin.v1.SearchResourcesResponse
-	123, // 248: fairlead.admin.v1.AdminService.GetResource:output_type -> fairlead.admin.v1.GetResourceResponse
-	127, // 249: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
-	130, // 250: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
-	132, // 251: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
-	134, // 252: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
-	136, // 253: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
-	138, // 254: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
-	140, // 255: fairlead.admin.v1.AdminService.ListGroupProblems:output_type -> fairlead.admin.v1.ListGroupProblemsResponse
-	145, // 256: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
-	170, // 257: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
-	151, // 258: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
-	148, // 259: fairlead.admin.v1.AdminService.PreviewGroup:output_type -> fairlead.admin.v1.PreviewGroupResponse
-	150, // 260: fairlead.admin.v1.AdminService.GetGroupDefinition:output_type -> fairlead.admin.v1.GetGroupDefinitionResponse
-	153, // 261: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
-	155, // 262: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
-	161, // 263: fairlead.admin.v1.AdminService.DiffManifests:output_type -> fairlead.admin.v1.DiffManifestsResponse
-	163, // 264: fairlead.admin.v1.AdminService.GetGroupDrift:output_type -> fairlead.admin.v1.GetGroupDriftResponse
-	157, // 265: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
-	165, // 266: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
-	167, // 267: fairlead.admin.v1.AdminService.RollBackRollout:output_type -> fairlead.admin.v1.RollBackRolloutResponse
-	207, // [207:268] is the sub-list for method output_type
-	146, // [146:207] is the sub-list for method input_type
+	38,  // 155: fairlead.admin.v1.AdminService.AllowReplacement:input_type -> fairlead.admin.v1.AllowReplacementRequest
+	36,  // 156: fairlead.admin.v1.AdminService.AllowClusterMove:input_type -> fairlead.admin.v1.AllowClusterMoveRequest
+	41,  // 157: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
+	44,  // 158: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
+	46,  // 159: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
+	49,  // 160: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
+	51,  // 161: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
+	53,  // 162: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
+	56,  // 163: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
+	58,  // 164: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
+	61,  // 165: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
+	64,  // 166: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
+	71,  // 167: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
+	75,  // 168: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
+	78,  // 169: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
+	89,  // 170: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
+	95,  // 171: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
+	98,  // 172: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
+	100, // 173: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
+	85,  // 174: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
+	80,  // 175: fairlead.admin.v1.AdminService.PlanAgentUpgrade:input_type -> fairlead.admin.v1.PlanAgentUpgradeRequest
+	82,  // 176: fairlead.admin.v1.AdminService.UpgradeAgent:input_type -> fairlead.admin.v1.UpgradeAgentRequest
+	67,  // 177: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
+	69,  // 178: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
+	16,  // 179: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
+	19,  // 180: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
+	22,  // 181: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
+	104, // 182: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
+	107, // 183: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
+	110, // 184: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
+	115, // 185: fairlead.admin.v1.AdminService.ListApplicationHealth:input_type -> fairlead.admin.v1.ListApplicationHealthRequest
+	118, // 186: fairlead.admin.v1.AdminService.GetApplicationVersions:input_type -> fairlead.admin.v1.GetApplicationVersionsRequest
+	121, // 187: fairlead.admin.v1.AdminService.SearchResources:input_type -> fairlead.admin.v1.SearchResourcesRequest
+	124, // 188: fairlead.admin.v1.AdminService.GetResource:input_type -> fairlead.admin.v1.GetResourceRequest
+	128, // 189: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
+	131, // 190: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
+	133, // 191: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
+	135, // 192: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
+	137, // 193: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
+	139, // 194: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
+	141, // 195: fairlead.admin.v1.AdminService.ListGroupProblems:input_type -> fairlead.admin.v1.ListGroupProblemsRequest
+	146, // 196: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
+	171, // 197: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
+	148, // 198: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
+	149, // 199: fairlead.admin.v1.AdminService.PreviewGroup:input_type -> fairlead.admin.v1.PreviewGroupRequest
+	151, // 200: fairlead.admin.v1.AdminService.GetGroupDefinition:input_type -> fairlead.admin.v1.GetGroupDefinitionRequest
+	154, // 201: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
+	156, // 202: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
+	162, // 203: fairlead.admin.v1.AdminService.DiffManifests:input_type -> fairlead.admin.v1.DiffManifestsRequest
+	164, // 204: fairlead.admin.v1.AdminService.GetGroupDrift:input_type -> fairlead.admin.v1.GetGroupDriftRequest
+	158, // 205: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
+	166, // 206: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
+	168, // 207: fairlead.admin.v1.AdminService.RollBackRollout:input_type -> fairlead.admin.v1.RollBackRolloutRequest
+	3,   // 208: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
+	10,  // 209: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
+	14,  // 210: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
+	7,   // 211: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
+	27,  // 212: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
+	29,  // 213: fairlead.admin.v1.AdminService.PreviewAccountRemoval:output_type -> fairlead.admin.v1.PreviewAccountRemovalResponse
+	33,  // 214: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
+	25,  // 215: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
+	35,  // 216: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
+	39,  // 217: fairlead.admin.v1.AdminService.AllowReplacement:output_type -> fairlead.admin.v1.AllowReplacementResponse
+	37,  // 218: fairlead.admin.v1.AdminService.AllowClusterMove:output_type -> fairlead.admin.v1.AllowClusterMoveResponse
+	42,  // 219: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
+	45,  // 220: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
+	47,  // 221: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
+	50,  // 222: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
+	52,  // 223: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
+	54,  // 224: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
+	57,  // 225: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
+	59,  // 226: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
+	62,  // 227: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
+	65,  // 228: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
+	72,  // 229: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
+	76,  // 230: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
+	79,  // 231: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
+	90,  // 232: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
+	96,  // 233: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
+	99,  // 234: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
+	101, // 235: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
+	86,  // 236: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
+	81,  // 237: fairlead.admin.v1.AdminService.PlanAgentUpgrade:output_type -> fairlead.admin.v1.PlanAgentUpgradeResponse
+	83,  // 238: fairlead.admin.v1.AdminService.UpgradeAgent:output_type -> fairlead.admin.v1.UpgradeAgentResponse
+	68,  // 239: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
+	70,  // 240: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
+	17,  // 241: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
+	20,  // 242: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
+	23,  // 243: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
+	105, // 244: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
+	108, // 245: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
+	111, // 246: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
+	116, // 247: fairlead.admin.v1.AdminService.ListApplicationHealth:output_type -> fairlead.admin.v1.ListApplicationHealthResponse
+	119, // 248: fairlead.admin.v1.AdminService.GetApplicationVersions:output_type -> fairlead.admin.v1.GetApplicationVersionsResponse
+	122, // 249: fairlead.admin.v1.AdminService.SearchResources:output_type -> fairlead.admin.v1.SearchResourcesResponse
+	125, // 250: fairlead.admin.v1.AdminService.GetResource:output_type -> fairlead.admin.v1.GetResourceResponse
+	129, // 251: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
+	132, // 252: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
+	134, // 253: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
+	136, // 254: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
+	138, // 255: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
+	140, // 256: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
+	142, // 257: fairlead.admin.v1.AdminService.ListGroupProblems:output_type -> fairlead.admin.v1.ListGroupProblemsResponse
+	147, // 258: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
+	172, // 259: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
+	153, // 260: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
+	150, // 261: fairlead.admin.v1.AdminService.PreviewGroup:output_type -> fairlead.admin.v1.PreviewGroupResponse
+	152, // 262: fairlead.admin.v1.AdminService.GetGroupDefinition:output_type -> fairlead.admin.v1.GetGroupDefinitionResponse
+	155, // 263: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
+	157, // 264: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
+	163, // 265: fairlead.admin.v1.AdminService.DiffManifests:output_type -> fairlead.admin.v1.DiffManifestsResponse
+	165, // 266: fairlead.admin.v1.AdminService.GetGroupDrift:output_type -> fairlead.admin.v1.GetGroupDriftResponse
+	159, // 267: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
+	167, // 268: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
+	169, // 269: fairlead.admin.v1.AdminService.RollBackRollout:output_type -> fairlead.admin.v1.RollBackRolloutResponse
+	208, // [208:270] is the sub-list for method output_type
+	146, // [146:208] is the sub-list for method input_type
 	146, // [146:146] is the sub-list for extension type_name
 	146, // [146:146] is the sub-list for extension extendee
 	0,   // [0:146] is the sub-list for field type_name
@@ -15143,7 +15251,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 		return
 	}
 	file_fairlead_admin_v1_admin_proto_msgTypes[2].OneofWrappers = []any{}
-	file_fairlead_admin_v1_admin_proto_msgTypes[49].OneofWrappers = []any{
+	file_fairlead_admin_v1_admin_proto_msgTypes[51].OneofWrappers = []any{
 		(*ExecuteResponse_Stdout)(nil),
 		(*ExecuteResponse_Stderr)(nil),
 		(*ExecuteResponse_ExitCode)(nil),
@@ -15155,7 +15263,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_admin_v1_admin_proto_rawDesc), len(file_fairlead_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   195,
+			NumMessages:   197,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

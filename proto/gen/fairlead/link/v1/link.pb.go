@@ -1407,8 +1407,15 @@ type Account struct {
 	Zone string `protobuf:"bytes,22,opt,name=zone,proto3" json:"zone,omitempty"`
 	// The namespace of operations that specify none. Agents of 0.5.0 and earlier do not report it.
 	DefaultNamespace string `protobuf:"bytes,23,opt,name=default_namespace,json=defaultNamespace,proto3" json:"default_namespace,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The API server has not responded to the request for its UID yet, so cluster may be incomplete or outdated. Such a
+	// declaration does not change an existing binding. An agent that sets this honors AccountSettings.bound_cluster.
+	ClusterUnverified bool `protobuf:"varint,24,opt,name=cluster_unverified,json=clusterUnverified,proto3" json:"cluster_unverified,omitempty"`
+	// One fingerprint of the cluster that an operator allows the account to move to. Set by the bridge.
+	ApprovedCluster string `protobuf:"bytes,25,opt,name=approved_cluster,json=approvedCluster,proto3" json:"approved_cluster,omitempty"`
+	// The cluster that the account left without approval, until an operator confirms the move. Set by the bridge.
+	MovedFrom     []string `protobuf:"bytes,26,rep,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
@@ -1600,6 +1607,27 @@ func (x *Account) GetDefaultNamespace() string {
 		return x.DefaultNamespace
 	}
 	return ""
+}
+
+func (x *Account) GetClusterUnverified() bool {
+	if x != nil {
+		return x.ClusterUnverified
+	}
+	return false
+}
+
+func (x *Account) GetApprovedCluster() string {
+	if x != nil {
+		return x.ApprovedCluster
+	}
+	return ""
+}
+
+func (x *Account) GetMovedFrom() []string {
+	if x != nil {
+		return x.MovedFrom
+	}
+	return nil
 }
 
 // RawResources mirrors rawResourcesEndpointConfig in KubernetesAccountProperties.ManagedAccount. The expressions are
@@ -2747,8 +2775,11 @@ type AccountSettings struct {
 	// The rate limit and the burst for API server requests made for caching.
 	InventoryRate  uint32 `protobuf:"varint,6,opt,name=inventory_rate,json=inventoryRate,proto3" json:"inventory_rate,omitempty"`
 	InventoryBurst uint32 `protobuf:"varint,7,opt,name=inventory_burst,json=inventoryBurst,proto3" json:"inventory_burst,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The only cluster that the agent may use for the account, in the format of Account.cluster. It stays in effect
+	// after a rejection. Empty if moves need no approval.
+	BoundCluster  []string `protobuf:"bytes,8,rep,name=bound_cluster,json=boundCluster,proto3" json:"bound_cluster,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AccountSettings) Reset() {
@@ -2828,6 +2859,13 @@ func (x *AccountSettings) GetInventoryBurst() uint32 {
 		return x.InventoryBurst
 	}
 	return 0
+}
+
+func (x *AccountSettings) GetBoundCluster() []string {
+	if x != nil {
+		return x.BoundCluster
+	}
+	return nil
 }
 
 // CachePolicy selects the resources to cache for an account. The account's own kinds, omit_kinds and filters narrow it
@@ -2932,9 +2970,13 @@ type Assign struct {
 	// The account's settings as a JSON object in the format of the agent configuration, without credentials.
 	Definition []byte `protobuf:"bytes,3,opt,name=definition,proto3" json:"definition,omitempty"`
 	// Must contain only inline data.
-	Kubeconfig    []byte `protobuf:"bytes,4,opt,name=kubeconfig,proto3" json:"kubeconfig,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Kubeconfig []byte `protobuf:"bytes,4,opt,name=kubeconfig,proto3" json:"kubeconfig,omitempty"`
+	// The agent rejects a kubeconfig that is for neither of these clusters. See AccountSettings.bound_cluster and
+	// Account.approved_cluster.
+	BoundCluster    []string `protobuf:"bytes,5,rep,name=bound_cluster,json=boundCluster,proto3" json:"bound_cluster,omitempty"`
+	ApprovedCluster string   `protobuf:"bytes,6,opt,name=approved_cluster,json=approvedCluster,proto3" json:"approved_cluster,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Assign) Reset() {
@@ -2993,6 +3035,20 @@ func (x *Assign) GetKubeconfig() []byte {
 		return x.Kubeconfig
 	}
 	return nil
+}
+
+func (x *Assign) GetBoundCluster() []string {
+	if x != nil {
+		return x.BoundCluster
+	}
+	return nil
+}
+
+func (x *Assign) GetApprovedCluster() string {
+	if x != nil {
+		return x.ApprovedCluster
+	}
+	return ""
 }
 
 // Assigned reports why an agent does not serve a revision of an assigned account. The agent reports success by
@@ -7721,7 +7777,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x06Resume\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04anew\x18\x03 \x01(\bR\x04anew\"\x95\t\n" +
+	"\x04anew\x18\x03 \x01(\bR\x04anew\"\x8e\n" +
+	"\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\venvironment\x18\x02 \x01(\tR\venvironment\x12!\n" +
@@ -7749,7 +7806,11 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\rraw_resources\x18\x14 \x01(\v2\x1e.fairlead.link.v1.RawResourcesR\frawResources\x12=\n" +
 	"\x06labels\x18\x15 \x03(\v2%.fairlead.link.v1.Account.LabelsEntryR\x06labels\x12\x12\n" +
 	"\x04zone\x18\x16 \x01(\tR\x04zone\x12+\n" +
-	"\x11default_namespace\x18\x17 \x01(\tR\x10defaultNamespace\x1aW\n" +
+	"\x11default_namespace\x18\x17 \x01(\tR\x10defaultNamespace\x12-\n" +
+	"\x12cluster_unverified\x18\x18 \x01(\bR\x11clusterUnverified\x12)\n" +
+	"\x10approved_cluster\x18\x19 \x01(\tR\x0fapprovedCluster\x12\x1d\n" +
+	"\n" +
+	"moved_from\x18\x1a \x03(\tR\tmovedFrom\x1aW\n" +
 	"\x10PermissionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
 	"\x05value\x18\x02 \x01(\v2\x17.fairlead.link.v1.RolesR\x05value:\x028\x01\x1a9\n" +
@@ -7855,7 +7916,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x18\n" +
 	"\aremoved\x18\x04 \x01(\bR\aremoved\x123\n" +
 	"\x05cache\x18\x05 \x01(\v2\x1d.fairlead.link.v1.CachePolicyR\x05cache\x12=\n" +
-	"\bsettings\x18\x06 \x01(\v2!.fairlead.link.v1.AccountSettingsR\bsettings\"\x9e\x02\n" +
+	"\bsettings\x18\x06 \x01(\v2!.fairlead.link.v1.AccountSettingsR\bsettings\"\xc3\x02\n" +
 	"\x0fAccountSettings\x12\x1b\n" +
 	"\tlog_level\x18\x01 \x01(\tR\blogLevel\x12!\n" +
 	"\frequest_rate\x18\x02 \x01(\rR\vrequestRate\x12#\n" +
@@ -7863,7 +7924,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x10requests_at_once\x18\x04 \x01(\rR\x0erequestsAtOnce\x12,\n" +
 	"\x12operations_at_once\x18\x05 \x01(\rR\x10operationsAtOnce\x12%\n" +
 	"\x0einventory_rate\x18\x06 \x01(\rR\rinventoryRate\x12'\n" +
-	"\x0finventory_burst\x18\a \x01(\rR\x0einventoryBurst\"\xf6\x01\n" +
+	"\x0finventory_burst\x18\a \x01(\rR\x0einventoryBurst\x12#\n" +
+	"\rbound_cluster\x18\b \x03(\tR\fboundCluster\"\xf6\x01\n" +
 	"\vCachePolicy\x12\x14\n" +
 	"\x05kinds\x18\x01 \x03(\tR\x05kinds\x12\x1d\n" +
 	"\n" +
@@ -7873,7 +7935,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x10caching_policies\x18\x05 \x03(\v2\x1f.fairlead.link.v1.CachingPolicyR\x0fcachingPolicies\x12\x1e\n" +
 	"\n" +
 	"postgresql\x18\x06 \x01(\bR\n" +
-	"postgresql\"~\n" +
+	"postgresql\"\xce\x01\n" +
 	"\x06Assign\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -7882,7 +7944,9 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"definition\x12\x1e\n" +
 	"\n" +
 	"kubeconfig\x18\x04 \x01(\fR\n" +
-	"kubeconfig\"}\n" +
+	"kubeconfig\x12#\n" +
+	"\rbound_cluster\x18\x05 \x03(\tR\fboundCluster\x12)\n" +
+	"\x10approved_cluster\x18\x06 \x01(\tR\x0fapprovedCluster\"}\n" +
 	"\bAssigned\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +

@@ -63,6 +63,9 @@ const (
 	// AdminServiceAllowReplacementProcedure is the fully-qualified name of the AdminService's
 	// AllowReplacement RPC.
 	AdminServiceAllowReplacementProcedure = "/fairlead.admin.v1.AdminService/AllowReplacement"
+	// AdminServiceAllowClusterMoveProcedure is the fully-qualified name of the AdminService's
+	// AllowClusterMove RPC.
+	AdminServiceAllowClusterMoveProcedure = "/fairlead.admin.v1.AdminService/AllowClusterMove"
 	// AdminServiceResyncAccountProcedure is the fully-qualified name of the AdminService's
 	// ResyncAccount RPC.
 	AdminServiceResyncAccountProcedure = "/fairlead.admin.v1.AdminService/ResyncAccount"
@@ -234,6 +237,8 @@ type AdminServiceClient interface {
 	// AllowReplacement allows an agent to replace one of Clouddriver's built-in Kubernetes accounts. RemoveAccount
 	// withdraws the approval.
 	AllowReplacement(context.Context, *connect.Request[v1.AllowReplacementRequest]) (*connect.Response[v1.AllowReplacementResponse], error)
+	// AllowClusterMove allows an account to move to one other cluster, or confirms its current cluster.
+	AllowClusterMove(context.Context, *connect.Request[v1.AllowClusterMoveRequest]) (*connect.Response[v1.AllowClusterMoveResponse], error)
 	// ResyncAccount compares an account's cache, including the stored bodies, with its agent's records. It returns when
 	// every comparison has converged or been abandoned. The agent's session must be on this bridge.
 	ResyncAccount(context.Context, *connect.Request[v1.ResyncAccountRequest]) (*connect.Response[v1.ResyncAccountResponse], error)
@@ -434,6 +439,12 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			httpClient,
 			baseURL+AdminServiceAllowReplacementProcedure,
 			connect.WithSchema(adminServiceMethods.ByName("AllowReplacement")),
+			connect.WithClientOptions(opts...),
+		),
+		allowClusterMove: connect.NewClient[v1.AllowClusterMoveRequest, v1.AllowClusterMoveResponse](
+			httpClient,
+			baseURL+AdminServiceAllowClusterMoveProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("AllowClusterMove")),
 			connect.WithClientOptions(opts...),
 		),
 		resyncAccount: connect.NewClient[v1.ResyncAccountRequest, v1.ResyncAccountResponse](
@@ -757,6 +768,7 @@ type adminServiceClient struct {
 	pauseAccount           *connect.Client[v1.PauseAccountRequest, v1.PauseAccountResponse]
 	resumeAccount          *connect.Client[v1.ResumeAccountRequest, v1.ResumeAccountResponse]
 	allowReplacement       *connect.Client[v1.AllowReplacementRequest, v1.AllowReplacementResponse]
+	allowClusterMove       *connect.Client[v1.AllowClusterMoveRequest, v1.AllowClusterMoveResponse]
 	resyncAccount          *connect.Client[v1.ResyncAccountRequest, v1.ResyncAccountResponse]
 	createToken            *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
 	listTokens             *connect.Client[v1.ListTokensRequest, v1.ListTokensResponse]
@@ -858,6 +870,11 @@ func (c *adminServiceClient) ResumeAccount(ctx context.Context, req *connect.Req
 // AllowReplacement calls fairlead.admin.v1.AdminService.AllowReplacement.
 func (c *adminServiceClient) AllowReplacement(ctx context.Context, req *connect.Request[v1.AllowReplacementRequest]) (*connect.Response[v1.AllowReplacementResponse], error) {
 	return c.allowReplacement.CallUnary(ctx, req)
+}
+
+// AllowClusterMove calls fairlead.admin.v1.AdminService.AllowClusterMove.
+func (c *adminServiceClient) AllowClusterMove(ctx context.Context, req *connect.Request[v1.AllowClusterMoveRequest]) (*connect.Response[v1.AllowClusterMoveResponse], error) {
+	return c.allowClusterMove.CallUnary(ctx, req)
 }
 
 // ResyncAccount calls fairlead.admin.v1.AdminService.ResyncAccount.
@@ -1141,6 +1158,8 @@ type AdminServiceHandler interface {
 	// AllowReplacement allows an agent to replace one of Clouddriver's built-in Kubernetes accounts. RemoveAccount
 	// withdraws the approval.
 	AllowReplacement(context.Context, *connect.Request[v1.AllowReplacementRequest]) (*connect.Response[v1.AllowReplacementResponse], error)
+	// AllowClusterMove allows an account to move to one other cluster, or confirms its current cluster.
+	AllowClusterMove(context.Context, *connect.Request[v1.AllowClusterMoveRequest]) (*connect.Response[v1.AllowClusterMoveResponse], error)
 	// ResyncAccount compares an account's cache, including the stored bodies, with its agent's records. It returns when
 	// every comparison has converged or been abandoned. The agent's session must be on this bridge.
 	ResyncAccount(context.Context, *connect.Request[v1.ResyncAccountRequest]) (*connect.Response[v1.ResyncAccountResponse], error)
@@ -1337,6 +1356,12 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		AdminServiceAllowReplacementProcedure,
 		svc.AllowReplacement,
 		connect.WithSchema(adminServiceMethods.ByName("AllowReplacement")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceAllowClusterMoveHandler := connect.NewUnaryHandler(
+		AdminServiceAllowClusterMoveProcedure,
+		svc.AllowClusterMove,
+		connect.WithSchema(adminServiceMethods.ByName("AllowClusterMove")),
 		connect.WithHandlerOptions(opts...),
 	)
 	adminServiceResyncAccountHandler := connect.NewUnaryHandler(
@@ -1667,6 +1692,8 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceResumeAccountHandler.ServeHTTP(w, r)
 		case AdminServiceAllowReplacementProcedure:
 			adminServiceAllowReplacementHandler.ServeHTTP(w, r)
+		case AdminServiceAllowClusterMoveProcedure:
+			adminServiceAllowClusterMoveHandler.ServeHTTP(w, r)
 		case AdminServiceResyncAccountProcedure:
 			adminServiceResyncAccountHandler.ServeHTTP(w, r)
 		case AdminServiceCreateTokenProcedure:
@@ -1816,6 +1843,10 @@ func (UnimplementedAdminServiceHandler) ResumeAccount(context.Context, *connect.
 
 func (UnimplementedAdminServiceHandler) AllowReplacement(context.Context, *connect.Request[v1.AllowReplacementRequest]) (*connect.Response[v1.AllowReplacementResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.AllowReplacement is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) AllowClusterMove(context.Context, *connect.Request[v1.AllowClusterMoveRequest]) (*connect.Response[v1.AllowClusterMoveResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.AllowClusterMove is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) ResyncAccount(context.Context, *connect.Request[v1.ResyncAccountRequest]) (*connect.Response[v1.ResyncAccountResponse], error) {

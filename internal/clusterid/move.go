@@ -1,0 +1,27 @@
+package clusterid
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+
+	"github.com/fairlead/fairlead/internal/shell"
+)
+
+var identifierPattern = regexp.MustCompile(`^(uid:[\w.-]{1,64}|ca:[0-9a-f]{64}|host:https?://[!-~]{1,500})$`)
+
+// IsValid reports whether id has the format of one identifier.
+func IsValid(id string) bool { return identifierPattern.MatchString(id) }
+
+// ApprovalCommand returns the command that allows an account to use a cluster, which must have an identifier.
+func ApprovalCommand(account string, cluster []string) string {
+	return fmt.Sprintf("fairlead account allow-replacement %s --cluster %s", shell.Quote(account),
+		shell.Quote(cmp.Or(UID(cluster), cluster[0])))
+}
+
+// DescribeConflict returns why an account cannot use another cluster than the bound one, and how to proceed.
+func DescribeConflict(account string, bound, other []string) string {
+	return fmt.Sprintf("account %q already belongs to a different cluster (existing cluster %s, this cluster %s). "+
+		`Correct the credentials or choose another name. To move the account, run "%s"`,
+		account, Format(bound), Format(other), ApprovalCommand(account, other))
+}
