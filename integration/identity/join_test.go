@@ -24,7 +24,7 @@ func testJoin(p *fixture) {
 		"--registry", "registry.example.com/fairlead")
 	must.NoError(p.t, err)
 	for _, want := range []string{"helm upgrade --install", "--set token.secretName=fairlead-agent-token",
-		"kubectl apply -k .", "fairlead token revoke"} {
+		`kubectl --context "$AGENT_CONTEXT" apply -k .`, "fairlead token revoke"} {
 		if !strings.Contains(out, want) {
 			p.t.Errorf("%q is not in\n%s", want, out)
 		}

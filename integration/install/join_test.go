@@ -16,6 +16,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -41,11 +42,13 @@ func (x *fixture) shell(t *testing.T, script string) string {
 		_ = os.Remove(link) // an earlier environment may have created the link
 		must.NoError(t, os.Symlink(program, link))
 	}
+	kubeconfig, err := clientcmd.LoadFromFile(x.env.Clusters[0].Kubeconfig)
+	must.NoError(t, err)
 	home := t.TempDir()
 	cmd := exec.CommandContext(must.Context(t, 3*time.Minute), "bash", "-euo", "pipefail", "-c", script)
 	cmd.Dir = home
 	cmd.Env = append(os.Environ(), "PATH="+tools+":"+os.Getenv("PATH"), "HOME="+home,
-		"KUBECONFIG="+x.env.Clusters[0].Kubeconfig,
+		"KUBECONFIG="+x.env.Clusters[0].Kubeconfig, "AGENT_CONTEXT="+kubeconfig.CurrentContext,
 		"FAIRLEAD_BRIDGE="+x.bridge.Admin, "FAIRLEAD_ADMIN_TOKEN_FILE="+x.bridge.AdminTokenFile)
 	out, err := cmd.CombinedOutput()
 	if err != nil {

@@ -68,7 +68,7 @@ func valueEffects(t *testing.T, manifest string) map[string]any {
 // renderOnly makes a script of "agent join" print its resources instead of installing them.
 const renderOnly = `
 helm() { shift 2; command helm template --kube-version 1.34.2 "$@"; }
-kubectl() { case "$*" in "apply -f -") cat;; "apply -k .") command kubectl kustomize;; esac; }
+kubectl() { shift 2; case "$*" in "apply -f -") cat;; "apply -k .") command kubectl kustomize;; esac; }
 `
 
 // joinMatchesHelm compares each output of "agent join --values" with Helm's rendering of the same file.

@@ -87,6 +87,7 @@ func prepareEmptyCluster(t *testing.T) string {
 export PATH=%q:"$PATH" KUBECONFIG=%q DOCKER_CONFIG=%q
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=%q GIT_CONFIG_VALUE_0=https://github.com/spinnaker/spinnaker
 REGISTRY=%s/fairlead
+AGENT_CONTEXT=$(kubectl config current-context)
 `, snapshotRepository(t), filepath.Dir(testenv.Program(t, testenv.KubectlProgram)),
 		filepath.Join(env.Dir(), "node/kube/kubeconfig"), t.TempDir(), "url.file://"+clone+".insteadOf",
 		env.Node.Registry)

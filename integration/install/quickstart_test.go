@@ -65,7 +65,7 @@ func prepareQuickstart(t *testing.T, kubeconfig, dir, namespace, registry string
 	q := &quickstart{t: t, dir: dir, namespace: namespace, steps: steps, config: clientcmdapi.NewConfig(),
 		bridges: fmt.Sprintf("127.0.0.1:%d", testenv.FreePort(t))}
 	q.env = append(userEnvironment(), "PATH="+tools+":"+os.Getenv("PATH"), "KUBECONFIG="+q.kubeconfig(),
-		"REGISTRY="+registry, "BRIDGES="+q.bridges, "AGENT_NETWORK=127.0.0.0/8")
+		"REGISTRY="+registry, "BRIDGES="+q.bridges, "AGENT_NETWORK=127.0.0.0/8", "AGENT_CONTEXT=spinnaker")
 	q.config.CurrentContext = "spinnaker"
 	q.addContext("spinnaker", kubeconfig, namespace)
 

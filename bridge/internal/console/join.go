@@ -122,7 +122,7 @@ func newJoinResultPage(in *join.Installation, method string) joinResultPage {
 	for _, script := range in.Scripts {
 		if script.Name == manifestInstallMethod {
 			script.Text = in.Manifest
-			script.Note = `save the manifest as agent.yaml, run "kubectl apply -f agent.yaml", and delete the file`
+			script.Note = `save the manifest as agent.yaml, run "kubectl --context CONTEXT apply -f agent.yaml" with the target cluster's context, and delete the file`
 		}
 		if script.Name == method {
 			result.SelectedScript = script

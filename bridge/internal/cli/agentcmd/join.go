@@ -44,7 +44,8 @@ cluster.
 With --export, the output is a manifest for "kubectl apply". Its resources are named
 fairlead-agent-ACCOUNT, so several accounts can share a namespace. Otherwise, the output is one
 script each for Helm, kustomize and kubectl. The scripts name the resources fairlead-agent, and stop
-if the namespace already has an agent for other accounts.
+if the namespace already has an agent for other accounts. They use the kubeconfig context in
+$AGENT_CONTEXT, or else the context with the account's name.
 
 With --enroll-within, the token is bound to the first agent that enrolls in that time, so a later
 copy of the output is useless. The agent stores its key in a Secret, and keeps its access until you
@@ -59,11 +60,12 @@ Without --read and --write, every Spinnaker user can deploy to the account.
 
 The output contains the token. Do not paste it into a chat or a ticket.`,
 		Example: `  # Install an agent with kubectl
-  fairlead agent join --account prod-eu --enroll-within 1h --export | kubectl apply -f -
+  fairlead agent join --account prod-eu --enroll-within 1h --export |
+    kubectl --context prod-eu apply -f -
 
   # Restrict the account to roles, if Spinnaker uses Fiat
   fairlead agent join --account prod-eu --enroll-within 1h --read dev,ops --write ops --export |
-    kubectl apply -f -
+    kubectl --context prod-eu apply -f -
 
   # Set resources, tolerations or RBAC rules, and save a manifest for an existing namespace
   fairlead agent join --account prod-eu --enroll-within 1h --values values.yaml \
@@ -278,7 +280,8 @@ func describeToken(in *join.Installation) string {
 
 func printScripts(out io.Writer, in *join.Installation) error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "%s Run one of the following blocks against the target cluster.\n", describeToken(in))
+	fmt.Fprintf(&text, "%s Set AGENT_CONTEXT to the target cluster's context, and run one of the following blocks.\n",
+		describeToken(in))
 	for _, script := range in.Scripts {
 		heading := script.Name
 		if script.Note != "" {

@@ -21,6 +21,6 @@ func (p *Plan) createNamespaceCommand() string {
 	if p.OmitsNamespace {
 		return ""
 	}
-	return fmt.Sprintf("kubectl get namespace %s >/dev/null 2>&1 || kubectl create namespace %[1]s --save-config\n",
-		p.Namespace)
+	return fmt.Sprintf("%s get namespace %s >/dev/null 2>&1 ||\n  %[1]s create namespace %[2]s --save-config\n",
+		scriptKubectl, p.Namespace)
 }

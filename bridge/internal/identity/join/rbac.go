@@ -115,7 +115,8 @@ func isClusterRule(rule *yaml.Node) bool {
 }
 
 // deleteOtherRolesCommand returns a command that deletes the agent's Roles outside rbac.namespaces.
-func (p *Plan) deleteOtherRolesCommand(n resourceNames) string {
+func (p *Plan) deleteOtherRolesCommand(kubeContext string, n resourceNames) string {
 	terms := append([]string{"metadata.name=" + n.namespacedRoleName}, p.Values.RBAC.Namespaces...)
-	return "kubectl delete role,rolebinding -A --field-selector '" + strings.Join(terms, ",metadata.namespace!=") + "'"
+	return "kubectl --context " + kubeContext + " delete role,rolebinding -A --field-selector '" +
+		strings.Join(terms, ",metadata.namespace!=") + "'"
 }

@@ -34,7 +34,7 @@ func (in *Installation) renderScripts() ([]Script, error) {
 		{Name: "kustomize", Note: "creates the directory fairlead-agent and applies it",
 			Text: in.withOverwriteGuard(kustomize + in.deleteOtherBindingsCommand())},
 		{Name: "kubectl", Text: in.withOverwriteGuard(in.createNamespaceCommand() +
-			withStdin("kubectl apply -f -", manifest) + in.deleteOtherBindingsCommand())},
+			withStdin(scriptKubectl+" apply -f -", manifest) + in.deleteOtherBindingsCommand())},
 	}, nil
 }
 
@@ -54,14 +54,15 @@ func (p *Plan) withOverwriteGuard(commands string) string {
 		p.Namespace, p.Account)
 	return fmt.Sprintf(`(
 set -e
-config=$(kubectl -n %s get configmap fairlead-agent --ignore-not-found -o jsonpath='{.data.*}')
+%sconfig=$(%s -n %s get configmap fairlead-agent --ignore-not-found -o jsonpath='{.data.*}')
 accounts=$(printf '%%s\n' "$config" | sed -nE %s)
 case ${config:+"name: $accounts"} in
   '' | "name: "%s) ;;
   *) echo %s >&2; exit 1 ;;
 esac
 %s)
-`, p.Namespace, shell.Quote(printNames), strings.Join(spellings, ` | "name: "`), shell.Quote(message), commands)
+`, p.selectContextCommand(), scriptKubectl, p.Namespace, shell.Quote(printNames),
+		strings.Join(spellings, ` | "name: "`), shell.Quote(message), commands)
 }
 
 // withStdin returns a shell command that reads text from a here-document. Unlike a command argument, the text is not
@@ -71,18 +72,18 @@ func withStdin(command, text string) string { return command + " <<'EOF'\n" + te
 // deleteOtherBindingsCommand returns commands that delete the bindings for other RBAC levels and namespaces, which an
 // earlier installation may have created. Helm deletes them automatically.
 func (p *Plan) deleteOtherBindingsCommand() string {
-	command := "kubectl delete clusterrolebinding --ignore-not-found"
+	command := scriptKubectl + " delete clusterrolebinding --ignore-not-found"
 	for _, level := range RBACLevels {
 		if level != p.RBACLevel || len(p.Values.RBAC.Namespaces) > 0 {
 			command += " " + p.defaultRoleName(level)
 		}
 	}
-	return command + "\n" + p.deleteOtherRolesCommand(p.defaultResourceNames()) + " >/dev/null\n"
+	return command + "\n" + p.deleteOtherRolesCommand(scriptContext, p.defaultResourceNames()) + " >/dev/null\n"
 }
 
 func (in *Installation) helmScript(n resourceNames, values string) string {
-	install := fmt.Sprintf("helm upgrade --install %s %s --version %s -n %s",
-		n.agentName, release.ChartReference(in.Registry), in.Release, in.Namespace)
+	install := fmt.Sprintf("helm upgrade --install %s %s --version %s -n %s --kube-context %s",
+		n.agentName, release.ChartReference(in.Registry), in.Release, in.Namespace, scriptContext)
 	if IsLoopbackRegistry(in.Registry) {
 		install += " --plain-http"
 	}
@@ -121,8 +122,8 @@ func (in *Installation) helmScript(n resourceNames, values string) string {
 	} else {
 		command += "\n"
 	}
-	return in.createNamespaceCommand() + withStdin("kubectl -n "+in.Namespace+" apply -f -", in.renderSecret(n)) +
-		command
+	return in.createNamespaceCommand() +
+		withStdin(scriptKubectl+" -n "+in.Namespace+" apply -f -", in.renderSecret(n)) + command
 }
 
 // IsLoopbackRegistry reports whether a registry is on this machine, where "make push" uses plain HTTP.
@@ -155,5 +156,5 @@ secretGenerator: [{name: %[3]s, namespace: %[1]q, files: [token]}]
 		withStdin("cat >rbac.yaml", rbac+in.renderKeyStorage(n)) +
 		withStdin("cat >deployment.yaml", deployment) +
 		withStdin("cat >kustomization.yaml", kustomization) +
-		"kubectl apply -k .\n", nil
+		scriptKubectl + " apply -k .\n", nil
 }

@@ -19,7 +19,13 @@ import (
 const fakeTools = `
 record() { echo "$*" >>"$DIR/arguments"; case "$*" in *"-f -") cat >"$DIR/$1.input";; esac; }
 helm() { record helm "$@"; }
-kubectl() { case "$*" in *"get configmap"*) printf %s "$CONFIG";; *) record kubectl "$@";; esac; }
+kubectl() {
+  case "$*" in
+    "config get-contexts"*) [ "$3" != missing ];;
+    --context*"get configmap"*) printf %s "$CONFIG";;
+    *) record kubectl "$@";;
+  esac
+}
 `
 
 // runScript runs a script in a namespace whose agent has the given configuration. It returns a function that reads
@@ -53,6 +59,25 @@ func TestScripts_AreSelfContainedAndKeepTokenOutOfArguments(t *testing.T) {
 			if strings.Contains(script.Text, "github") || strings.Contains(script.Text, "ghcr.io") {
 				t.Errorf("%s, %s refers to GitHub:\n%s", level, script.Name, script.Text)
 			}
+		}
+	}
+}
+
+func TestScripts_NameTheContextInEveryCommand(t *testing.T) {
+	for _, script := range newFakeBridge().enroll(t, newAgent()).Scripts {
+		for variable, want := range map[string]string{"": "-context prod-eu ", "other": "-context other "} {
+			read, _, err := runScript(t, join.Script{Text: "AGENT_CONTEXT=" + variable + "\n" + script.Text}, "")
+			must.NoError(t, err)
+			for command := range strings.Lines(read("arguments")) {
+				if !strings.Contains(command, want) {
+					t.Errorf("%s: %q lacks %q", script.Name, command, want)
+				}
+			}
+		}
+
+		read, output, err := runScript(t, join.Script{Text: "AGENT_CONTEXT=missing\n" + script.Text}, "")
+		if err == nil || read("arguments") != "" || !strings.Contains(output, "set AGENT_CONTEXT") {
+			t.Errorf("%s with a missing context: %v: %s", script.Name, err, output)
 		}
 	}
 }

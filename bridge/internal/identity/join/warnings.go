@@ -93,7 +93,7 @@ func (p *Plan) ManifestWarnings(isSaved bool) (warnings []string) {
 	}
 	if p.Conflict != "" { // The earlier list is unknown, so this also applies if the new one is empty.
 		warnings = append(warnings, "if you removed a namespace from rbac.namespaces, revoke the agent's access "+
-			"to it: "+p.deleteOtherRolesCommand(p.accountResourceNames()))
+			"to it: "+p.deleteOtherRolesCommand("CONTEXT", p.accountResourceNames()))
 	}
 	return warnings
 }

@@ -69,6 +69,6 @@ func (r *renderer) addNextSteps() {
 		add("Check the bridges", fairlead+" status")
 	} else {
 		add("Check the bridges, and add a cluster", fairlead+" status",
-			fairlead+" agent join --account NAME --enroll-within 1h")
+			fairlead+" agent join --account NAME --enroll-within 1h --export | kubectl --context CONTEXT apply -f -")
 	}
 }
