@@ -95,15 +95,13 @@ func (f *bindingFixture) run(t *testing.T, line string) string {
 // awaitOutput waits until the output of a command contains text, or no longer does.
 func (f *bindingFixture) awaitOutput(t *testing.T, line, text string, want bool) {
 	t.Helper()
-	var output string
 	must.NoError(t, testenv.Wait(must.Context(t, bindingStepTimeout), func(ctx context.Context) error {
-		output, _ = f.cli(ctx, line, "") // Problems change the exit code.
+		output, _ := f.cli(ctx, line, "") // Problems change the exit code.
 		if strings.Contains(output, text) != want {
 			return fmt.Errorf("%s should print %q: %t\n%s", line, text, want, output)
 		}
 		return ctx.Err()
 	}))
-	t.Logf("%s: %s", line, output)
 }
 
 // expectAudit checks the number of an account's audit entries whose action and detail start with prefix.

@@ -14,7 +14,7 @@ var (
 	lineContinuationPattern = regexp.MustCompile(`([|\\])\n[ \t#]+`)
 	exportedJoinPattern     = regexp.MustCompile(`agent join .*--export`)
 	kubectlApplyPattern     = regexp.MustCompile("kubectl [^|`\n]*(apply|create) [^|`\n]*-[fk] [^|`\n]*")
-	helmInstallPattern      = regexp.MustCompile("helm [^`\n]*install [^`\n]*fairlead-agent[^`\n]*")
+	helmInstallPattern      = regexp.MustCompile("helm [^`\n]*\\binstall [^`\n]*fairlead-agent[^`\n]*")
 )
 
 // findJoinsWithoutContext returns the commands in text that install an agent in the current context.
