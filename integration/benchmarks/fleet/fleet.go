@@ -35,6 +35,7 @@ const baseMemoryBytes, clusterMemoryBytes = 512 << 20, 1536 << 10
 
 // options holds the command-line flags.
 type options struct {
+	agents                       int
 	accounts, teamClusters, tabs int
 	heapMiB, databaseMiB         int
 	churnRate                    float64
@@ -68,6 +69,7 @@ func parseOptions(arguments []string) (options, error) {
 	o := options{fields: cachefields.Full}
 	flags := flag.NewFlagSet("bench fleet", flag.ExitOnError)
 	flags.IntVar(&o.accounts, "accounts", 0, "number of accounts (default 2000, or 50 with -quick)")
+	flags.IntVar(&o.agents, "agents", 0, "approximate number of agent processes (default one for every 100 accounts)")
 	flags.BoolVar(&o.quick, "quick", false, "use a small fleet, with short warm-ups and measurements")
 	flags.IntVar(&o.teamClusters, "team-clusters", 25, "number of clusters in which each team application runs")
 	flags.IntVar(&o.tabs, "tabs", 50, "number of open Deck tabs")
@@ -98,10 +100,20 @@ func parseOptions(arguments []string) (options, error) {
 		return o, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	case o.accounts <= referenceAccounts:
 		return o, fmt.Errorf("-accounts is %d, but must be more than %d", o.accounts, referenceAccounts)
+	case o.agents < 0 || o.agents > o.accounts:
+		return o, fmt.Errorf("-agents is %d, but must be between 1 and the number of accounts, %d", o.agents, o.accounts)
 	case min(o.teamClusters, o.tabs, o.heapMiB, o.databaseMiB) < 1 || o.churnRate <= 0:
 		return o, errors.New("-team-clusters, -tabs, -churn, -heap and -database must be positive")
 	}
 	return o, nil
+}
+
+// accountsPerAgent returns how many accounts an agent serves at most.
+func (o *options) accountsPerAgent() int {
+	if o.agents == 0 {
+		return defaultAccountsPerAgent
+	}
+	return (o.accounts + o.agents - 1) / o.agents
 }
 
 // scale returns the duration of a warm-up or a measurement, which -quick shortens.

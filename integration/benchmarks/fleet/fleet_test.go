@@ -58,3 +58,14 @@ func TestFindMaxRate_NeverOverstates(t *testing.T) {
 		}
 	}
 }
+
+func TestParseOptions_SpreadsAccountsOverAgents(t *testing.T) {
+	o, err := parseOptions([]string{"-agents", "200", "-accounts", "500"})
+	must.NoError(t, err)
+	if got := o.accountsPerAgent(); got != 3 {
+		t.Errorf("got %d accounts for each agent, want 3", got)
+	}
+	if _, err := parseOptions([]string{"-agents", "501", "-accounts", "500"}); err == nil {
+		t.Error("an agent without an account is accepted")
+	}
+}

@@ -21,8 +21,8 @@ import (
 
 // A step starts at least minAgentsPerStep agents, so that both bridges have accounts in a small fleet.
 const (
-	maxAccountsPerAgent = 100
-	minAgentsPerStep    = 2
+	defaultAccountsPerAgent = 100
+	minAgentsPerStep        = 2
 )
 
 // maxSyncingAccounts is how many accounts are added at a time. All fakes share one process, and their requests time out
@@ -89,7 +89,7 @@ func (b *bench) startAgent(ctx context.Context, address string, accounts []any, 
 }
 
 func (b *bench) startAgents(ctx context.Context, accounts []any) error {
-	for chunk := range slices.Chunk(accounts, min(maxAccountsPerAgent, max(len(accounts)/minAgentsPerStep, 1))) {
+	for chunk := range slices.Chunk(accounts, min(b.accountsPerAgent(), max(len(accounts)/minAgentsPerStep, 1))) {
 		if err := b.advanceLoadBalancer(ctx); err != nil {
 			return err
 		}
