@@ -2,11 +2,13 @@ package bridge_test
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -253,4 +255,48 @@ func TestTeamRole_SeesWhyItsOwnAgentWasRejected(t *testing.T) {
 			t.Errorf("the team sees %q: %s", hidden, body)
 		}
 	}
+}
+
+func TestTeamRole_RejectionPrecedesRevocationAndEndsWithItsCause(t *testing.T) {
+	t.Parallel()
+	f := newTeamFixture(t)
+	limited := &linkv1.Account{Name: "team-a-1", Namespaces: []string{"shop"}}
+	hello := bridgetest.NewHello("old")
+	hello.Accounts = []*linkv1.Account{limited}
+	var token adminv1.CreateTokenResponse
+	callAdmin(t, f.Bridge, "CreateToken", `{"accounts":["team-a-*"]}`, &token)
+	awaitVerdict(f.ConnectAgentWithToken(token.GetToken(), hello))
+	awaitFirstFinding := func(want reasoncode.Code) {
+		t.Helper()
+		f.WaitFor("the first finding is "+string(want), func() bool {
+			var response adminv1.GetAccountResponse
+			callAdmin(t, f.Bridge, "GetAccount", `{"name":"team-a-1"}`, &response)
+			findings := response.GetFindings()
+			return len(findings) > 0 && findings[0].GetReasonCode() == string(want)
+		})
+	}
+	callAdmin(t, f.Bridge, "RevokeToken", fmt.Sprintf(`{"id":%q}`, token.GetId()), &adminv1.RevokeTokenResponse{})
+	awaitFirstFinding(reasoncode.Revoked)
+
+	agent := f.connectTeamAgent("new", "", limited)
+	awaitFirstFinding(reasoncode.DeclarationRejected)
+	if _, body := f.operator.post("GetStatus", "{}"); !strings.Contains(body, "agent new but rejected") {
+		t.Errorf("the status omits the rejection: %s", body)
+	}
+
+	report := &linkv1.ProblemReport{}
+	for _, name := range []string{"team-a-1", "team-a-new", "team-b-1"} {
+		report.Problems = append(report.Problems, &linkv1.Problem{Type: linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED,
+			Account: name, ReasonCode: string(reasoncode.DeclarationRejected)})
+	}
+	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_ProblemReport{ProblemReport: report}})
+	got := agent.WaitForFrame("the response", func(f *linkv1.SessionDown) bool {
+		return f.GetServedElsewhere() != nil
+	}).GetServedElsewhere().GetAccounts()
+	if want := map[string]bool{"team-a-1": true, "team-a-new": false}; !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+
+	callAdmin(t, f.Bridge, "RemoveAccount", `{"name":"team-a-1"}`, &adminv1.RemoveAccountResponse{})
+	agent.WaitForFrame("the acceptance", func(f *linkv1.SessionDown) bool { return f.GetVerdict().GetAccepted() })
 }

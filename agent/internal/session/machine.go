@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/wake"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
@@ -93,10 +94,12 @@ func (s *Session) handleEvent(n link.Note) {
 	log := s.accountLogger(n.Account).With("account", n.Account)
 	switch n.What {
 	case link.NoteAccepted:
+		s.startupGate.recordVerdict(&linkv1.AccountVerdict{Account: n.Account, Accepted: true})
 		s.mu.Lock()
 		delete(s.state.RejectedAccounts, n.Account)
 		s.mu.Unlock()
 	case link.NoteRefused:
+		s.startupGate.recordVerdict(&linkv1.AccountVerdict{Account: n.Account, Reason: n.Reason})
 		s.mu.Lock()
 		s.state.RejectedAccounts[n.Account] = n.Reason
 		if a := s.accounts[n.Account]; a != nil {

@@ -21,12 +21,12 @@ const problemPollInterval = 3 * time.Second
 func (c *connection) sendProblemReports() {
 	s, last := c.session, &linkv1.ProblemReport{}
 	for range wake.NowAndEvery(c.ctx, problemPollInterval) {
-		problems := s.listProblems()
+		problems, notReadyReason := s.checkProblems()
 		report := &linkv1.ProblemReport{Problems: append(s.identityProblems(time.Now()), problems...)}
 		for _, p := range report.GetProblems() {
 			p.Message = truncate.Message(p.GetMessage(), link.MaxProblemLength)
 		}
-		if s.checkStartupGate(problems) == "" && proto.Equal(report, last) {
+		if notReadyReason == "" && proto.Equal(report, last) {
 			continue
 		}
 		select {
@@ -37,18 +37,34 @@ func (c *connection) sendProblemReports() {
 	}
 }
 
-// listProblems returns the problems from Config.ListProblems that fit into a report, in a stable order.
-func (s *Session) listProblems() []*linkv1.Problem {
-	list := s.cfg.ListProblems()
-	slices.SortFunc(list, func(a, b *linkv1.Problem) int {
+// checkProblems returns the problems that fit into a report, in a stable order. It also returns why the startup gate is
+// closed, or "".
+func (s *Session) checkProblems() (problems []*linkv1.Problem, notReadyReason string) {
+	// An account that finishes loading between these calls is in both lists, instead of in neither.
+	problems = s.cfg.ListProblems()
+	configured, loadedCount := s.listConfiguredAccounts()
+	rejected, undecided := s.startupGate.findUnaccepted(configured)
+
+	slices.SortFunc(problems, func(a, b *linkv1.Problem) int {
 		return cmp.Or(cmp.Compare(a.GetAccount(), b.GetAccount()), cmp.Compare(a.GetMessage(), b.GetMessage()))
 	})
-	return list[:min(len(list), link.MaxReportedProblems-maxIdentityProblems)]
+	problems = append(problems, rejected...)
+	problems = problems[:min(len(problems), link.MaxReportedProblems-maxIdentityProblems)]
+
+	servedCount := loadedCount - len(rejected) - len(undecided)
+	return problems, s.startupGate.check(time.Now(), slices.Concat(problems, undecided), servedCount)
 }
 
-func (s *Session) checkStartupGate(problems []*linkv1.Problem) string {
+// listConfiguredAccounts returns the sorted names of the loaded accounts that are not dynamic, and the number of all
+// loaded accounts.
+func (s *Session) listConfiguredAccounts() (names []string, loadedCount int) {
 	s.mu.Lock()
-	loadedCount := len(s.accounts)
-	s.mu.Unlock()
-	return s.startupGate.check(time.Now(), problems, loadedCount)
+	defer s.mu.Unlock()
+	for name, account := range s.accounts {
+		if account.Declaration.GetDynamic() == 0 {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names, len(s.accounts)
 }

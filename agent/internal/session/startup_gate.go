@@ -3,6 +3,7 @@ package session
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,11 +16,11 @@ import (
 // Deployment's default progress deadline.
 const accountLoadTimeout = 4 * time.Minute
 
-// startupGate keeps a new agent unready while it cannot load an account that another agent serves, so that a rolling
-// update keeps the pod that still has the credentials. An open gate never closes again.
+// startupGate keeps a new agent unready while it cannot serve an account of another agent, so that a rolling update
+// keeps the pod that still can. An open gate never closes again.
 //
-// The gate opens after accountLoadTimeout, unless a whole secret store is failing or the agent would lose more accounts
-// than it serves.
+// The gate opens after accountLoadTimeout, unless a whole secret store is failing, the bridge rejects an existing
+// account, or the agent would lose more accounts than it serves.
 type startupGate struct {
 	mu     sync.Mutex
 	isOpen bool
@@ -28,6 +29,8 @@ type startupGate struct {
 	// bridgeResponds is false for an older bridge. servedElsewhere is the bridge's last response.
 	bridgeResponds  bool
 	servedElsewhere map[string]bool
+	// verdicts has the last decision about each account.
+	verdicts map[string]*linkv1.AccountVerdict
 }
 
 // reset discards the response of the previous session.
@@ -43,23 +46,54 @@ func (g *startupGate) setServedElsewhere(accounts map[string]bool) {
 	g.servedElsewhere = accounts
 }
 
+// recordVerdict records the bridge's decision about an account.
+func (g *startupGate) recordVerdict(verdict *linkv1.AccountVerdict) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.isOpen {
+		return
+	}
+	if g.verdicts == nil {
+		g.verdicts = map[string]*linkv1.AccountVerdict{}
+	}
+	g.verdicts[verdict.GetAccount()] = verdict
+}
+
+// findUnaccepted returns a problem for each of the accounts that the bridge has rejected or has yet to decide on. It
+// returns nothing once the gate is open.
+func (g *startupGate) findUnaccepted(accounts []string) (rejected, undecided []*linkv1.Problem) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.isOpen {
+		return nil, nil
+	}
+	for _, name := range accounts {
+		// A problem has no message, so that the bridge does not record its own rejection as a failure to load.
+		problem := &linkv1.Problem{Type: linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED, Account: name}
+		verdict := g.verdicts[name]
+		if verdict == nil {
+			problem.ReasonCode = string(reasoncode.Progressing)
+			undecided = append(undecided, problem)
+		} else if !verdict.GetAccepted() {
+			problem.ReasonCode = string(reasoncode.DeclarationRejected)
+			rejected = append(rejected, problem)
+		}
+	}
+	return rejected, undecided
+}
+
 // check opens the gate if possible. It returns why the gate is closed, or "".
-func (g *startupGate) check(now time.Time, problems []*linkv1.Problem, loadedCount int) string {
+func (g *startupGate) check(now time.Time, problems []*linkv1.Problem, servedCount int) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var blocking []*linkv1.Problem
-	isStoreFailing := false
 	for _, p := range problems {
-		isServed, isKnown := g.servedElsewhere[p.GetAccount()]
-		if p.GetType() == linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED && g.bridgeResponds && (isServed || !isKnown) {
+		if g.isBlocking(p) {
 			blocking = append(blocking, p)
-			isStoreFailing = isStoreFailing || reasoncode.Code(p.GetReasonCode()).IsSecretStoreFailure()
 		}
 	}
-	if len(blocking) == 1 && reasoncode.Code(blocking[0].GetReasonCode()) == reasoncode.SecretStoreUnavailable {
-		isStoreFailing = false // The account's own reference can be the cause, such as a mistyped region.
-	}
-	if g.blockedSince.IsZero() || isStoreFailing || len(blocking) > loadedCount {
+
+	if g.blockedSince.IsZero() || g.needsFix(blocking, servedCount) {
 		g.blockedSince = now
 	}
 	if g.isOpen || len(blocking) == 0 || now.Sub(g.blockedSince) >= accountLoadTimeout {
@@ -67,6 +101,45 @@ func (g *startupGate) check(now time.Time, problems []*linkv1.Problem, loadedCou
 		return ""
 	}
 	return fmt.Sprintf("waiting for %s that another agent may still serve; account %q: %s",
-		english.Pluralize(len(blocking), "account"), blocking[0].GetAccount(),
-		cmp.Or(blocking[0].GetMessage(), "loading the credentials"))
+		english.Pluralize(len(blocking), "account"), blocking[0].GetAccount(), g.describe(blocking[0]))
+}
+
+// isBlocking reports whether a problem keeps the gate closed. The caller must hold g.mu.
+func (g *startupGate) isBlocking(p *linkv1.Problem) bool {
+	if p.GetType() != linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED || !g.bridgeResponds {
+		return false
+	}
+	if reasoncode.Code(p.GetReasonCode()) == reasoncode.Progressing {
+		return true // A response for this account is from the time when it was loading.
+	}
+	isServed, isKnown := g.servedElsewhere[p.GetAccount()]
+	return isServed || !isKnown
+}
+
+// needsFix reports whether the gate stays closed beyond accountLoadTimeout. The caller must hold g.mu.
+func (g *startupGate) needsFix(blocking []*linkv1.Problem, servedCount int) bool {
+	if len(blocking) > servedCount {
+		return true
+	}
+	return slices.ContainsFunc(blocking, func(p *linkv1.Problem) bool {
+		code := reasoncode.Code(p.GetReasonCode())
+		if code == reasoncode.DeclarationRejected {
+			return g.servedElsewhere[p.GetAccount()]
+		}
+		if code == reasoncode.SecretStoreUnavailable && len(blocking) == 1 {
+			return false // The account's own reference can be the cause, such as a mistyped region.
+		}
+		return code.IsSecretStoreFailure()
+	})
+}
+
+// describe returns the cause of a blocking problem. The caller must hold g.mu.
+func (g *startupGate) describe(p *linkv1.Problem) string {
+	switch reasoncode.Code(p.GetReasonCode()) {
+	case reasoncode.DeclarationRejected:
+		return "the bridge rejected the account: " + g.verdicts[p.GetAccount()].GetReason()
+	case reasoncode.Progressing:
+		return "the bridge has not accepted the account yet"
+	}
+	return cmp.Or(p.GetMessage(), "loading the credentials")
 }

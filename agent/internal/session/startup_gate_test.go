@@ -1,11 +1,15 @@
 package session
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 func TestStartupGate_ProtectsAccountsOfOtherReplicas(t *testing.T) {
@@ -41,4 +45,57 @@ func TestStartupGate_ProtectsAccountsOfOtherReplicas(t *testing.T) {
 			t.Errorf("%s: the gate is closed after every account was loaded: %s", name, reason)
 		}
 	}
+}
+
+func TestStartupGate_WaitsForRejectedAccountOfOtherAgent(t *testing.T) {
+	for name, c := range map[string]struct {
+		response                map[string]bool
+		wantOpen, wantOpenLater bool
+	}{
+		"existing account": {response: map[string]bool{"a": true}},
+		"new name":         {response: map[string]bool{"a": false}, wantOpen: true, wantOpenLater: true},
+		"not authorized":   {wantOpenLater: true},
+	} {
+		var g startupGate
+		g.reset(true)
+		g.setServedElsewhere(c.response)
+		problems := []*linkv1.Problem{{Type: linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED, Account: "a",
+			ReasonCode: string(reasoncode.DeclarationRejected)}}
+
+		now := time.Now()
+		first := g.check(now, problems, 9)
+		later := g.check(now.Add(accountLoadTimeout), problems, 9)
+		if (first == "") != c.wantOpen || (later == "") != c.wantOpenLater {
+			t.Errorf("%s: got %q, and later %q", name, first, later)
+		}
+	}
+}
+
+func TestReadiness_WaitsUntilBridgeAcceptsAccount(t *testing.T) {
+	b := newFakeBridge(t)
+	a := startAgent(t, b.address, func(c *Config, _ *fakeBackend) {
+		c.ListProblems = func() []*linkv1.Problem { return nil }
+	})
+	notReadyReason := func() string {
+		checks := a.ReadinessChecks()
+		return checks[len(checks)-1].Problem
+	}
+	p := b.nextSession()
+	p.receiveHello()
+	p.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{
+		Capability: uint32(link.Current), CatsFormat: cats.Format, SessionSecret: p.secret, AcceptsProblemReports: true,
+		HeartbeatIntervalMs: 15_000, SilenceMs: 60_000, InventoryCredit: 1 << 20, MaximumBodyBytes: 1 << 20}}})
+	must.Eventually(t, waitTimeout, "the agent is connected", func() bool { return a.State().Connected })
+	if notReadyReason() == "" {
+		t.Fatal("the agent is ready before the bridge has accepted its account")
+	}
+
+	p.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{
+		Verdict: &linkv1.AccountVerdict{Account: "a", Reason: "not yours"}}})
+	must.Eventually(t, waitTimeout, "the probe shows the rejection", func() bool {
+		return strings.Contains(notReadyReason(), "not yours")
+	})
+
+	p.sendAttached(1)
+	must.Eventually(t, waitTimeout, "the agent is ready", func() bool { return notReadyReason() == "" })
 }

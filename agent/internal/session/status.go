@@ -14,7 +14,7 @@ func (s *Session) ReadinessChecks() []server.HealthCheck {
 		checks[0].Problem = "not connected to a bridge"
 	}
 	if state.Connected && s.cfg.ListProblems != nil {
-		if reason := s.checkStartupGate(s.listProblems()); reason != "" {
+		if _, reason := s.checkProblems(); reason != "" {
 			checks = append(checks, server.HealthCheck{Name: "accounts", Problem: reason})
 		}
 	}

@@ -139,9 +139,8 @@ func describeAccountProblem(a *adminv1.Account, now time.Time, defaultFix string
 		if findings := a.GetFindings(); len(findings) > 0 { // The account's problem can predate the disconnection.
 			f.ProblemCode, f.Fix = reasoncode.Code(findings[0].GetReasonCode()), findings[0].GetFix()
 		}
-		hasKnownCause := accounthealth.IsNotLoaded(a) || code == reasoncode.DeclarationRejected
 		switch f.Text = "no agent is connected for " + namesPlaceholder + ", so deployments fail"; {
-		case hasKnownCause:
+		case hasUnusableAgent(a):
 			f.Text = "deployments to " + accountsPlaceholder + " fail: " + a.GetProblem()
 		case a.GetProblem() == "":
 			f.Text += " and Spinnaker shows the last known state"
@@ -151,10 +150,23 @@ func describeAccountProblem(a *adminv1.Account, now time.Time, defaultFix string
 			f.Text += "; the last known problem was: " + a.GetProblem()
 		}
 		// A dynamic account is not stale while it is being assigned, and gets a problem if that takes too long.
-		f.IsNote = code == "" && a.GetState() != "stale" ||
-			now.Sub(a.GetSince().AsTime()) < agentRestartTimeout && !hasKnownCause
+		isBeingAssigned := code == "" && a.GetState() != "stale"
+		mayBeRestarting := now.Sub(a.GetSince().AsTime()) < agentRestartTimeout && !hasUnusableAgent(a)
+		f.IsNote = isBeingAssigned || mayBeRestarting
 	}
 	return f
+}
+
+// hasUnusableAgent reports whether an agent is connected for a disconnected account, but cannot or may not serve it.
+func hasUnusableAgent(a *adminv1.Account) bool {
+	if accounthealth.IsNotLoaded(a) {
+		return true
+	}
+	code := reasoncode.Code(a.GetProblemCode())
+	if code == reasoncode.DeclarationRejected {
+		return true
+	}
+	return code == reasoncode.NoEligibleAgent && a.GetState() == "stale"
 }
 
 // accountFix returns the fix of the finding that matches an account's problem, or else that of its first fault.

@@ -50,6 +50,7 @@ func (s *Service) Run(ctx context.Context) error {
 			s.schedulePolledRowCleanup(ctx)
 		case <-fences.C:
 			s.checkFences(ctx)
+			s.retryTeamRejections()
 		}
 	}
 }
@@ -156,6 +157,27 @@ func (s *Service) reevaluateStaleSessions() {
 // must hold sess.mu.
 func (sess *session) servesFormerCluster(d *linkv1.Account) bool {
 	return sess.acceptedAccounts[d.GetName()] && !sess.service.cfg.Accounts.MatchesBinding(d)
+}
+
+// retryTeamRejections checks the rejected accounts of teams' agents again. A team's limits depend on groups and on the
+// owners of accounts, which any bridge can change.
+func (s *Service) retryTeamRejections() {
+	for _, sess := range s.allSessions() {
+		if sess.identity.ActsForTeam() && sess.hasUnacceptedAccount() {
+			sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Reconsider(now) })
+		}
+	}
+}
+
+func (sess *session) hasUnacceptedAccount() bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	for account := range sess.declaredAccounts {
+		if !sess.acceptedAccounts[account] {
+			return true
+		}
+	}
+	return false
 }
 
 // ReevaluateAccounts checks the accounts of all sessions against the registry, and notifies the agents which accounts

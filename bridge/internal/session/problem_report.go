@@ -23,12 +23,18 @@ func (sess *session) receiveProblemReport(report *linkv1.ProblemReport) {
 	var problems []*linkv1.Problem
 	var failures []store.Rejection
 	served := map[string]bool{}
+	hasRejections := false
 	for _, p := range report.GetProblems()[:min(len(report.GetProblems()), link.MaxReportedProblems)] {
 		name, message := p.GetAccount(), truncate.Message(p.GetMessage(), link.MaxProblemLength)
 		code := cmp.Or(reasoncode.Parse(p.GetReasonCode()), reasoncode.Unknown)
 		isValid := accounts.CheckName(name) == ""
 		isAllowed := isValid && sess.identity.Allows(name)
 		switch {
+		case p.GetType() == linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED && code == reasoncode.DeclarationRejected:
+			hasRejections = true
+			if isAllowed { // Otherwise the agent must assume that the account exists.
+				served[name] = sess.service.needsAgent(name)
+			}
 		case p.GetType() == linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED && isValid:
 			served[name] = isAllowed && sess.service.mayBeServed(name)
 			if isAllowed && message != "" {
@@ -48,11 +54,19 @@ func (sess *session) receiveProblemReport(report *linkv1.ProblemReport) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	sess.problems = problems
-	if len(served) > 0 {
+	if len(served) > 0 || hasRejections {
 		sess.pendingReportResponse = &linkv1.SessionDown{
 			Frame: &linkv1.SessionDown_ServedElsewhere{ServedElsewhere: &linkv1.ServedElsewhere{Accounts: served}}}
 		wake.Notify(sess.wakeSessionWriter)
 	}
+}
+
+// needsAgent reports whether deployments to an account depend on an agent, or this bridge cannot rule that out yet.
+func (s *Service) needsAgent(name string) bool {
+	if _, isReleased := s.cfg.Accounts.ReleasedAccounts()[name]; isReleased {
+		return false
+	}
+	return s.cfg.Accounts.Has(name) || !s.cfg.Accounts.IsComplete()
 }
 
 // mayBeServed reports whether an agent serves an account, or this bridge cannot rule that out yet.

@@ -84,8 +84,10 @@ func NextEvent(a Account, obs Observation) (Event, bool) {
 				return agent.Placement == a.Placement
 			})
 		releaseChanged := obs.Released != (a.ReasonCode == reasoncode.Released)
-		if code, reason := orphanedReason(a, obs); (obs.RejectionReason != "" || needsReason || releaseChanged) &&
-			a.Reason != reason {
+		code, reason := orphanedReason(a, obs)
+		eligibilityChanged := (code == reasoncode.NoEligibleAgent) != (a.ReasonCode == reasoncode.NoEligibleAgent)
+		mayHaveNewReason := obs.RejectionReason != "" || needsReason || releaseChanged || eligibilityChanged
+		if mayHaveNewReason && a.Reason != reason {
 			return Event{Kind: AssignmentRejected, Reason: reason, ReasonCode: code, Revision: a.Revision}, true
 		}
 		if !obs.TimerExpired {
@@ -141,17 +143,38 @@ func isServedByOtherPlacement(a Account, obs Observation) bool {
 
 // orphanedReason returns the reason why no agent serves an account that Clouddriver lists.
 func orphanedReason(a Account, obs Observation) (reasoncode.Code, string) {
+	const notServed = "no agent serves the account, so operations fail (cached resources are kept): "
 	if obs.Released {
 		return reasoncode.Released, fmt.Sprintf("it was released to Clouddriver's own polling; "+
 			`run "fairlead account resume %s" to return it to its agent`, shell.Quote(a.Name))
 	}
 	if obs.RejectionReason != "" {
-		return obs.RejectionCode,
-			"no agent serves the account, so operations fail (cached resources are kept): " + obs.RejectionReason
+		return obs.RejectionCode, notServed + obs.RejectionReason
+	}
+	if agents := findUnauthorizedAgents(a, obs.Agents); len(agents) > 0 {
+		return reasoncode.NoEligibleAgent, notServed + noAgentReason(a, agents)
 	}
 	return reasoncode.Disconnected, fmt.Sprintf(
 		"no agent is connected for %s; cached resources are kept, but operations fail until an agent reconnects",
 		a.Placement)
+}
+
+// findUnauthorizedAgents returns the agents that a user would expect to serve an account, but whose identities do not
+// allow that. It returns nil if any agent is eligible.
+func findUnauthorizedAgents(a Account, agents []store.Agent) (unauthorized []store.Agent) {
+	for _, agent := range agents {
+		if isEligible(a, agent) {
+			return nil
+		}
+		isExpected := agent.Zone == a.Zone
+		if a.Zone == "" {
+			isExpected = agent.Placement == a.Placement || glob.MatchAny(agent.AccountPatterns, a.Name)
+		}
+		if isExpected {
+			unauthorized = append(unauthorized, agent)
+		}
+	}
+	return unauthorized
 }
 
 func (obs Observation) countAccountsIn(placement string) int {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 func newAgent(name, zone string, patterns ...string) store.Agent {
@@ -141,5 +142,31 @@ func TestNext_ReportsChangeOfUnservedAccount(t *testing.T) {
 	a.Reason = e.Reason
 	if e, ok := NextEvent(a, Observation{}); ok {
 		t.Errorf("unexpected repeated event: %+v", e)
+	}
+}
+
+func TestNext_ExplainsWhyConnectedAgentIsNotEligible(t *testing.T) {
+	teamAgent := newAgent("new", "a", "shop-*")
+	teamAgent.IssuerPatterns = []string{"shop-*"}
+	for want, agent := range map[string]store.Agent{
+		"did not supply its kubeconfig": teamAgent,
+		"is authorized for account":     newAgent("new", "a", "other"),
+	} {
+		account := Account{Name: "shop-1", State: Orphaned, Zone: "a", Placement: "zone a",
+			Reason: "no agent", ReasonCode: reasoncode.Disconnected}
+		connected := Observation{Agents: []store.Agent{agent}}
+		event, _ := NextEvent(account, connected)
+		if event.ReasonCode != reasoncode.NoEligibleAgent || !strings.Contains(event.Reason, want) {
+			t.Fatalf("got %+v, want %q", event, want)
+		}
+
+		account.Reason = event.Reason
+		account.ReasonCode = event.ReasonCode
+		if event, isDue := NextEvent(account, connected); isDue {
+			t.Errorf("got %+v without a change", event)
+		}
+		if event, _ := NextEvent(account, Observation{}); event.ReasonCode != reasoncode.Disconnected {
+			t.Errorf("got %+v after the agent disconnected", event)
+		}
 	}
 }

@@ -181,6 +181,9 @@ func (l *AccountsHandler) withDynamicAccounts(list []*adminv1.Account) []*adminv
 			list = append(list, a)
 		}
 		a.Labels = row.Labels
+		if a.GetState() == "stale" && row.ReasonCode == reasoncode.NoEligibleAgent {
+			a.Problem = "" // The agent that is connected now matters more than why the previous one disconnected.
+		}
 		if a.GetProblem() == "" && row.Reason != "" {
 			a.Problem, a.Since = row.Reason, timestamppb.New(time.UnixMilli(row.StateChangedAt).UTC())
 			a.ProblemCode = string(row.ReasonCode)
@@ -190,7 +193,7 @@ func (l *AccountsHandler) withDynamicAccounts(list []*adminv1.Account) []*adminv
 }
 
 // withRejectedAccounts adds the rejected accounts to list. If list already has the account and the account has no
-// problem, the rejection becomes its problem.
+// problem or no agent, the rejection becomes its problem.
 func (l *AccountsHandler) withRejectedAccounts(ctx context.Context, list []*adminv1.Account) []*adminv1.Account {
 	byName := make(map[string]*adminv1.Account, len(list))
 	for _, a := range list {
@@ -206,9 +209,12 @@ func (l *AccountsHandler) withRejectedAccounts(ctx context.Context, list []*admi
 				r.Reason += ". The built-in account is not affected"
 			}
 		}
+		if a.GetState() == "stale" {
+			a.Problem = "" // The rejection is current, unlike the previous agent's last report or its revoked token.
+		}
 		if r.LoadFailure != "" && a.GetState() == "stale" {
-			// The load failure replaces whatever the previous agent reported last.
-			a.Agent, a.Bridges, a.Problem = r.Agent, []string{r.Bridge}, ""
+			a.Agent = r.Agent
+			a.Bridges = []string{r.Bridge}
 		}
 		if hasOutdatedProblem(a) {
 			a.Problem = ""

@@ -19,6 +19,9 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
+const eligibleAgentFix = "connect an agent that is authorized for this account and is in the account's zone. " +
+	`Run "fairlead agent list" to see the connected agents`
+
 // GetAccount returns one account with its findings and its declaration.
 func (l *AccountsHandler) GetAccount(ctx context.Context,
 	r *connect.Request[adminv1.GetAccountRequest]) (*connect.Response[adminv1.GetAccountResponse], error) {
@@ -132,6 +135,10 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 				"resolve the rejection, or start the account's own agent if the rejected agent is another one")
 			return list
 		}
+		if code == reasoncode.NoEligibleAgent {
+			add(code, "problem", "fault", a.GetProblem(), eligibleAgentFix)
+			return list
+		}
 		cause, target := "no agent has connected for this account", "the bridges"
 		if a.GetAgent() != "" {
 			cause = "agent " + a.GetAgent() + " is not connected to any bridge, or no longer declares the account"
@@ -151,8 +158,7 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 		add(code, "refused", "fault", problem,
 			"if this agent should not serve the account, remove the account from kubernetes.accounts in the agent configuration")
 	case a.GetState() == "failed" && (code == reasoncode.NoEligibleAgent || code == reasoncode.Disconnected):
-		add(code, "problem", "fault", problem, "connect an agent that is authorized for this account and is in the account's zone. "+
-			"Run \"fairlead agent list\" to see the connected agents")
+		add(code, "problem", "fault", problem, eligibleAgentFix)
 	default:
 		add(code, "problem", "fault", problem, suggestFix(code))
 	}
