@@ -190,6 +190,25 @@ func TestSyncOnConnect_CopiesOlderReleaseOnlyWithoutValuesAndJobs(t *testing.T) 
 	}
 }
 
+func TestSyncOnConnect_PromisesNoSyncOfOlderRelease(t *testing.T) {
+	for code, c := range map[string]struct {
+		stage *stage
+		fix   string
+	}{
+		"ValuesNotDeployed": {deployStage(applyWeb(tagPlaceholder)), `run "fairlead group sync shops"`},
+		"Disconnected":      {verifiedStage("1"), "if the release had verification Jobs"},
+	} {
+		runWithFixture(t, code, func(t *testing.T, w *fixture) {
+			w.setValues("2", "2")
+			w.specs[0].SyncOnConnect = true
+			w.rollOutWithout(t, "shop-02", c.stage)
+			w.dropReleases(t)
+			w.setConnected("shop-02", false)
+			w.expectBehind(t, "- - "+code, c.fix)
+		})
+	}
+}
+
 func TestSyncOnConnect_UsesDeployedValues(t *testing.T) {
 	manifest := applyWeb(tagPlaceholder + ":((fairlead.labels.region))")
 	setRegions := func(w *fixture) {

@@ -2,6 +2,7 @@ package syncer
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -70,7 +71,9 @@ func (m *Monitor) newAdvisor(spec *groupspec.Spec, restoredAt int64) advisor {
 }
 
 // explain describes the gaps of a member, and reports whether any of them can be synced automatically now.
-func (a advisor) explain(r *delivery.Record, account call.Account, gaps []delivery.Gap) (lag Lag, isDue bool) {
+func (a advisor) explain(ctx context.Context, record *cachedRecord, account call.Account,
+	gaps []delivery.Gap) (lag Lag, isDue bool) {
+	r := record.Record
 	isUnknown := func(gap delivery.Gap) bool { return gap.Kind == delivery.Unknown }
 	if known := slices.DeleteFunc(slices.Clone(gaps), isUnknown); len(known) > 0 {
 		gaps = known
@@ -88,7 +91,7 @@ func (a advisor) explain(r *delivery.Record, account call.Account, gaps []delive
 		lag.Fix = "reconnect the agent, then " + lag.Fix
 	case lag.Code != "":
 	case wait.Code != "":
-		lag = wait
+		lag = a.explainWait(ctx, record, gaps, wait)
 	case postponedBy == reasoncode.NoMemberAvailable:
 		lag = a.explainHold(delivery.Hold{Code: postponedBy}, r.Claim)
 		lag.Fix = retryAdvice

@@ -17,7 +17,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 )
 
-// Monitor finds the members that are behind. It reads only the database: two queries, and the changed records.
+// Monitor finds the members that are behind. It reads only the database: two queries, the changed records, and
+// the objects of those records that wait for an automatic sync.
 type Monitor struct {
 	desiredState *desired.State
 	guard        *registry.Guard
@@ -34,6 +35,8 @@ type cachedRecord struct {
 	revision string
 	// current is a set of members that have no gaps in this revision. It is replaced instead of modified.
 	current atomic.Pointer[map[delivery.Cluster]bool]
+	// releases maps the key of an object that a waiting member has missed to its storedRelease.
+	releases sync.Map
 }
 
 // GroupStatus lists the members of a group that are not known to be current.
@@ -110,7 +113,8 @@ func (m *Monitor) Check(ctx context.Context, visible registry.Visibility) (map[s
 	}
 	for _, spec := range specs {
 		if records[spec.Name] != nil && (!visible.IsLimited() || isVisible[spec.Name]) {
-			statuses[spec.Name] = m.newAdvisor(&spec, restoredAt).checkGroup(records, registry.MembersOf(&spec, all))
+			members := registry.MembersOf(&spec, all)
+			statuses[spec.Name] = m.newAdvisor(&spec, restoredAt).checkGroup(ctx, records, members)
 		}
 	}
 	return statuses, nil
@@ -131,7 +135,7 @@ func (m *Monitor) loadRecord(ctx context.Context, group, revision string) (*cach
 	return cached, nil
 }
 
-func (a advisor) checkGroup(records map[string]*cachedRecord, members []call.Account) GroupStatus {
+func (a advisor) checkGroup(ctx context.Context, records map[string]*cachedRecord, members []call.Account) GroupStatus {
 	record := records[a.spec.Name]
 	status, isRestored := GroupStatus{claim: record.Claim}, record.HasRestoredObject(a.restoredAt)
 	status.MissedBy = map[ObjectVersion][]string{}
@@ -154,7 +158,7 @@ func (a advisor) checkGroup(records map[string]*cachedRecord, members []call.Acc
 				status.MissedBy[version] = append(status.MissedBy[version], cluster.Name)
 			}
 		}
-		lag, isDue := a.explain(record.Record, account, gaps)
+		lag, isDue := a.explain(ctx, record, account, gaps)
 		status.Lags, status.isDue = addLag(status.Lags, lag, cluster.Name), status.isDue || isDue
 	}
 	record.current.Store(&current)
