@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/ownership"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
@@ -49,6 +50,7 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 		LoadGroups:        b.loadGroups,
 		Reconsider:        func() { b.sessionService.ReevaluateAccounts() },
 		IsSealed:          b.isSealed,
+		IsOlderTeamToken:  func(subject string) bool { return b.teamOwnership.IsOlderTeamToken(subject) },
 		PolicyFor:         b.policies.ForAccount,
 		Metrics:           b.metricsRegistry,
 	})
@@ -71,6 +73,17 @@ func (b *Bridge) newDynamicAccountService() *dynamic.Service {
 
 		EnforcedBinding: b.accountRegistry.EnforcedBinding,
 	})
+}
+
+// newTeamOwnership creates the reconciler that returns the accounts of release 0.4.0 to their teams.
+func (b *Bridge) newTeamOwnership() *ownership.Reconciler {
+	return &ownership.Reconciler{
+		Store:           b.store,
+		DynamicAccounts: b.dynamicAccounts,
+		NewestTeamToken: func() int64 { return b.trustManager.Tokens().NewestTeamToken() },
+		OnChange:        func() { b.sessionService.ReevaluateAccounts() },
+		Log:             b.log,
+	}
 }
 
 // scanOptions returns the options for scanning Clouddriver's accounts.

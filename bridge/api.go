@@ -236,6 +236,7 @@ func (b *Bridge) newStatusAPI(accountLister statusapi.AccountLister) *statusapi.
 		Release:   release.Current().Tag(),
 		StartedAt: b.startedAt,
 		Monitor:   b.statusMonitor,
+		Ownership: b.teamOwnership,
 		Manifests: &status.ManifestChecker{Store: b.store, Keyring: b.keyring},
 		SupportCollector: &support.Collector{
 			Config:    b.cfg,

@@ -38,6 +38,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/ownership"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
@@ -81,6 +82,7 @@ type Bridge struct {
 	// directory tracks the connected bridges and agents.
 	directory        *directory.Directory
 	dynamicAccounts  *dynamic.Service
+	teamOwnership    *ownership.Reconciler
 	rejectionTracker *rejected.Tracker
 	accountScanner   *scan.Scanner
 	trustManager     *trust.Manager
@@ -154,6 +156,7 @@ func (b *Bridge) build() (err error) {
 	b.inventoryIndex = b.newInventoryIndex()
 	b.accountRegistry = b.newRegistry()
 	b.dynamicAccounts = b.newDynamicAccountService()
+	b.teamOwnership = b.newTeamOwnership()
 	b.rejectionTracker = rejected.New(b.store, b.cfg.Name, b.log)
 	b.accountScanner = scan.New(b.scanOptions())
 	if b.trustManager, err = trust.New(b.cfg, b.keyring, b.store, b.log, b.metricsRegistry); err != nil {

@@ -124,9 +124,9 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 	if reason, err := r.checkTeamDeclaration(ctx, scope, dynamicAccounts, d); reason != "" || err != nil {
 		return reason, err
 	}
-	owner := ownerAfter(existing, scope)
+	owner := r.ownerAfter(existing, scope)
 	if existing != nil && !removing && existing.DeclaringAgent == declaredBy && proto.Equal(existing.Declaration, d) &&
-		(!existing.isTeamOwned() || existing.owner == owner) {
+		(!r.isTeamOwned(existing) || existing.owner == owner) {
 		return "", nil
 	}
 	next := &accountEntry{

@@ -134,6 +134,9 @@ type Options struct {
 	// Reconsider is called when accounts that were rejected because of a built-in account may have become acceptable.
 	// It may be nil.
 	Reconsider func()
+	// IsOlderTeamToken reports whether an identity is a token that a team created before tokens recorded that. Its
+	// accounts are the team's. The function must not block, and may be nil.
+	IsOlderTeamToken func(subject string) bool
 	// PolicyFor returns the configured policy for an account. It may be nil.
 	PolicyFor func(account string) Policy
 	// Metrics registers the registry's metrics. It may be nil.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/namespaces"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -57,26 +58,52 @@ func (r *Registry) CheckTeamTakeover(name string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a := r.accounts[name]
-	if a == nil || a.isTeamOwned() || a.Declaration.GetDynamic() != 0 || !namespaces.IsLimited(a.Declaration) {
+	if a == nil || !a.isProtectedFromTeams(r.isOlderTeamToken) {
 		return ""
 	}
 	return fmt.Sprintf("account %q is limited to some namespaces by an agent whose token no team issued, "+
 		"so a team cannot replace or remove it; ask an operator", name)
 }
 
-func (a *accountEntry) isTeamOwned() bool { return strings.HasPrefix(a.owner, teamOwnerPrefix) }
+// IsProtectedFromTeams reports whether CheckTeamTakeover rejects a stored account. See Options.IsOlderTeamToken.
+func IsProtectedFromTeams(row store.Account, isOlderTeamToken func(subject string) bool) bool {
+	a, err := decodeRow(row)
+	return err != nil || a.isProtectedFromTeams(isOlderTeamToken)
+}
+
+func (a *accountEntry) isProtectedFromTeams(isOlderTeamToken func(subject string) bool) bool {
+	if a.hasTeamOwner() || isOlderTeamToken(a.owner) {
+		return false
+	}
+	return a.Declaration.GetDynamic() == 0 && namespaces.IsLimited(a.Declaration)
+}
+
+func (a *accountEntry) hasTeamOwner() bool { return strings.HasPrefix(a.owner, teamOwnerPrefix) }
+
+func (r *Registry) isTeamOwned(a *accountEntry) bool {
+	return a.hasTeamOwner() || r.isOlderTeamToken(a.owner)
+}
+
+func (r *Registry) isOlderTeamToken(subject string) bool {
+	return r.opts.IsOlderTeamToken != nil && r.opts.IsOlderTeamToken(subject)
+}
 
 // ownerAfter returns the owner of an account after an identity has declared it. existing is nil for a new account. The
-// first identity remains the owner, except that a team loses the account to any other identity.
-func ownerAfter(existing *accountEntry, scope Scope) string {
-	isTeam := len(scope.TeamPatterns()) > 0
-	switch {
-	case existing != nil && (isTeam || existing.owner != "" && !existing.isTeamOwned()):
+// first identity remains the owner, except that a team loses the account to any identity that is not a team's.
+func (r *Registry) ownerAfter(existing *accountEntry, scope Scope) string {
+	if len(scope.TeamPatterns()) > 0 {
+		if existing == nil || r.isOlderTeamToken(existing.owner) {
+			return teamOwnerPrefix + scope.Subject()
+		}
 		return existing.owner
-	case isTeam:
-		return teamOwnerPrefix + scope.Subject()
 	}
-	return scope.Subject()
+	if existing == nil || existing.owner == "" {
+		return scope.Subject()
+	}
+	if r.isTeamOwned(existing) && !r.isOlderTeamToken(scope.Subject()) {
+		return scope.Subject()
+	}
+	return existing.owner
 }
 
 // checkTeamDeclaration returns the reason to reject a declaration because of the limits of teams, or "".

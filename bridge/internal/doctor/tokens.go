@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/ownership"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/english"
@@ -29,6 +30,8 @@ type TokensStatus struct {
 	List []*adminv1.Token
 	// Shared lists the join tokens with which too many agents have enrolled, or may have.
 	Shared []identity.SharedToken
+	// Ownership is nil until the bridge has read the audit log.
+	Ownership *ownership.Report
 	// LastRestore is when a restore of the database was last detected, or zero.
 	LastRestore time.Time
 	Err         error
@@ -84,7 +87,7 @@ func checkTokens(_ context.Context, env *checkInput) (findings []Finding) {
 	report(identity.TokenPermanent, reasoncode.NeverExpires,
 		"anyone who has a copy of these permanent tokens can connect an agent",
 		rejoin+`; for an agent with several accounts, see "Rotate a token" in docs/secure/agent-identity.md`)
-	return findings
+	return append(findings, checkTeamTokens(env)...)
 }
 
 // sharedTokenFindings returns a finding for each of the first shared tokens. It stays until the token is revoked,

@@ -65,6 +65,7 @@ func (s *StatusHandler) listTokens(ctx context.Context) *doctor.TokensStatus {
 	rows, err := s.Store.Tokens(ctx)
 	restoredAt, restoreErr := s.Store.LastRestore(ctx)
 	tokens := &doctor.TokensStatus{Shared: s.Trust.Tokens().SharedTokens(), Err: cmp.Or(err, restoreErr)}
+	tokens.Ownership = s.Ownership.Report()
 	if restoredAt != 0 {
 		tokens.LastRestore = time.UnixMilli(restoredAt)
 	}

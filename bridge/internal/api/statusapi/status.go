@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/ownership"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
@@ -42,6 +43,7 @@ type StatusHandler struct {
 	Version, Release string
 	StartedAt        time.Time
 	Monitor          *status.Monitor
+	Ownership        *ownership.Reconciler
 	SupportCollector *support.Collector
 	Store            *store.Store
 	Keyring          *identity.Keyring

@@ -26,8 +26,8 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Args:  cmdutil.RangeArgs(0, 0),
 		Long: `Check whether the installation can be upgraded to the version of this CLI. The check reports
 pending schema migrations, agents that are too old, settings that are no longer supported, and
-groups that get the default soak. It changes nothing, and exits with code 6 if you must fix
-something before you upgrade.
+the groups, tokens and accounts that the upgrade affects. It changes nothing, and exits with code 6
+if you must fix something before you upgrade.
 
 The check connects directly to the database. Pass the bridge configuration with --config, or set
 both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,

@@ -12,11 +12,7 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// defaultSoakMigration is a migration of release 0.4.0, which added the default soak. While it is pending, that soak is
-// new to the installation.
-const defaultSoakMigration = "00043_agent_upgrade.sql"
-
-// checkGroups reports the stored groups that this version cannot read, and the groups that get the default soak.
+// checkGroups reports the stored groups that this version cannot read, and the groups whose behavior changes.
 func checkGroups(groups []groupspec.Spec, stored []store.Group,
 	pendingMigrations []string) (findings []doctor.Finding) {
 	for _, row := range stored {
@@ -31,6 +27,8 @@ func checkGroups(groups []groupspec.Spec, stored []store.Group,
 			groups = append(groups, g)
 		}
 	}
+	findings = append(findings, checkGroupNotes(groups, pendingMigrations)...)
+
 	var names []string
 	for _, g := range groups {
 		var first groupspec.Wave
@@ -48,7 +46,7 @@ func checkGroups(groups []groupspec.Spec, stored []store.Group,
 	f := doctor.Finding{Check: "groups", Level: doctor.OK, Text: fmt.Sprintf(
 		"the first wave soaks for up to %s by default in these groups: %s", groupspec.Default().CanarySoak,
 		strings.Join(names, ", "))}
-	if slices.Contains(pendingMigrations, defaultSoakMigration) {
+	if slices.Contains(pendingMigrations, migrationOf040) {
 		f.Level, f.Code, f.Text = doctor.Warning, reasoncode.Outdated, "after the upgrade, "+f.Text
 		f.Fix = `allow for that time in stage timeouts, or set "soak: 0s" on the first wave after the upgrade; ` +
 			"earlier versions did not store that value"

@@ -106,7 +106,11 @@ func checkDatabase(ctx context.Context, s *store.Store,
 	if err != nil && !store.IsNoTable(err) {
 		return nil, err
 	}
-	return slices.Concat(findings, checkAgents(agents), checkGroups(groups, stored, pending)), nil
+	tokenFindings, err := checkTokens(ctx, s, pending)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(findings, checkAgents(agents), checkGroups(groups, stored, pending), tokenFindings), nil
 }
 
 func checkSchema(pending []string, newer int64) doctor.Finding {

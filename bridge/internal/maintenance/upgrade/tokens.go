@@ -1,0 +1,43 @@
+package upgrade
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/ownership"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
+
+// checkTokens reports the enrollment tokens that teams must replace, and their accounts.
+func checkTokens(ctx context.Context, s *store.Store, pendingMigrations []string) ([]doctor.Finding, error) {
+	if len(pendingMigrations) > 0 && slices.Min(pendingMigrations) <= migrationOf040 {
+		return nil, nil // Earlier releases have no team roles.
+	}
+	report, err := ownership.Load(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+
+	var findings []doctor.Finding
+	for _, token := range report.TeamTokens {
+		f := doctor.DescribeTeamToken(report, token)
+		f.Check = "tokens"
+		findings = append(findings, f)
+	}
+	if len(report.UnknownTokens) == 0 {
+		return findings, nil
+	}
+
+	var names []string
+	for _, token := range report.UnknownTokens {
+		names = append(names, token.ID+" ("+strings.Join(token.AccountPatterns, ", ")+")")
+	}
+	return append(findings, doctor.Finding{
+		Check: "tokens", Level: doctor.Warning, Code: reasoncode.Unknown,
+		Text: "the audit trail does not show whether a team created these enrollment tokens: " + strings.Join(names, ", "),
+		Fix:  `if a team did, see "Existing installations" in docs/secure/team-limits.md`,
+	}), nil
+}
