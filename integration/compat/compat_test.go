@@ -43,7 +43,7 @@ var upgradeSteps = []step{
 
 // TestUpgrade_WithoutClouddriver deploys through the bridge's plugin endpoint and reads Clouddriver's tables.
 func TestUpgrade_WithoutClouddriver(t *testing.T) {
-	for _, r := range readReleases(t) {
+	for _, r := range selectReleases(t) {
 		t.Run(r.version, func(t *testing.T) {
 			t.Parallel() // most of the time is spent waiting
 			upgradeAndRollBack(t, r, testenv.NoClouddriver, testenv.DefaultDatabase())
@@ -105,6 +105,29 @@ func readReleases(t *testing.T) (releases []release) {
 		t.Fatal("releases.txt is empty")
 	}
 	return releases
+}
+
+// selectReleases returns the oldest and the previous release, so that the gate does not grow with each release. With
+// the full matrix, it returns all releases.
+func selectReleases(t *testing.T) []release {
+	t.Helper()
+	all := readReleases(t)
+	if matrix.Full() {
+		return all
+	}
+	return []release{all[0], all[len(all)-1]}
+}
+
+// buildRelease returns the programs of a release.
+func buildRelease(t *testing.T, version string) map[string]string {
+	t.Helper()
+	for _, r := range readReleases(t) {
+		if r.version == version {
+			return testenv.Release(t, r.commit)
+		}
+	}
+	t.Fatalf("releases.txt lacks %s", version)
+	return nil
 }
 
 // upgradeAndRollBack starts an install of a released commit and runs the upgrade steps on it.

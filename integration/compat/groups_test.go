@@ -38,12 +38,7 @@ type groupUpgrade struct {
 }
 
 func TestUpgrade_KeepsGroupsOf030Working(t *testing.T) {
-	var released map[string]string
-	for _, r := range readReleases(t) {
-		if r.version == "0.3.0" {
-			released = testenv.Release(t, r.commit)
-		}
-	}
+	released := buildRelease(t, "0.3.0")
 	current, dir, links := testenv.Programs(t), t.TempDir(), map[string]string{}
 	for _, program := range []string{testenv.BridgeProgram, testenv.AgentProgram} {
 		must.NoError(t, testenv.ReplaceSymlink(released[program], dir, program))

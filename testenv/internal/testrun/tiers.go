@@ -47,13 +47,16 @@ func checkTier(unit []string) Plan {
 	}})}
 }
 
+// longCompatTestsPattern selects the compatibility tests that only test-all runs.
+const longCompatTestsPattern = "WithClouddriver|OnPostgres|KeepsGroupsOf030"
+
 func gateTier(unit []string) Plan {
 	plain, raced := unitSteps(unit, racesInGate)
 	return Plan{Env: gateEnv(), Stages: append(staticStages("gate"),
 		Stage{Steps: []Step{plain}},
 		// Long suites come first, so that none of them runs alone at the end.
 		Stage{Jobs: jobs(), Steps: []Step{
-			suiteStep("convergence"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
+			suiteStep("convergence"), withSkipPattern(suiteStep("compat"), longCompatTestsPattern),
 			postgresGateStep(), inBackground(raced), suiteStep("cachefields"), suiteStep("endtoend"),
 			inBackground(pluginStep()), withRunPattern(suiteStep("node"), "^TestCanary_"), suiteStep("pluginhost"),
 			suiteStep("replay"), inBackground(packagerStep()), suiteStep("badinput"),

@@ -1,0 +1,62 @@
+package compat
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+// stepTest names the function that tests a required upgrade step. phrase is a part of the step's first line.
+type stepTest struct{ phrase, file, function string }
+
+var stepTests = []stepTest{
+	{"VAULT_NAMESPACE", "steps_050_test.go", "removeVaultVariables"},
+	{"replace the enrollment tokens", "steps_050_test.go", "replaceTeamToken"},
+	{"grant it `SELECT`", "steps_050_test.go", "grantSelect"},
+	// These steps only apply the current manifests.
+	{"Apply the alert rules", "../monitoring/rules_test.go", "TestAlerts_FireOnlyForTheirFault"},
+	{"With Istio", "../../bridge/internal/maintenance/install/istio_test.go",
+		"TestIstio_LeavesAgentPortInMeshForUpgradeAndPlaintext"},
+}
+
+func TestChangelog_RequiresOnlyTestedSteps(t *testing.T) {
+	steps := readRequiredSteps(t)
+	if len(steps) == 0 {
+		t.Fatal("found no required upgrade step")
+	}
+	for _, step := range steps {
+		isTested := false
+		for _, test := range stepTests {
+			if !strings.Contains(step, test.phrase) {
+				continue
+			}
+			isTested = true
+			source, err := os.ReadFile(test.file)
+			if err != nil || !strings.Contains(string(source), " "+test.function+"(t *testing.T") {
+				t.Errorf("%s lacks %s (error: %v)", test.file, test.function, err)
+			}
+		}
+		if !isTested {
+			t.Errorf("perform this step on the previous release's installation, and add it to stepTests:\n%s", step)
+		}
+	}
+}
+
+// readRequiredSteps returns the first line of each required upgrade step of the releases after 0.4.0.
+func readRequiredSteps(t *testing.T) (steps []string) {
+	changelog, err := os.ReadFile("../../CHANGELOG.md")
+	must.NoError(t, err)
+	recent, _, _ := strings.Cut(string(changelog), "\n## 0.4.0\n")
+	var heading string
+	for line := range strings.Lines(recent) {
+		if strings.HasPrefix(line, "#") {
+			heading = strings.TrimSpace(line)
+		}
+		if heading == "### Required upgrade steps" && strings.HasPrefix(line, "* ") {
+			steps = append(steps, line)
+		}
+	}
+	return steps
+}
