@@ -60,8 +60,8 @@ func (s *Service) Run(ctx context.Context) error {
 //   - The account was released, which means that a user handed it back to Clouddriver's built-in provider. The
 //     declaration is rejected but kept, so that it can be accepted again if the user reverses the release. The agent
 //     would not declare the account a second time.
-//   - The declaration was already rejected, because the account name belonged to another cluster. That name is about to
-//     become available.
+//   - The declaration was already rejected, because the account name belonged to another cluster or was denied to a
+//     team. That name is about to become available.
 func (s *Service) RemoveAccount(account string) {
 	_, released := s.cfg.Accounts.ReleasedAccounts()[account]
 	entry, _ := s.cfg.Accounts.Get(account)
@@ -70,6 +70,9 @@ func (s *Service) RemoveAccount(account string) {
 			continue
 		}
 		served := sess.servesAccount(account)
+		if !released && !served && sess.identity.ActsForTeam() {
+			continue // retryTeamRejections accepts the declaration after the removal.
+		}
 		sess.updateStateMachine(func(now time.Time) {
 			if released {
 				sess.stateMachine.Reconsider(now)
