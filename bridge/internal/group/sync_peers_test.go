@@ -196,14 +196,13 @@ func TestSyncOnConnect_PromisesNoSyncOfOlderRelease(t *testing.T) {
 		fix   string
 	}{
 		"ValuesNotDeployed": {deployStage(applyWeb(tagPlaceholder)), `run "fairlead group sync shops"`},
-		"Disconnected":      {verifiedStage("1"), "if the release had verification Jobs"},
+		"WaitingForRollout": {verifiedStage("1"), "if the release had verification Jobs"},
 	} {
 		runWithFixture(t, code, func(t *testing.T, w *fixture) {
 			w.setValues("2", "2")
 			w.specs[0].SyncOnConnect = true
 			w.rollOutWithout(t, "shop-02", c.stage)
 			w.dropReleases(t)
-			w.setConnected("shop-02", false)
 			w.expectBehind(t, "- - "+code, c.fix)
 		})
 	}

@@ -98,8 +98,8 @@ func (a advisor) explain(ctx context.Context, record *cachedRecord, account call
 	case postponedBy != "":
 		lag = Lag{Code: reasoncode.Interrupted, Reason: "an automatic sync could not finish", Fix: retryAdvice}
 	default:
-		lag = Lag{Code: reasoncode.WaitingForRollout,
-			Fix: "an automatic sync starts when no rollout of the group is running"}
+		lag = a.explainWait(ctx, record, gaps, Lag{Code: reasoncode.WaitingForRollout,
+			Fix: "an automatic sync starts when no rollout of the group is running"})
 	}
 	subject := map[delivery.GapKind]string{delivery.Missed: "missed ", delivery.MissedPatch: "missed a patch of ",
 		delivery.MissedDelete: "missed the deletion of ", delivery.Unknown: "no record of which clusters received ",
