@@ -214,7 +214,7 @@ func (i *installOf040) grantSelect(t *testing.T) {
 		must.NoError(t, err)
 	}
 	execute("CREATE USER reader IDENTIFIED BY 'reader'")
-	execute("GRANT SELECT ON " + clustersTable + " TO reader")
+	execute("GRANT SELECT ON cats_v1_resource_template TO reader")
 
 	dsn, err := mysql.ParseDSN(i.MySQL.DSN)
 	must.NoError(t, err)
