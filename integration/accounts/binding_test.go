@@ -70,13 +70,15 @@ func (f *bindingFixture) testMove(t *testing.T, account, kubeconfig string, sele
 	})
 	restore()
 
+	ready := make(chan error, 1) // A new agent is not ready while its account is rejected.
 	f.expectFirstClusterDuring(t, account, func() {
 		must.NoError(t, f.Stop(t.Context(), "agent", 0, false))
 		selectCluster(1)
-		must.NoError(t, f.Start(t.Context(), "agent", 0))
+		go func() { ready <- f.Start(t.Context(), "agent", 0) }()
 		f.awaitOutput(t, "fairlead status", command, true)
 	})
 	restore()
+	must.NoError(t, <-ready)
 
 	selectCluster(1)
 	f.awaitOutput(t, "fairlead status", command, true)
