@@ -47,8 +47,8 @@ func TestVersion_AppearsInOneFile(t *testing.T) {
 	include := func(name string) bool {
 		// Module files list the versions of dependencies, and "make record" stores the output of each release.
 		allowed := []string{"CHANGELOG.md", "docs/install/upgrade.md", "integration/compat/releases.txt"}
-		return !slices.Contains(allowed, name) &&
-			!slices.Contains([]string{"go.mod", "go.sum"}, path.Base(name)) && !strings.Contains(name, release.Version)
+		isModuleFile := path.Base(name) == "go.mod" || path.Ext(name) == ".sum"
+		return !slices.Contains(allowed, name) && !isModuleFile && !strings.Contains(name, release.Version)
 	}
 	var found []string
 	forEachLine(t, include, func(name string, _ int, line string) {
