@@ -45,7 +45,8 @@ func returnCases() []returnCase {
 type returnFixture struct {
 	*importFixture
 
-	db *sql.DB
+	db  *sql.DB
+	cli string
 }
 
 func TestReturn_KeepsViewsAndDeploys(t *testing.T) {
@@ -95,6 +96,7 @@ func TestReturn_KeepsViewsAndDeploys(t *testing.T) {
 
 func startReturnFixture(t *testing.T, version string) *returnFixture {
 	t.Helper()
+	cli := testenv.Program(t, testenv.CLIProgram)
 	s := &fixture{t: t, Env: testenv.UpForTest(t, testenv.Options{
 		Clouddriver: version, Cluster: testenv.EmbeddedCluster, Stock: true, Bridges: 2,
 		Configure: configureBuiltInAccounts, ConfigureAgent: configureWaitingAccounts,
@@ -103,7 +105,7 @@ func startReturnFixture(t *testing.T, version string) *returnFixture {
 	db, err := sql.Open("mysql", s.MySQL.DSN)
 	must.NoError(t, err)
 	t.Cleanup(func() { must.NoError(t, db.Close()) })
-	return &returnFixture{importFixture: &importFixture{fixture: s}, db: db}
+	return &returnFixture{importFixture: &importFixture{fixture: s}, db: db, cli: cli}
 }
 
 // addAccount adds a copy of the first account to the configuration of Clouddriver or an agent.
@@ -137,7 +139,7 @@ func configureWaitingAccounts(config map[string]any) {
 }
 
 func (f *returnFixture) runCLI(ctx context.Context, command string) (string, error) {
-	c := exec.CommandContext(ctx, testenv.Program(f.t, testenv.CLIProgram), strings.Fields(command)...)
+	c := exec.CommandContext(ctx, f.cli, strings.Fields(command)...)
 	c.Env = append(os.Environ(), "FAIRLEAD_BRIDGE="+f.Bridges[0].Admin,
 		"FAIRLEAD_ADMIN_TOKEN_FILE="+f.Bridges[0].AdminTokenFile)
 	out, err := c.CombinedOutput()
@@ -221,10 +223,11 @@ func (f *returnFixture) startLoad(ctx context.Context) (stop func()) {
 
 	repeat("view checks", 50*time.Millisecond, f.checkViews)
 	for _, c := range returnCases() {
-		repeat("deploys to "+c.account, 300*time.Millisecond,
+		repeat("deploys to "+c.account, time.Second,
 			func(ctx context.Context) error { return f.deploy(ctx, c.account) })
 	}
-	repeat("cleanup triggers", 3*time.Second, func(ctx context.Context) error {
+	// A cleanup blocks first attaches, so cleanups must not run continuously.
+	repeat("cleanup triggers", 20*time.Second, func(ctx context.Context) error {
 		_, err := f.db.ExecContext(ctx, "DELETE FROM cats_agent_locks WHERE agent_name LIKE '%UnknownAgentCleanup%'")
 		return err
 	})

@@ -86,3 +86,6 @@ func (Discard) StoredCachingAgents(context.Context) (map[string][]string, error)
 
 // DeleteAllRows deletes nothing.
 func (Discard) DeleteAllRows(context.Context, store.Fence) error { return nil }
+
+// LinkPolledRows writes nothing.
+func (Discard) LinkPolledRows(context.Context, store.Fence) error { return nil }

@@ -50,3 +50,29 @@ func TestRetainedRows_StayUntilTheirNamespaceIsPolled(t *testing.T) {
 		t.Errorf("got %d pods, want the 2 polled rows", n)
 	}
 }
+
+func TestLinkPolledRows_KeepsRelationshipsOfReplacedBodies(t *testing.T) {
+	d := storetest.Start(t).NewDatabase(t)
+	b := newFixture(t, d, cache.Options{})
+	epoch := b.attach("prod")
+	owner := newKey("replicaSet", "web", "r")
+	b.mustWrite("prod", epoch, putRowChange("prod", owner, "1"),
+		putRowChange("prod", newKey("applications", "", "shop"), ""))
+	d.Exec(t, `UPDATE cats_v1_applications
+ SET body = '{"relationships":{"replicaSet":["kubernetes.v2:infrastructure:replicaSet:prod:web:r"]}}'`)
+	d.Exec(t, `UPDATE cats_v1_replicaSet SET body = '{"relationships":{"pod":["kubernetes.v2:infrastructure:pod:prod:web:p"]}}'`)
+	fences, err := d.Open(t).Fences(t.Context())
+	must.NoError(t, err)
+
+	must.NoError(t, b.writer.LinkPolledRows(t.Context(), fences["prod"]))
+	for _, table := range []string{"cats_v1_applications_rel", "cats_v1_replicaSet_rel"} {
+		if n := d.CountRows(t, table, "TRUE"); n != 1 {
+			t.Errorf("%s has %d links, want 1", table, n)
+		}
+	}
+
+	b.mustWrite("prod", epoch, putLinkChange(owner, newKey("pod", "web", "p")))
+	if n := d.CountRows(t, "cats_v1_replicaSet_rel", "TRUE"); n != 1 {
+		t.Errorf("the agent's link did not replace the polled relationship: got %d links", n)
+	}
+}

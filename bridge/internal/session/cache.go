@@ -19,5 +19,6 @@ type Cache interface {
 	Sweep(ctx context.Context, fence store.Fence, g *linkv1.Group, keys []string) (deleted int, err error)
 	FindOrphanedRows(ctx context.Context, include func(account string) bool) (map[string][]*linkv1.Group, error)
 	DeleteOrphanedRows(ctx context.Context, fence store.Fence, g *linkv1.Group) (deleted int, err error)
+	LinkPolledRows(ctx context.Context, fence store.Fence) error
 	FilterCachedTypes(account string, types []string) []string
 }

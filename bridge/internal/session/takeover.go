@@ -78,6 +78,9 @@ func (a *actionRunner) attach(ctx context.Context, act link.Attach) {
 			result.StandBy = "an agent on bridge " + attached.HolderBridge + " is caching the account"
 		}
 	}
+	if result.Err == nil && result.StandBy == "" && !attached.Resumed {
+		a.linkPolledRows(ctx, store.Fence{Account: act.Account, HolderInstance: act.Instance, Epoch: attached.Epoch})
+	}
 	switch {
 	case result.Err != nil && ctx.Err() == nil:
 		sess.log.Warn("failed to attach account; retrying", "account", act.Account, "error", result.Err.Error())
@@ -95,6 +98,22 @@ func (a *actionRunner) attach(ctx context.Context, act link.Attach) {
 		// for one of three reasons: this session no longer serves the account, the account was handed back to
 		// Clouddriver's built-in provider, or this session is on standby.
 		sess.giveUpCaching(act.Account)
+	}
+}
+
+// linkPolledRows keeps the views of a built-in account complete while its agent replaces the polled rows. A failure
+// does not fail the attach, because the agent's resync also completes the views.
+func (a *actionRunner) linkPolledRows(ctx context.Context, fence store.Fence) {
+	const linkTimeout = time.Minute
+	if !a.session.service.cfg.Accounts.BuiltIn().IsReported(fence.Account) {
+		return
+	}
+
+	linkCtx, cancel := context.WithTimeout(ctx, linkTimeout)
+	defer cancel()
+	if err := a.cache().LinkPolledRows(linkCtx, fence); err != nil && ctx.Err() == nil {
+		a.session.log.Warn("failed to keep the relationships of polled rows; views may be incomplete until the account is synced",
+			"account", fence.Account, "error", err.Error())
 	}
 }
 
