@@ -173,7 +173,8 @@ func testReturnAfterRestart(t *testing.T, f *returnFixture) {
 		t.Error("the restarted bridge lists the account again")
 	}
 	close(f.confirmed)
-	must.Eventually(t, time.Minute, "the release completes", func() bool { return r.IsReleased("prod") && !r.Has("prod") })
+	must.Eventually(t, time.Minute, "the release completes",
+		func() bool { return r.IsReleased("prod") && !r.Has("prod") })
 }
 
 func testCanceledReturn(t *testing.T, f *returnFixture) {

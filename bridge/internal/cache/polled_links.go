@@ -13,7 +13,7 @@ import (
 // LinkPolledRows stores the relationships in the bodies of polled rows as links. Call it before an agent's first write.
 //
 // The agent replaces those bodies one kind at a time, and can link only the kinds that it has listed. Without these
-// links, a ReplicaSet would have no pods in the meantime. The agent's comparison deletes the links that it does not need.
+// links, a ReplicaSet would have no pods in the meantime. The agent's comparison deletes the extra links.
 func (w *Writer) LinkPolledRows(ctx context.Context, fence store.Fence) error {
 	// Only a poll writes relationships into the row of an application.
 	count, err := w.linkRowsOfType(ctx, fence, cats.Applications)

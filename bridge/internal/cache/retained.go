@@ -48,7 +48,8 @@ type RetainedSweep struct {
 }
 
 // SweepRetainedRows deletes the agent's rows and links in the namespaces that Clouddriver has polled. previous is the
-// result of the previous call. Nothing is deleted while the number of polled rows changes, because a poll is not atomic.
+// result of the previous call. Nothing is deleted while the number of polled rows changes, because a poll is not
+// atomic.
 func (w *Writer) SweepRetainedRows(ctx context.Context, fence store.Fence, previous RetainedSweep) (RetainedSweep,
 	error) {
 	found, err := w.findRetainedItems(ctx, fence.Account)
