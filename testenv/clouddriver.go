@@ -145,6 +145,7 @@ func (c *clouddriverComponent) arguments() string {
 		"-Xmx768m", "-XX:+UseSerialGC",
 		// The optimizing compiler only pays off after minutes of load. Disabling it cuts the startup time by a third.
 		"-XX:TieredStopAtLevel=1",
+		withoutLiquibaseAnalytics,
 		// The AWS libraries would otherwise look for the metadata service of an EC2 instance.
 		"-Dcom.amazonaws.sdk.disableEc2Metadata=true", "-Daws.disableEc2Metadata=true",
 		"-XX:-UsePerfData", // avoids a file in /tmp

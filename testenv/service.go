@@ -12,6 +12,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
+// withoutLiquibaseAnalytics keeps a service from contacting an outside host when it migrates its database.
+const withoutLiquibaseAnalytics = "-Dliquibase.analytics.enabled=false"
+
 // Service describes a running Spinnaker service other than Clouddriver. URL is the base of its REST API.
 type Service struct {
 	URL     string `json:"url"`
@@ -137,6 +140,7 @@ func installService(name, dir, java string, distribution *build.Distribution, se
 	arguments := filepath.Join(dir, "java.args")
 	err = os.WriteFile(arguments, []byte(javaArgumentFile(slices.Concat([]string{
 		"-Xms256m", "-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData",
+		withoutLiquibaseAnalytics,
 		"-Djava.io.tmpdir=" + filepath.Join(dir, "tmp"),
 		// The service also reads ~/.spinnaker, which must not be the user's.
 		"-Duser.home=" + filepath.Join(dir, "work"),
