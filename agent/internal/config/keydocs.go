@@ -81,7 +81,7 @@ func accountKeyDocs() map[string]keyDoc {
 		"cacheAllApplicationRelationships":     {"`false`", "Passed to Clouddriver."},
 		"customResources[].kubernetesKind":     {"", "Kind and API group of a custom resource to configure in Clouddriver."},
 		"customResources[].spinnakerKind":      {"`unclassified`", "Spinnaker kind of the custom resource, such as `serverGroups` or `loadBalancers`."},
-		"customResources[].deployPriority":     {"`1000`", "Deployment order of the custom resource. Lower values are deployed first."},
+		"customResources[].deployPriority":     {"`100`", "Deployment order of the custom resource. Lower values are deployed first."},
 		"customResources[].versioned":          {"`false`", "Create a new version of the resource on every deployment."},
 		"customResources[].namespaced":         {"`true`", "Whether the custom resource is namespaced."},
 		"cachingPolicies[].kubernetesKind":     {"", "Kind that the caching policy applies to."},
