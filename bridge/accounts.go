@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/ownership"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
@@ -72,6 +73,24 @@ func (b *Bridge) newDynamicAccountService() *dynamic.Service {
 		Log:        b.log,
 
 		EnforcedBinding: b.accountRegistry.EnforcedBinding,
+		CheckHandover: func(ctx context.Context, r dynamic.ChangeRequest, d dynamic.Definition) (string, string,
+			error) {
+			return b.handover.CheckDefinition(ctx, r, d)
+		},
+	})
+}
+
+// newHandover creates the service that moves accounts between the built-in provider and agents.
+func (b *Bridge) newHandover() *handover.Service {
+	return handover.New(handover.Options{
+		Store:      b.store,
+		Registry:   b.accountRegistry,
+		BuiltIn:    handover.BuiltIn{Inspector: b.inspector, Index: b.accountRegistry.BuiltIn()},
+		Check:      b.sessionService.CheckHandover,
+		BridgeName: b.cfg.Name,
+		Agents:     b.directory.Agents,
+		Rejections: b.rejectionTracker.List,
+		Log:        b.log,
 	})
 }
 

@@ -119,7 +119,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		ActiveFreeze:        freezeAPI.ActiveFreeze,
 		Log:                 b.log,
 	}
-	replacements := &accountsapi.ReplacementHandler{Registry: b.accountRegistry}
+	replacements := &accountsapi.ReplacementHandler{Registry: b.accountRegistry, Handover: b.handover}
 	singleAccounts := namespaces.Guard{Next: b.countingRunner, Accounts: b.groups.Directory.Accounts}
 	b.statusAPI = b.newStatusAPI(accountsAPI)
 	handlers := adminHandlers{
@@ -137,6 +137,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			LoadTokens:      b.trustManager.Tokens().List,
 		},
 		CachingHandler: &accountsapi.CachingHandler{
+			Handover:          b.handover,
 			Registry:          b.accountRegistry,
 			RestoreKubeconfig: b.accountScanner.RestoreIfReferenced,
 			Resync:            b.sessionService.ResyncIfAttached,
@@ -149,10 +150,10 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		WavesHandler: &migrationapi.WavesHandler{Service: b.newMigrationService(),
 			ValidateAccountCount: dynamicAPI.ValidateAccountCount},
 		IdentitiesHandler: &identityapi.IdentitiesHandler{
-			Tokens:    b.trustManager.Tokens(),
-			Trust:     b.trustManager,
-			CheckJoin: replacements.CheckJoin,
-			Log:       b.log,
+			Tokens:      b.trustManager.Tokens(),
+			Trust:       b.trustManager,
+			PrepareJoin: replacements.PrepareJoin,
+			Log:         b.log,
 		},
 		OperationsHandler: &operationsapi.OperationsHandler{
 			History:     b.store,
@@ -250,6 +251,7 @@ func (b *Bridge) newStatusAPI(accountLister statusapi.AccountLister) *statusapi.
 		Keyring:       b.keyring,
 		Trust:         b.trustManager,
 		Cache:         b.cache,
+		Handover:      b.handover,
 		Registry:      b.accountRegistry,
 		Directory:     b.directory,
 		Sessions:      b.sessionService,
@@ -269,6 +271,7 @@ func (b *Bridge) newMigrationService() *migration.Service {
 		Store:                   b.store,
 		Registry:                b.accountRegistry,
 		DynamicAccounts:         b.dynamicAccounts,
+		Handover:                b.handover,
 		Keyring:                 b.keyring,
 		AllowedServers:          b.cfg.Accounts.Dynamic.Servers,
 		OriginOf:                b.accountScanner.OriginOf,

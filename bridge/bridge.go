@@ -37,6 +37,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/ownership"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
@@ -86,6 +87,7 @@ type Bridge struct {
 	rejectionTracker *rejected.Tracker
 	accountScanner   *scan.Scanner
 	trustManager     *trust.Manager
+	handover         *handover.Service
 	operationHistory *operations.History
 	operationModes   *operations.Modes
 	freezes          *operations.Freezes
@@ -177,6 +179,7 @@ func (b *Bridge) build() (err error) {
 	if b.pluginServer, err = b.newPluginServer(); err != nil {
 		return err
 	}
+	b.handover = b.newHandover()
 	if b.adminServer, err = b.newAdmin(); err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 const usedByBuiltIn = "already used by built-in account"
@@ -152,7 +153,9 @@ func TestBuiltInNames_ReplacementNeedsApproval(t *testing.T) {
 	t.Parallel()
 	b := startWithBuiltIn(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN), opsAccount("prod"))
 	const prod, join = `{"name":"prod"}`, `{"accounts":["prod"],"declaredPermissions":{"read":["ops"]}}`
-	agent := b.ConnectAgent(bridgetest.NewHello("wildcard", "prod"))
+	hello := bridgetest.NewHello("wildcard", "prod")
+	hello.Capability = uint32(link.HandoverChecks - 1) // The agent and the plugin are those of 0.5.0.
+	agent := b.ConnectAgent(hello)
 	expectVerdict(t, agent, usedByBuiltIn)
 	expectAdminResponse(t, b, "CreateToken", join, http.StatusConflict, "allow-replacement prod")
 
@@ -165,6 +168,8 @@ func TestBuiltInNames_ReplacementNeedsApproval(t *testing.T) {
 	expectVerdict(t, agent, "would grant access to every user")
 	expectAdminResponse(t, b, "CreateToken", join, http.StatusOK)
 	redeclareProd(agent, "ops")
+	expectVerdict(t, agent, "(unchecked)")
+	expectAdminResponse(t, b, "AllowReplacement", `{"name":"prod","approve":["unchecked"]}`, http.StatusOK)
 	expectVerdict(t, agent, "")
 	awaitPluginAccounts(b, "prod", "shop-1?")
 	expectAdminResponse(t, b, "Diagnose", "{}", http.StatusOK, "on request: prod")
@@ -227,11 +232,13 @@ func TestBuiltInNames_UpgradeKeepsReplacements(t *testing.T) {
 	setGroup(b, "shops", "shop-*")
 	must.NoError(t, b.Stop())
 	d.Exec(t, "DROP TABLE fairlead_claim, fairlead_builtin")
-	migration, err := os.ReadFile("internal/store/migrations/" + d.Pick("", "postgres/") + "00037_name_claim.sql")
-	must.NoError(t, err)
-	up, _, _ := strings.Cut(string(migration), ";\n\n-- +goose Down")
-	for statement := range strings.SplitSeq(up, ";\n") {
-		d.Exec(t, statement)
+	for _, file := range []string{"00037_name_claim.sql", "00052_claim_handover.sql"} {
+		migration, err := os.ReadFile("internal/store/migrations/" + d.Pick("", "postgres/") + file)
+		must.NoError(t, err)
+		up, _, _ := strings.Cut(string(migration), ";\n\n-- +goose Down")
+		for statement := range strings.SplitSeq(up, ";\n") {
+			d.Exec(t, statement)
+		}
 	}
 
 	b = startWithBuiltIn(t, cfg, opsAccount("shop-1"), opsAccount("shops"), opsAccount("configured"))

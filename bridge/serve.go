@@ -77,6 +77,7 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	group.Go(func() error { return b.dynamicAccounts.Run(componentCtx) })
 	group.Go(func() error { return b.teamOwnership.Run(componentCtx) })
 	group.Go(func() error { return b.rejectionTracker.Run(componentCtx) })
+	group.Go(func() error { return b.handover.Run(activeCtx) })
 	group.Go(func() error { return b.accountScanner.Run(componentCtx) })
 	group.Go(func() error { return b.trustManager.Tokens().Run(componentCtx) })
 	group.Go(func() error { return b.operationHistory.Run(componentCtx) })

@@ -54,7 +54,7 @@ func (r *Registry) removeContested(ctx context.Context) error {
 		if err != nil || len(rows) == 0 || rows[0].RemovalInProgress || d == nil {
 			return err
 		}
-		reason, err := r.builtIn.Admit(ctx, d, d)
+		reason, err := r.builtIn.Admit(ctx, "", d, d)
 		if err != nil || reason == "" {
 			return err
 		}

@@ -216,7 +216,7 @@ func (r *Registry) putWrittenEntry(name string, before, next *accountEntry) {
 func (r *Registry) admitName(ctx context.Context, scope Scope, d *linkv1.Account,
 	existing *accountEntry) (string, error) {
 	if existing != nil {
-		return r.builtIn.Admit(ctx, d, existing.Declaration)
+		return r.builtIn.Admit(ctx, scope.Subject(), d, existing.Declaration)
 	}
 	name := d.GetName()
 	if reason, err := r.CheckGroupNameConflict(ctx, name); reason != "" || err != nil {
@@ -229,7 +229,7 @@ func (r *Registry) admitName(ctx context.Context, scope Scope, d *linkv1.Account
 	if len(others) > 0 {
 		return caseConflictReason(scope, name, others[0]), nil
 	}
-	return r.builtIn.Admit(ctx, d, nil)
+	return r.builtIn.Admit(ctx, scope.Subject(), d, nil)
 }
 
 // CheckGroupNameConflict returns the reason to reject a new account if a group already has its name, and "" otherwise.

@@ -27,6 +27,11 @@ func (r *Registry) policyFor(account string) Policy {
 	return r.opts.PolicyFor(account)
 }
 
+// ApplyPolicy returns a declaration with the settings that the bridge configuration adds to it.
+func (r *Registry) ApplyPolicy(d *linkv1.Account) *linkv1.Account {
+	return r.policyFor(d.GetName()).applyTo(d)
+}
+
 // applyTo returns d merged with the policy, so that Clouddriver and all other readers of the registry see the same
 // account. The agent's own settings take precedence.
 func (p Policy) applyTo(d *linkv1.Account) *linkv1.Account {

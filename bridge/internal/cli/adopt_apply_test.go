@@ -131,7 +131,7 @@ func TestAdopt_ResumesAfterInterrupt(t *testing.T) {
 	a.update(func() { a.uncachedAccount = "own-2" })
 	a.expectOutput(cmdutil.ExitFailed, apply, "0 of 2 accounts migrated", "1 of 2 accounts are not usable",
 		"own-2 is not fully cached yet",
-		"fairlead account deactivate own-2", "fairlead adopt --rollback --yes --accounts 'own-*'")
+		"--rollback --yes --accounts own-2", "fairlead adopt --rollback --yes --accounts 'own-*'")
 	a.expectOutput(0, "adopt --accounts own-*", "own-1 migrated in Clouddriver's configuration migrated in wave 1",
 		"2 ready, 2 already migrated", "fairlead adopt --apply --accounts 'own-*'")
 

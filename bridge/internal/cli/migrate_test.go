@@ -67,6 +67,9 @@ func (f *armoryFixture) connectAgent(zone string, rejected ...string) *bridgetes
 		a.HandleFrames(func(f *linkv1.SessionDown) *linkv1.SessionUp {
 			assignment := f.GetAssign()
 			switch {
+			case f.GetHandoverCheck() != nil:
+				check := f.GetHandoverCheck()
+				return bridgetest.PassHandoverCheck(check, bridgetest.MatchingAccount(check.GetAccount()))
 			case assignment != nil && strings.Contains(strings.Join(rejected, ","), assignment.GetAccount()):
 				return &linkv1.SessionUp{
 					Frame: &linkv1.SessionUp_Assigned{Assigned: &linkv1.Assigned{Account: assignment.GetAccount(),

@@ -2,14 +2,18 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // ReplacementsStatus lists the accounts and groups that have the name of a built-in account.
 type ReplacementsStatus struct {
 	List []builtin.Replacement
+	// Comparisons is empty, or has an entry for each replacement. The entry is nil if there is nothing to compare.
+	Comparisons []*handover.Comparison
 	// IsKnown is false if no plugin has reported the built-in accounts.
 	IsKnown bool
 	Err     error
@@ -45,6 +49,32 @@ func checkReplacements(_ context.Context, env *checkInput) (findings []Finding) 
 	}
 	for i, f := range findings {
 		findings[i].Text += ": " + joinNames(names[f])
+	}
+	return append(findings, findDifferences(env.Replacements)...)
+}
+
+// findDifferences returns a finding for each way in which replacements differ from their built-in accounts.
+func findDifferences(status *ReplacementsStatus) []Finding {
+	var differences []handover.Difference
+	names := map[handover.Difference][]string{}
+	for i, c := range status.Comparisons {
+		if c == nil {
+			continue
+		}
+		for _, d := range c.Differences {
+			if names[d] == nil && !d.IsApproved {
+				differences = append(differences, d)
+			}
+			names[d] = append(names[d], status.List[i].Name)
+		}
+	}
+
+	var findings []Finding
+	for _, d := range differences {
+		findings = append(findings, Finding{Level: Warning, Code: reasoncode.NotApproved,
+			Text: fmt.Sprintf("replacement %s: %s: %s", joinNames(names[d]), d.Subject, d.Message),
+			Fix: fmt.Sprintf(`%s. If this is intended, delete the built-in account or run `+
+				`"fairlead account allow-replacement NAME --approve %s"`, d.Fix, d.Subject)})
 	}
 	return findings
 }

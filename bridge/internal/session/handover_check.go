@@ -18,7 +18,7 @@ const handoverResponseTimeout = 2 * time.Second
 
 var (
 	errHandoverSessionEnded = errors.New("the agent disconnected; retry after it has reconnected")
-	errHandoverAgentTooOld  = errors.New("the agent is too old for this check; upgrade it to 0.6.0 or later")
+	errHandoverAgentTooOld  = errors.New("the agent is too old for this check; upgrade it to a version later than 0.5.0")
 )
 
 // CheckHandover asks an agent of any bridge how it would serve an account. It sends a copy of check with an ID, and

@@ -22,12 +22,15 @@ type Claim struct {
 	Reason string
 	// PermissionsJSON is empty unless an operator stated permissions.
 	PermissionsJSON string
+	// HandoverJSON is empty unless an operator allowed a replacement.
+	HandoverJSON string
 }
 
 // ClaimsDigest returns a checksum that changes whenever the result of Claims changes. It scans the table.
 func (s *Store) ClaimsDigest(ctx context.Context) (digest string, err error) {
 	if err := s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', COUNT(*),
- SUM(CRC32(CONCAT_WS(' ', name, is_group, reason, permissions)))) FROM fairlead_claim`).Scan(&digest); err != nil {
+ SUM(CRC32(CONCAT_WS(' ', name, is_group, reason, permissions, handover)))) FROM fairlead_claim`).
+		Scan(&digest); err != nil {
 		return "", fmt.Errorf("cannot read the owners of account names: %w", err)
 	}
 	return digest, nil
@@ -50,8 +53,8 @@ func (s *Store) Claims(ctx context.Context) (map[ClaimKey]string, error) {
 // AccountClaim returns the claim of an account. Its reason is empty if there is none. It uses the primary key.
 func (s *Store) AccountClaim(ctx context.Context, name string) (Claim, error) {
 	c := Claim{ClaimKey: ClaimKey{Name: name}}
-	err := s.db.QueryRowContext(ctx, `SELECT reason, permissions FROM fairlead_claim WHERE name = ? AND NOT is_group`,
-		name).Scan(&c.Reason, &c.PermissionsJSON)
+	err := s.db.QueryRowContext(ctx, `SELECT reason, permissions, COALESCE(handover, '') FROM fairlead_claim
+ WHERE name = ? AND NOT is_group`, name).Scan(&c.Reason, &c.PermissionsJSON, &c.HandoverJSON)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
 		return c, fmt.Errorf("cannot look up the owner of name %q: %w", name, err)
 	}
@@ -76,12 +79,25 @@ func (s *Store) AddClaims(ctx context.Context, keys []ClaimKey, reason string) e
 
 // PutClaim creates or replaces a claim.
 func (s *Store) PutClaim(ctx context.Context, c Claim) error {
-	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_claim (name, is_group, reason, permissions)
- VALUES (?, ?, ?, ?) ON DUPLICATE KEY UPDATE reason = VALUES(reason), permissions = VALUES(permissions)`,
-		c.Name, c.IsGroup, c.Reason, c.PermissionsJSON); err != nil {
+	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_claim (name, is_group, reason, permissions, handover)
+ VALUES (?, ?, ?, ?, ?)
+ ON DUPLICATE KEY UPDATE reason = VALUES(reason), permissions = VALUES(permissions), handover = VALUES(handover)`,
+		c.Name, c.IsGroup, c.Reason, c.PermissionsJSON, c.HandoverJSON); err != nil {
 		return fmt.Errorf("cannot store the owner of name %q: %w", c.Name, err)
 	}
 	return nil
+}
+
+// UpdateHandover replaces the handover of an account's claim if the claim is unchanged, and reports whether it did. It
+// uses the primary key.
+func (s *Store) UpdateHandover(ctx context.Context, c Claim, handoverJSON string) (bool, error) {
+	n, err := execRowsAffected(ctx, s.db, `UPDATE fairlead_claim SET handover = ?
+ WHERE name = ? AND NOT is_group AND reason = ? AND COALESCE(handover, '') = ?`,
+		handoverJSON, c.Name, c.Reason, c.HandoverJSON)
+	if err != nil {
+		return false, fmt.Errorf("cannot store the handover of account %q: %w", c.Name, err)
+	}
+	return n > 0, nil
 }
 
 // DeleteClaim deletes a claim unless its account or group is stored, and reports whether it did. A released account

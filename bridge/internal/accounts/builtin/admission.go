@@ -2,7 +2,6 @@ package builtin
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -35,6 +34,8 @@ type Request struct {
 	Exists bool
 	// IsMigration is true if a user asked to move the account to an agent.
 	IsMigration bool
+	// isTakeover is true if an agent's configuration would replace a dynamic account.
+	isTakeover bool
 }
 
 // outlivesAccount reports whether a claim applies to a new account. Any other claim without an account is left over
@@ -43,7 +44,7 @@ func outlivesAccount(reason string) bool { return reason == ReasonApproved || re
 
 // decide returns the reason to reject a request, or "". found lists the built-in accounts that conflict with the name.
 func decide(r Request, found []Account, claim store.Claim) string {
-	isOwner := r.Exists && claim.Reason != ""
+	isOwner := r.Exists && !r.isTakeover && claim.Reason != ""
 	replaced := slices.DeleteFunc(slices.Clone(found), func(a Account) bool { return !a.isReplaceableBy(r.Name) })
 	command := "fairlead account allow-replacement " + shell.Quote(r.Name)
 	switch {
@@ -54,10 +55,12 @@ func decide(r Request, found []Account, claim store.Claim) string {
 		return fmt.Sprintf(`name: %q is already used by %s; choose another name, move the account with `+
 			`"fairlead adopt", or ask an operator to run "%s"`, r.Name, replaced[0], command)
 	}
-	var stated permission.Set
-	_ = json.Unmarshal([]byte(claim.PermissionsJSON), &stated) // Without valid JSON, nothing was stated.
+	approval := newApproval(claim)
+	if !isOwner && approval.approvesAnyPermissions() {
+		return ""
+	}
 	for _, a := range replaced {
-		limits := append([]permission.Set{a.Permissions, stated}, r.Granted...)
+		limits := append([]permission.Set{a.Permissions, approval.statedPermissions()}, r.Granted...)
 		if excess := r.Permissions.DescribeExcess(limits...); excess != "" {
 			return fmt.Sprintf(`permissions: account %q would grant %s, which the built-in account that it replaces `+
 				`is not known to grant; restrict the account, or ask an operator to run "%s" with --read and --write, `+
@@ -94,10 +97,12 @@ func NewRequest(name string, permissions permission.Set, current *linkv1.Account
 	return r
 }
 
-// Admit returns the reason to reject an agent's declaration, or "". current is the stored declaration, or nil. An
-// account that is being migrated gets its claim here, so that the name changes hands only when an agent serves it.
-func (x *Index) Admit(ctx context.Context, d, current *linkv1.Account) (reason string, err error) {
+// Admit returns the reason to reject an agent's declaration, or "". identity is the subject of the agent's identity,
+// and current is the stored declaration, or nil. An account that is being migrated gets its claim here, so that the
+// name changes hands only when an agent serves it.
+func (x *Index) Admit(ctx context.Context, identity string, d, current *linkv1.Account) (reason string, err error) {
 	r, key := NewRequest(d.GetName(), permission.FromAccount(d), current), store.ClaimKey{Name: d.GetName()}
+	r.isTakeover = current.GetDynamic() != 0 && d.GetDynamic() == 0
 	if d.GetDynamic() != 0 {
 		rows, err := x.opts.Store.DynamicAccounts(ctx, []string{r.Name})
 		if err != nil {
@@ -112,10 +117,16 @@ func (x *Index) Admit(ctx context.Context, d, current *linkv1.Account) (reason s
 			return "", err
 		}
 	}
-	if reason, err = x.Check(ctx, r); reason != "" {
+	check := func() (string, error) {
+		if reason, err := x.Check(ctx, r); reason != "" || err != nil {
+			return reason, err
+		}
+		return x.checkHandover(ctx, r, identity, d, current)
+	}
+	if reason, err = check(); reason != "" {
 		// Check again after setting the flag, because a change during the first check did not see the flag.
 		x.hasRejected.Store(true)
-		reason, err = x.Check(ctx, r)
+		reason, err = check()
 	}
 	switch {
 	case reason != "" || err != nil:

@@ -29,7 +29,7 @@ const (
 
 // ErrCannotConfirm means that a plugin is too old to report owners, or that no plugin has ever reported.
 var ErrCannotConfirm = errors.New("cannot confirm the change in Clouddriver; " +
-	"every Clouddriver replica must run with a plugin and a bridge of version 0.6.0 or later")
+	"every Clouddriver replica must run with a plugin and a bridge later than version 0.5.0")
 
 // WaitForOwner waits until every running Clouddriver replica, and at least one, reports that owner serves the name of a
 // built-in account. It returns ErrCannotConfirm without waiting. When ctx ends, the error wraps that of ctx, and names

@@ -8,6 +8,7 @@
 //   - A claim comes from an operator's approval, an adoption, a migration or an upgrade, or from the plugin's report
 //     that Clouddriver loaded the account while the name was free. An agent cannot request one.
 //   - A replacement gains no permission that the built-in account lacks, unless a user stated that permission.
+//   - An approved agent gets the name only after package handover has found that it matches the built-in account.
 //   - The reported accounts stay known while Clouddriver is down.
 //   - Only a report that was sent or renewed during a wait confirms an owner.
 //   - A stored report has the values of inherited properties only.

@@ -7,15 +7,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/inherit"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/permission"
 	"github.com/fairlead/fairlead/internal/shell"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Approve allows an agent to replace a built-in account. It returns the reason if that is not possible. stated lists
-// the permissions that the replacement may add. current is the agent's stored declaration, or nil.
-func (x *Index) Approve(ctx context.Context, name string, stated permission.Set,
+// Approve allows an agent to replace a built-in account once the two match. It returns the reason if that is not
+// possible. stated lists the permissions that the replacement may add, and subjects lists the differences that do not
+// block it. current is the agent's stored declaration, or nil.
+func (x *Index) Approve(ctx context.Context, name string, stated permission.Set, subjects []string,
 	current *linkv1.Account) (reason string, err error) {
 	found, err := x.find(ctx, name)
 	if err != nil {
@@ -24,22 +26,47 @@ func (x *Index) Approve(ctx context.Context, name string, stated permission.Set,
 	if reason := notReplaceableReason(name, found); reason != "" {
 		return reason, nil
 	}
-	text, err := json.Marshal(stated)
+	approval, err := x.Approval(ctx, name)
 	if err != nil {
 		return "", err
 	}
-	claim := store.Claim{ClaimKey: store.ClaimKey{Name: name}, Reason: ReasonApproved, PermissionsJSON: string(text)}
+	if current != nil && approval.claim.Reason == "" {
+		// A claim would give the name to the stored declaration without a comparison.
+		return fmt.Sprintf("an agent declared %q before Clouddriver reported the built-in account; check that "+
+			"Clouddriver is running, and try again in a few seconds", name), nil
+	}
+
+	approval.extend(stated, subjects)
 	r := Request{Name: name}
 	if current != nil { // The claim applies to the stored declaration immediately.
 		r.Permissions = permission.FromAccount(current)
 	}
-	if reason := decide(r, found, claim); reason != "" {
+	if reason := decide(r, found, approval.grantedClaim()); reason != "" {
 		return reason, nil
 	}
-	if err := x.opts.Store.PutClaim(ctx, claim); err != nil {
-		return "", err
+	return "", x.Grant(ctx, approval)
+}
+
+// extend adds approved subjects. It also replaces the stated permissions, unless the operator only added subjects.
+func (a *Approval) extend(stated permission.Set, subjects []string) {
+	if isStated(stated) || len(subjects) == 0 {
+		text, _ := json.Marshal(stated) // A set consists of strings.
+		a.claim.PermissionsJSON = string(text)
+		a.Approved = slices.DeleteFunc(a.Approved, func(subject string) bool { return subject == inherit.Permissions })
 	}
-	return "", x.cacheClaim(ctx, claim.ClaimKey, claim.Reason)
+	if isStated(stated) {
+		a.Approved = append(a.Approved, inherit.Permissions)
+	}
+	a.Approved = append(a.Approved, subjects...)
+	slices.Sort(a.Approved)
+	a.Approved = slices.Compact(a.Approved)
+	a.Blockers = nil // The next comparison finds those that remain.
+}
+
+// IsReplaceable reports whether Clouddriver has a Kubernetes account with exactly this name.
+func (x *Index) IsReplaceable(ctx context.Context, name string) (bool, error) {
+	found, err := x.find(ctx, name)
+	return slices.ContainsFunc(found, func(a Account) bool { return a.isReplaceableBy(name) }), err
 }
 
 // notReplaceableReason returns why an account with this name can replace none of the found accounts, or "".
@@ -57,14 +84,19 @@ func notReplaceableReason(name string, found []Account) string {
 		shell.Quote(found[0].Name))
 }
 
-// RetainClaim keeps the claim of an account that is being released, so that a user can resume the account.
+// RetainClaim keeps the claim of an account that is being released, so that a user can resume the account. An approved
+// replacement must then match again.
 func (x *Index) RetainClaim(ctx context.Context, name string) error {
-	claim, err := x.opts.Store.AccountClaim(ctx, name)
-	if err != nil || claim.Reason == "" || outlivesAccount(claim.Reason) {
+	approval, err := x.Approval(ctx, name)
+	if err != nil || approval.claim.Reason == "" {
 		return err
 	}
-	claim.Reason = ReasonReleased
-	return x.opts.Store.PutClaim(ctx, claim)
+	if approval.IsGranted() {
+		approval.Match = nil
+		return x.Grant(ctx, approval)
+	}
+	approval.claim.Reason = ReasonReleased
+	return x.opts.Store.PutClaim(ctx, approval.claim)
 }
 
 // DeleteClaim deletes the claim of a removed account, or an unused approval. It reports whether there was one.
@@ -78,8 +110,7 @@ func (x *Index) DeleteClaim(ctx context.Context, name string) (bool, error) {
 
 // IsReplacement reports whether removing an account would give its name to a built-in account.
 func (x *Index) IsReplacement(ctx context.Context, name string) (bool, error) {
-	found, err := x.find(ctx, name)
-	if err != nil || !slices.ContainsFunc(found, func(a Account) bool { return a.isReplaceableBy(name) }) {
+	if isReplaceable, err := x.IsReplaceable(ctx, name); err != nil || !isReplaceable {
 		return false, err
 	}
 	claim, err := x.opts.Store.AccountClaim(ctx, name)

@@ -1,6 +1,7 @@
 package dynamic
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -28,4 +29,27 @@ func (s *Service) checkBuiltInName(ctx context.Context, req ChangeRequest, d Def
 		return fmt.Errorf("%s%.0w", reason, ErrNameInUse)
 	}
 	return err
+}
+
+// checkHandover returns ErrNameInUse if a user's own definition would replace a built-in account that it does not
+// match. It returns the placement that was checked, if any.
+func (s *Service) checkHandover(ctx context.Context, req ChangeRequest, d Definition,
+	row store.DynamicAccount) (placement string, err error) {
+	if _, isServed := s.opts.Registry.Get(d.Name); isServed || builtin.IsMigrated(row) {
+		return "", nil
+	}
+	if isReplaceable, err := s.opts.Registry.BuiltIn().IsReplaceable(ctx, d.Name); err != nil || !isReplaceable {
+		return "", err
+	}
+	// The comparison sends the kubeconfig to an agent, so the limits of teams apply first.
+	if err := checkTeamCredentials(req, d); err != nil {
+		return "", err
+	}
+
+	d.Zone = cmp.Or(d.Zone, row.Zone)
+	placement, reason, err := s.opts.CheckHandover(ctx, req, d)
+	if reason != "" {
+		return "", fmt.Errorf("%s%.0w", reason, ErrNameInUse)
+	}
+	return placement, err
 }

@@ -45,6 +45,8 @@ type ChangeRequest struct {
 	UpdateSource bool
 	// Team has the requester's account patterns if the limits of team roles apply.
 	Team []string
+	// Placement is the placement that a new account tries first. It may be empty.
+	Placement string
 	// DryRun returns the result without applying the change.
 	DryRun bool
 }
@@ -86,6 +88,13 @@ func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, acti
 	if err := cmp.Or(checkTeamCredentials(req, d),
 		s.checkTeamChange(ctx, req, store.DynamicAccount{}, row)); err != nil {
 		return store.DynamicAccount{}, err
+	}
+	placement, err := s.checkHandover(ctx, req, d, row)
+	if err != nil {
+		return store.DynamicAccount{}, err
+	}
+	if activate {
+		row.Placement = cmp.Or(placement, req.Placement)
 	}
 	if req.DryRun {
 		return row, nil
@@ -142,6 +151,9 @@ func (s *Service) CreateOrUpdate(ctx context.Context, req ChangeRequest, d Defin
 	}
 	row, err = s.updateWithRetry(ctx, req, d.Name, s.replaceEvent(), func(row *store.DynamicAccount) ([]byte, error) {
 		if err := s.checkBuiltInName(ctx, req, d, row); err != nil {
+			return nil, err
+		}
+		if _, err := s.checkHandover(ctx, req, d, *row); err != nil {
 			return nil, err
 		}
 		return s.applyDefinition(row, req, d)

@@ -62,6 +62,9 @@ type Options struct {
 	Keyring   *identity.Keyring
 	// EnforcedBinding is accounts.Registry.EnforcedBinding. It may be nil.
 	EnforcedBinding func(account string) (bound []string, approved string)
+	// CheckHandover returns the reason why a definition does not match the built-in account that it would replace, or
+	// "". It also returns the placement that it checked.
+	CheckHandover func(context.Context, ChangeRequest, Definition) (placement, reason string, err error)
 	// BridgeName is this bridge's name.
 	BridgeName string
 	Log        *slog.Logger

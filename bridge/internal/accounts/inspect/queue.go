@@ -24,7 +24,7 @@ const (
 )
 
 // ErrNoPlugin means that no plugin is available to run an inspection.
-var ErrNoPlugin = errors.New("no Clouddriver with a plugin of version 0.6.0 or later is connected")
+var ErrNoPlugin = errors.New("no Clouddriver with a plugin later than version 0.5.0 is connected")
 
 // Queue passes inspections to the plugins of this bridge. The number of their workers limits the concurrency.
 type Queue struct {

@@ -10,9 +10,9 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
 	"github.com/fairlead/fairlead/bridge/internal/armory/definitions"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 )
@@ -37,59 +37,12 @@ const (
 	intentStoreInactive = "store"
 	// intentActivate activates an existing, inactive dynamic account.
 	intentActivate = "activate"
+	// intentReplace hands the account over to the waiting agents that have it in their configuration.
+	intentReplace = "replace"
 	// intentStartCaching starts caching for an account that was migrated with Scope.PrepareOnly. This intent is never
 	// stored.
 	intentStartCaching = "finish"
 )
-
-// AccountEntry is an account from an agent configuration file or from Clouddriver.
-type AccountEntry struct {
-	File, Name, Zone string
-	// Definition is the JSON definition, including the kubeconfig, if the account is to become dynamic. It is "" if the
-	// account stays in its agent's configuration.
-	Definition string
-	// Problem explains why the account cannot become dynamic as requested, and Fix explains how to resolve that.
-	Problem, Fix string
-	// Origin identifies the Clouddriver definition that the account is synced from, if there is one.
-	Origin string
-}
-
-// Scope selects the accounts to migrate, and holds the inputs that only the user can supply.
-type Scope struct {
-	// Patterns are globs that select accounts by name.
-	Patterns []string
-	// Entries holds the accounts from agent configuration files.
-	Entries []AccountEntry
-	// Kubeconfigs overrides the kubeconfigs in kubesvc_accounts, by account name.
-	Kubeconfigs map[string]string
-	// ClouddriverAccountNames lists the accounts in Clouddriver's own configuration.
-	ClouddriverAccountNames []string
-	// ZoneRenames maps the Armory Scale Agent's zone names to new names. An empty new name lets agents in any zone
-	// serve the account.
-	ZoneRenames map[string]string
-	// ArmoryPluginOff asserts that the Armory plugin is disabled, even if its tables were written in the last ten
-	// minutes.
-	//
-	// PrepareOnly migrates accounts while the Armory plugin may still be running. Such "prepared" accounts are not
-	// cached until a later migration without PrepareOnly.
-	ArmoryPluginOff, PrepareOnly bool
-	// FromClouddriver migrates Clouddriver's own accounts instead of those of the Armory Scale Agent.
-	FromClouddriver bool
-	// MaxAccounts limits how many accounts one call migrates. Zero means no limit.
-	MaxAccounts int
-}
-
-// ClouddriverWaveMarker is stored as the first pattern of a wave that migrates Clouddriver's own accounts.
-const ClouddriverWaveMarker = "of Clouddriver"
-
-// waveKey returns the patterns that identify the scope's wave. ClouddriverWaveMarker distinguishes a wave of
-// Clouddriver's accounts from a wave of Armory accounts with the same patterns.
-func (s Scope) waveKey() []string {
-	if s.FromClouddriver {
-		return append([]string{ClouddriverWaveMarker}, s.Patterns...)
-	}
-	return s.Patterns
-}
 
 // ExistingAccount is an existing dynamic account with its decrypted kubeconfig.
 type ExistingAccount struct {
@@ -118,6 +71,8 @@ type PlanInput struct {
 	ReleasedAccounts map[string]bool
 	WaveRecords      map[string]store.WaveAccount
 	Agents           []store.Agent
+	// WaitingAgents holds the agents that wait for a built-in account, by account.
+	WaitingAgents map[string][]handover.Candidate
 	// AllowedServers lists the API servers that kubeconfigs may use.
 	AllowedServers []string
 }
@@ -137,8 +92,11 @@ type Step struct {
 	Notes        []string
 	// KubeconfigSecret identifies the Secret with the kubeconfig that a blocked account needs, if it is known.
 	KubeconfigSecret *definitions.SecretKeyRef
+	// Comparison is nil until Service.Compare has compared the account.
+	Comparison *handover.Comparison
 
 	intent     string
+	candidates []handover.Candidate
 	definition dynamic.Definition
 	origin     string
 }
@@ -185,7 +143,7 @@ func Plan(f PlanInput) []Step {
 	}
 	var steps []Step
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if !glob.MatchAny(f.Scope.Patterns, name) {
+		if !f.Scope.includes(name) {
 			continue
 		}
 		o, inTable := armoryAccounts[name]
@@ -239,6 +197,12 @@ func (f PlanInput) planAccount(s Step, armoryAccount store.ArmoryAccount, inTabl
 	if problem := accounts.CheckName(s.Name); problem != "" {
 		return s.markBlocked(reasoncode.InvalidConfiguration, problem,
 			"add the account under a different name with \"fairlead account add\", and update references to it")
+	}
+	if candidates := f.WaitingAgents[s.Name]; len(candidates) > 0 && !f.ReleasedAccounts[s.Name] {
+		s.intent = intentReplace
+		s.candidates = candidates
+		s.TargetState = "agent " + candidates[0].Agent.Name
+		return s
 	}
 	_, exists := f.DynamicAccounts[s.Name]
 	// Check that the account still exists, because it may have been deleted after its wave migrated it.
@@ -320,6 +284,9 @@ func (f PlanInput) planDynamicAccount(s Step, armoryAccount store.ArmoryAccount,
 		return s
 	}
 	if reason := dynamic.CheckPlacement(s.Name, s.Zone, f.Agents); reason != "" {
+		if f.Scope.FromClouddriver {
+			return s.markBlocked(reasoncode.NoEligibleAgent, "no connected agent can serve the account", joinFix)
+		}
 		fix := "connect an agent, then try again"
 		if s.Zone != "" && dynamic.CheckPlacement(s.Name, "", f.Agents) == "" {
 			fix = fmt.Sprintf("set zoneId: %s in the agent configuration, or rename the zone with --zone %[1]s=NEW (--zone %[1]s= allows any zone)", s.Zone)
@@ -343,13 +310,13 @@ func lacksOnlyKubeconfig(armoryAccount store.ArmoryAccount, servers []string) bo
 // fix is to supply a kubeconfig, because adding the account manually would lose its permissions.
 func (f PlanInput) blockInvalidDefinition(s Step, err error, kubeconfigHelps bool) Step {
 	if !kubeconfigHelps {
-		alternative := "migrate the agent together with its configuration"
 		if f.Scope.FromClouddriver {
-			alternative = "define the account in an agent configuration"
+			return s.markBlocked(reasoncode.InvalidConfiguration, err.Error(), joinFix)
 		}
 		return s.markBlocked(reasoncode.InvalidConfiguration,
 			err.Error(), "run \"fairlead account add "+shell.Quote(s.Name)+
-				" --kubeconfig FILE\" with a kubeconfig that contains a token or a certificate, or "+alternative)
+				" --kubeconfig FILE\" with a kubeconfig that contains a token or a certificate, or "+
+				"migrate the agent together with its configuration")
 	}
 	needed := "a kubeconfig that contains a token or a certificate"
 	if refErr, ok := errors.AsType[*definitions.KubeconfigReferenceError](err); ok {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -19,9 +20,38 @@ import (
 // continues in the background, and the rollback must be run again.
 const rollbackTimeout = 90 * time.Second
 
-// Rollback undoes the migration of accounts. A non-zero id limits it to one wave, and patterns limit it to matching
-// names. Accounts that were modified after their migration are skipped unless force is true. Rollback is idempotent.
-func (s *Service) Rollback(ctx context.Context, user User, id uint64, patterns []string, force bool) ([]Result, error) {
+// RollbackRequest selects the accounts to roll back.
+type RollbackRequest struct {
+	// WaveID limits the rollback to one wave unless it is zero, and Patterns limit it to matching names.
+	WaveID   uint64
+	Patterns []string
+	// Force includes the accounts that were modified after their migration.
+	Force bool
+	// Approved lists the subjects of the differences that do not block an account.
+	Approved []string
+}
+
+func (r RollbackRequest) excludes(a store.WaveAccount) bool {
+	if r.WaveID != 0 && a.WaveID != r.WaveID {
+		return true
+	}
+	return len(r.Patterns) > 0 && !glob.MatchAny(r.Patterns, a.Account)
+}
+
+// rollback is the state of one call of Rollback.
+type rollback struct {
+	RollbackRequest
+
+	user User
+	// results has an entry for each of the accounts.
+	accounts  []store.WaveAccount
+	results   []Result
+	rows      map[string]store.DynamicAccount
+	adoptions map[uint64]bool
+}
+
+// Rollback undoes the migration of accounts. It is idempotent.
+func (s *Service) Rollback(ctx context.Context, user User, request RollbackRequest) ([]Result, error) {
 	if _, complete := s.opts.DynamicAccounts.List(); !complete {
 		return nil, dynamic.ErrNotLoaded // Without this check, accounts that are not loaded yet would look deleted.
 	}
@@ -29,20 +59,26 @@ func (s *Service) Rollback(ctx context.Context, user User, id uint64, patterns [
 	if err != nil {
 		return nil, err
 	}
-	list = slices.DeleteFunc(list, func(a store.WaveAccount) bool {
-		return id != 0 && a.WaveID != id || len(patterns) > 0 && !glob.MatchAny(patterns, a.Account)
-	})
-	rows, err := s.loadDynamicAccounts(ctx, list)
-	if err != nil {
+	list = slices.DeleteFunc(list, request.excludes)
+
+	r := &rollback{RollbackRequest: request, user: user, accounts: list, results: make([]Result, len(list))}
+	if r.rows, err = s.loadDynamicAccounts(ctx, list); err != nil {
 		return nil, err
 	}
-	results := make([]Result, len(list))
-	for _, batch := range splitIntoRollbackBatches(list, rows) {
-		if err := s.rollbackBatch(ctx, user, list, batch, rows, force, results); err != nil {
+	if r.adoptions, err = s.findAdoptions(ctx, list); err != nil {
+		return nil, err
+	}
+	for i, a := range list {
+		if !user.CanChange(a.Account) {
+			r.results[i] = failedResult(a.Account, reasoncode.PermissionDenied, permissionDeniedReason)
+		}
+	}
+	for _, batch := range splitIntoRollbackBatches(list, r.rows) {
+		if err := s.rollbackBatch(ctx, r, batch); err != nil {
 			return nil, err
 		}
 	}
-	return results, ctx.Err()
+	return r.results, ctx.Err()
 }
 
 // RollbackBatchSize is how many of Clouddriver's own accounts a rollback hands back to Clouddriver at a time.
@@ -55,7 +91,7 @@ const RollbackBatchSize = 15
 func splitIntoRollbackBatches(list []store.WaveAccount, rows map[string]store.DynamicAccount) [][]int {
 	var others, adopted []int
 	for i, a := range list {
-		if rows[a.Account].Source == scan.SourceAdoption {
+		if rows[a.Account].Source == scan.SourceAdoption || a.PlannedAction == intentReplace {
 			adopted = append(adopted, i)
 		} else {
 			others = append(others, i)
@@ -68,43 +104,42 @@ func splitIntoRollbackBatches(list []store.WaveAccount, rows map[string]store.Dy
 	return batches
 }
 
-// rollbackBatch rolls back the accounts at the indexes in batch, and stores each outcome at the same index in results.
-func (s *Service) rollbackBatch(ctx context.Context, user User, list []store.WaveAccount, batch []int,
-	rows map[string]store.DynamicAccount, force bool, results []Result) (err error) {
+// rollbackBatch rolls back the accounts at the indexes in batch, and stores their results.
+func (s *Service) rollbackBatch(ctx context.Context, r *rollback, batch []int) (err error) {
+	r.forEachAdopted(batch, func(a store.WaveAccount) error { return s.checkReturn(ctx, r, a.Account) })
+
 	var removing []string
+	var started []store.WaveAccount
 	for _, i := range batch {
-		a := list[i]
-		if !user.CanChange(a.Account) {
-			results[i] = failedResult(a.Account, reasoncode.PermissionDenied, permissionDeniedReason)
+		if r.results[i].Reason != "" {
 			continue
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		results[i], err = s.startRollback(ctx, user, a, rows, force)
-		if err != nil {
+		a := r.accounts[i]
+		if r.results[i], err = s.startRollback(ctx, r.user, a, r.rows, r.Force); err != nil {
 			return err
 		}
-		if results[i].Reason == "" {
+		if r.results[i].Reason == "" {
 			removing = append(removing, a.Account)
+			started = append(started, a)
 		}
 	}
 	waitCtx, cancel := context.WithTimeout(ctx, rollbackTimeout)
 	s.opts.DynamicAccounts.WaitUntilStable(waitCtx, removing)
 	cancel()
-	var batchAccounts []store.WaveAccount
-	for _, i := range batch {
-		batchAccounts = append(batchAccounts, list[i])
-	}
-	current, err := s.loadDynamicAccounts(ctx, batchAccounts)
+	r.forEachAdopted(batch, func(a store.WaveAccount) error { return s.returnReplaced(ctx, a) })
+
+	current, err := s.loadDynamicAccounts(ctx, started)
 	if err != nil {
 		return err
 	}
 	for _, i := range batch {
-		if results[i].Reason != "" {
+		if r.results[i].Reason != "" {
 			continue
 		}
-		if results[i], err = s.finishRollback(ctx, user, list[i], current); err != nil {
+		if r.results[i], err = s.finishRollback(ctx, r.user, r.accounts[i], current); err != nil {
 			return err
 		}
 	}
@@ -179,7 +214,11 @@ func (s *Service) finishRollback(ctx context.Context, user User, a store.WaveAcc
 		}
 	}
 	a.InWave, a.CachingSuspended, a.StatusMessage = false, false, "rolled back by "+user.Name
-	return Result{Name: a.Account, Succeeded: true}, s.opts.Store.PutWaveAccount(ctx, a)
+	result := Result{Name: a.Account, Succeeded: true}
+	if s.opts.Registry.ReturnOutcome(a.Account) == store.ReturnUnconfirmed {
+		result.Reason = builtin.ErrCannotConfirm.Error()
+	}
+	return result, s.opts.Store.PutWaveAccount(ctx, a)
 }
 
 // WaveStatus is a wave with the current state of its accounts.
@@ -196,6 +235,8 @@ type AccountStatus struct {
 
 	State, Reason, Placement string
 	ReasonCode               reasoncode.Code
+	// Unconfirmed is set by Service.Confirm.
+	Unconfirmed string
 }
 
 // ListWaves returns the waves with the given IDs, newest first. If ids is empty, it returns the most recent waves, up
@@ -214,7 +255,9 @@ func (s *Service) ListWaves(ctx context.Context, ids []uint64, limit int) ([]Wav
 		status := WaveStatus{MigrationWave: w}
 		for _, a := range accounts[w.ID] {
 			account := AccountStatus{WaveAccount: a}
-			if row, exists := rows[a.Account]; exists && a.InWave {
+			if a.InWave && a.PlannedAction == intentReplace {
+				account.State = string(s.replacementState(a.Account))
+			} else if row, exists := rows[a.Account]; exists && a.InWave {
 				account.State, account.Reason, account.Placement = row.State, row.Reason, row.Placement
 				account.ReasonCode = row.ReasonCode
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -33,7 +34,10 @@ func isCreatedByWave(row store.DynamicAccount) bool {
 type Registry interface {
 	List() (all []accounts.Account, revision string, complete bool)
 	ReleasedAccounts() map[string]time.Time
+	IsReleased(name string) bool
+	ReturnOutcome(name string) store.ReturnOutcome
 	ResumeAccount(ctx context.Context, name string) (found bool, err error)
+	BuiltIn() *builtin.Index
 }
 
 // Options configures a Service.
@@ -41,6 +45,7 @@ type Options struct {
 	Store           *store.Store
 	Registry        Registry
 	DynamicAccounts *dynamic.Service
+	Handover        *handover.Service
 	Keyring         *identity.Keyring
 	// AllowedServers lists the API servers that kubeconfigs may use. See dynamic.MinifyKubeconfig.
 	AllowedServers []string
@@ -74,7 +79,8 @@ func New(opts Options) *Service { return &Service{opts: opts} }
 
 // User is the caller of a migration or a rollback.
 type User struct {
-	Name string
+	Name       string
+	IsOperator bool
 	// CanChange reports whether the user has permission to change an account.
 	CanChange func(account string) bool
 }
@@ -122,6 +128,7 @@ func (s *Service) loadPlanInput(ctx context.Context, scope Scope) (f PlanInput, 
 		if f.Scope.Entries, err = s.clouddriverEntries(ctx); err != nil {
 			return f, err
 		}
+		f.WaitingAgents = s.opts.Handover.WaitingAgents()
 	}
 	rows, complete := s.opts.DynamicAccounts.List()
 	registered, _, registryComplete := s.opts.Registry.List()
@@ -203,6 +210,9 @@ func (s *Service) Apply(ctx context.Context, user User, scope Scope) (id uint64,
 	if err != nil {
 		return 0, nil, 0, err
 	}
+	if err := s.Compare(ctx, user, scope, steps); err != nil {
+		return 0, nil, 0, err
+	}
 	id, found, err := s.opts.Store.FindOpenWave(ctx, scope.waveKey())
 	if err != nil {
 		return 0, nil, 0, err
@@ -246,6 +256,14 @@ func (s *Service) Apply(ctx context.Context, user User, scope Scope) (id uint64,
 
 // migrateAccount runs one step. It returns an error only if the database fails or ctx is done.
 func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step Step, prepare bool) (Result, error) {
+	if step.Comparison != nil {
+		if err := s.opts.Handover.AuditApproved(ctx, user.Name, step.Name, step.Comparison); err != nil {
+			return Result{}, err
+		}
+	}
+	if step.intent == intentReplace {
+		return s.replaceAccount(ctx, user, id, step)
+	}
 	if step.intent == intentStartCaching {
 		return s.startCaching(ctx, step)
 	}
@@ -307,6 +325,9 @@ func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step
 
 func (s *Service) applyIntent(ctx context.Context, user User, intent string, step Step) (store.DynamicAccount, error) {
 	req := dynamic.ChangeRequest{Actor: user.Name, Source: sourceMigration, Origin: step.origin}
+	if step.Comparison != nil {
+		req.Placement = step.Comparison.Placement
+	}
 	if intent == intentActivate {
 		return s.opts.DynamicAccounts.Transition(ctx, req, step.Name, dynamic.Activate, "")
 	}

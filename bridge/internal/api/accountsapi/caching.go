@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/apierror"
@@ -39,11 +40,13 @@ type CachingRegistry interface {
 	Release(ctx context.Context, name string) (deleted int, found bool, err error)
 	ResumeAccount(ctx context.Context, name string) (found bool, err error)
 	ReturnOutcome(name string) store.ReturnOutcome
+	ReleasedOrUnlistedAccounts() map[string]time.Time
 }
 
 // CachingHandler serves the admin API procedures that pause, resume, resync and release accounts.
 type CachingHandler struct {
 	Registry CachingRegistry
+	Handover *handover.Service
 	// RestoreKubeconfig writes an account's kubeconfig back to Clouddriver's storage, if it was replaced by a
 	// reference.
 	RestoreKubeconfig func(ctx context.Context, who, name string) error
@@ -62,6 +65,9 @@ func (c *CachingHandler) ReleaseAccount(ctx context.Context,
 	if caller := admin.CallerFromContext(ctx); caller.ActsForTeam() {
 		return nil, caller.PermissionError(teamReleaseReason)
 	}
+	if err := c.checkRelease(ctx, r.Msg); err != nil {
+		return nil, err
+	}
 	if err := c.restoreKubeconfigForRelease(ctx, name); err != nil {
 		return nil, err
 	}
@@ -76,6 +82,18 @@ func (c *CachingHandler) ReleaseAccount(ctx context.Context,
 		RowsDeleted:   uint64(deleted),
 		BuiltInReturn: string(cmp.Or(c.Registry.ReturnOutcome(name), store.ReturnWithoutBuiltIn)),
 	}), nil
+}
+
+// checkRelease returns an error if the built-in account does not match the account that it would take back.
+func (c *CachingHandler) checkRelease(ctx context.Context, r *adminv1.ReleaseAccountRequest) error {
+	caller := admin.CallerFromContext(ctx)
+	if len(r.GetApprove()) > 0 && !caller.IsOperator() {
+		return caller.PermissionError("approving a difference requires the operator role")
+	}
+	if err := handover.ValidateSubjects(r.GetApprove()); err != nil {
+		return connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	return handoverError(c.Handover.CheckRelease(ctx, caller.Actor(), r.GetName(), r.GetApprove()))
 }
 
 // restoreKubeconfigForRelease restores the kubeconfig that Clouddriver needs to serve the account itself.
@@ -112,6 +130,7 @@ func (c *CachingHandler) ResumeAccount(ctx context.Context,
 		}
 		resume = c.Registry.Unpause // Another bridge may have just released the account.
 	}
+	_, wasReturned := c.Registry.ReleasedOrUnlistedAccounts()[name]
 	found, err := resume(ctx, name)
 	if err != nil {
 		return nil, respond.Unavailable(err)
@@ -120,6 +139,11 @@ func (c *CachingHandler) ResumeAccount(ctx context.Context,
 		return nil, apierror.NotFound(reasoncode.AccountNotPaused,
 			fmt.Errorf("account %q is not paused or released; run \"fairlead account list --state paused\" to list paused accounts",
 				name))
+	}
+	if wasReturned {
+		if err := c.Handover.Complete(ctx, name); err != nil {
+			return nil, handoverError(err)
+		}
 	}
 	return connect.NewResponse(&adminv1.ResumeAccountResponse{}), nil
 }

@@ -2,6 +2,7 @@ package accountsapi
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,8 +13,11 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/internal/permission"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -21,7 +25,10 @@ import (
 const maxStatedRolesBytes = 3000
 
 // ReplacementHandler serves the admin API procedure that lets an agent replace a built-in account.
-type ReplacementHandler struct{ Registry *accounts.Registry }
+type ReplacementHandler struct {
+	Registry *accounts.Registry
+	Handover *handover.Service
+}
 
 // AllowReplacement allows an agent to replace a built-in account.
 func (h *ReplacementHandler) AllowReplacement(ctx context.Context,
@@ -38,6 +45,9 @@ func (h *ReplacementHandler) AllowReplacement(ctx context.Context,
 	if problem != "" {
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New(problem))
 	}
+	if err := handover.ValidateSubjects(r.Msg.GetApprove()); err != nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
 	if !h.Registry.IsComplete() {
 		return nil, respond.Unavailable(errors.New("accounts are not loaded yet"))
 	}
@@ -47,7 +57,7 @@ func (h *ReplacementHandler) AllowReplacement(ctx context.Context,
 			"EXECUTE": p.GetWrite(), "CREATE": p.GetWrite()}, nil)
 	}
 	current, _ := h.Registry.Find(ctx, name)
-	reason, err := h.Registry.BuiltIn().Approve(ctx, name, stated, current.Declaration)
+	reason, err := h.Registry.BuiltIn().Approve(ctx, name, stated, r.Msg.GetApprove(), current.Declaration)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
@@ -57,12 +67,53 @@ func (h *ReplacementHandler) AllowReplacement(ctx context.Context,
 	return connect.NewResponse(&adminv1.AllowReplacementResponse{}), nil
 }
 
-// CheckJoin returns an error if a token is for an agent that the bridge would reject because of a built-in account.
-func (h *ReplacementHandler) CheckJoin(ctx context.Context, r *adminv1.CreateTokenRequest) error {
+// PrepareJoin returns the settings that a token's agent inherits, as JSON. It returns an error if a built-in account
+// would keep the agent out.
+func (h *ReplacementHandler) PrepareJoin(ctx context.Context, r *adminv1.CreateTokenRequest) (string, error) {
 	if len(r.GetAccounts()) != 1 {
-		return connect.NewError(connect.CodeInvalidArgument, errors.New("declared_permissions requires exactly one account"))
+		return "", connect.NewError(connect.CodeInvalidArgument,
+			errors.New("declared_permissions requires exactly one account"))
 	}
-	name, p := r.GetAccounts()[0], r.GetDeclaredPermissions()
+	name := r.GetAccounts()[0]
+	settings, err := h.inheritedSettings(ctx, name, r)
+	if err != nil {
+		return "", err
+	}
+	if settings == nil {
+		return "", h.checkPermissions(ctx, name, r.GetDeclaredPermissions())
+	}
+
+	// The handover compares the roles of a waiting agent. An agent that already serves the account would be rejected.
+	if proto.Size(r.GetDeclaredPermissions()) > 0 && h.Handover.IsInAgentConfiguration(name) {
+		if err := h.checkPermissions(ctx, name, r.GetDeclaredPermissions()); err != nil {
+			return "", err
+		}
+	}
+	text, err := json.Marshal(settings)
+	return string(text), err
+}
+
+// inheritedSettings returns nil unless the agent may take over an account with its settings.
+func (h *ReplacementHandler) inheritedSettings(ctx context.Context, name string,
+	r *adminv1.CreateTokenRequest) (map[string]any, error) {
+	if !r.GetInherit() {
+		return nil, nil
+	}
+	if !h.Registry.IsComplete() {
+		return nil, respond.Unavailable(errors.New("accounts are not loaded yet"))
+	}
+	approval, err := h.Registry.BuiltIn().Approval(ctx, name)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	if !approval.IsGranted() && !admin.CallerFromContext(ctx).IsOperator() {
+		return nil, nil
+	}
+	settings, err := h.Handover.InheritedSettings(ctx, name)
+	return settings, handoverError(err)
+}
+
+func (h *ReplacementHandler) checkPermissions(ctx context.Context, name string, p *adminv1.AccountPermissions) error {
 	declared := permission.New(map[string][]string{"READ": p.GetRead(), "WRITE": p.GetWrite()}, nil)
 	reason, err := h.Registry.BuiltIn().Check(ctx, builtin.NewRequest(name, declared, h.Registry.Declaration(name)))
 	if err != nil {
@@ -72,4 +123,15 @@ func (h *ReplacementHandler) CheckJoin(ctx context.Context, r *adminv1.CreateTok
 		return connect.NewError(connect.CodeAlreadyExists, errors.New(reason))
 	}
 	return nil
+}
+
+// handoverError converts an error of package handover, in which only a database error has no reason code.
+func handoverError(err error) error {
+	if err == nil {
+		return nil
+	}
+	if reasoncode.FromError(err) == "" {
+		return respond.Unavailable(err)
+	}
+	return connect.NewError(connect.CodeFailedPrecondition, err)
 }

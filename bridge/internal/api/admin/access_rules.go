@@ -174,12 +174,18 @@ func canRevokeToken(c Caller, _ *adminv1.RevokeTokenRequest) (bool, string) {
 }
 
 func canApplyMigration(c Caller, r *adminv1.ApplyMigrationRequest) (bool, string) {
+	if len(r.GetScope().GetApprove()) > 0 {
+		return operatorOnly(c, r)
+	}
 	return !c.ActsForTeam() && c.CanGrant(r.GetScope().GetAccounts()), migrationPermissionMessage
 }
 
 // canRollBackMigration allows every manager to name a whole wave. A wave can contain accounts of several managers, so
 // the handler checks the permission for each account.
 func canRollBackMigration(c Caller, r *adminv1.RollbackMigrationRequest) (bool, string) {
+	if len(r.GetApprove()) > 0 {
+		return operatorOnly(c, r)
+	}
 	isWholeWave := r.GetWave() != 0 && len(r.GetAccounts()) == 0
 	return !c.ActsForTeam() && (isWholeWave && c.isOperatorOrManager() || c.CanGrant(r.GetAccounts())),
 		migrationPermissionMessage

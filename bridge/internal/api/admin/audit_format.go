@@ -31,7 +31,7 @@ func describeRequest(procedure string, request any) (action, target, detail stri
 	case *adminv1.RemoveAccountRequest:
 		return "account.remove", m.GetName(), ""
 	case *adminv1.ReleaseAccountRequest:
-		return "account.release", m.GetName(), ""
+		return "account.release", m.GetName(), markApproved("", m.GetApprove())
 	case *adminv1.PauseAccountRequest:
 		return "account.pause", m.GetName(), ""
 	case *adminv1.ResumeAccountRequest:
@@ -42,8 +42,9 @@ func describeRequest(procedure string, request any) (action, target, detail stri
 		return "account.resync", m.GetName(), m.GetKind()
 	case *adminv1.AllowReplacementRequest:
 		p := m.GetPermissions()
-		return "account.approve", m.GetName(), fmt.Sprintf("read=%q write=%q unrestricted=%t",
+		detail = fmt.Sprintf("read=%q write=%q unrestricted=%t",
 			p.GetRead(), p.GetWrite(), p != nil && len(p.GetRead())+len(p.GetWrite()) == 0)
+		return "account.approve", m.GetName(), markApproved(detail, m.GetApprove())
 	case *adminv1.DiffManifestsRequest:
 		return "account.diff", m.GetAccount(), ""
 	case *adminv1.ExecuteRequest:
@@ -60,10 +61,11 @@ func describeRequest(procedure string, request any) (action, target, detail stri
 	case *adminv1.ChangeDynamicAccountsRequest:
 		return "dynamic.change", join(m.GetNames()), markDryRun(m.GetChange(), m.GetDryRun())
 	case *adminv1.ApplyMigrationRequest:
-		return "migration.apply", join(m.GetScope().GetAccounts()),
-			fmt.Sprintf("prepare=%t files=%d", m.GetScope().GetPrepare(), len(m.GetScope().GetEntries()))
+		detail = fmt.Sprintf("prepare=%t files=%d", m.GetScope().GetPrepare(), len(m.GetScope().GetEntries()))
+		return "migration.apply", join(m.GetScope().GetAccounts()), markApproved(detail, m.GetScope().GetApprove())
 	case *adminv1.RollbackMigrationRequest:
-		return "migration.rollback", join(m.GetAccounts()), fmt.Sprintf("wave=%d force=%t", m.GetWave(), m.GetForce())
+		detail = fmt.Sprintf("wave=%d force=%t", m.GetWave(), m.GetForce())
+		return "migration.rollback", join(m.GetAccounts()), markApproved(detail, m.GetApprove())
 	case *adminv1.CreateTokenRequest:
 		return "token.create", join(m.GetAccounts()), fmt.Sprintf("ttl=%s uses=%d role=%s description=%s",
 			time.Duration(m.GetTtlSeconds())*time.Second, m.GetUses(), m.GetRole(), m.GetDescription())
@@ -118,4 +120,12 @@ func markDryRun(detail string, isDryRun bool) string {
 		return strings.TrimSpace(detail + " dryRun=true")
 	}
 	return detail
+}
+
+// markApproved returns the detail of an audit log entry, with the differences that the request approves.
+func markApproved(detail string, subjects []string) string {
+	if len(subjects) == 0 {
+		return detail
+	}
+	return strings.TrimSpace(detail + " approve=" + strings.Join(subjects, ","))
 }

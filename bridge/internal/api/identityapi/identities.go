@@ -43,9 +43,9 @@ type TrustManager interface {
 type IdentitiesHandler struct {
 	Tokens *identity.TokenManager
 	Trust  TrustManager
-	// CheckJoin validates a token request that has declared permissions.
-	CheckJoin func(context.Context, *adminv1.CreateTokenRequest) error
-	Log       *slog.Logger
+	// PrepareJoin validates a token request that has declared permissions, and returns the inherited settings.
+	PrepareJoin func(context.Context, *adminv1.CreateTokenRequest) (string, error)
+	Log         *slog.Logger
 }
 
 // CreateToken creates an enrollment token or a user token.
@@ -67,8 +67,10 @@ func (i *IdentitiesHandler) CreateToken(ctx context.Context,
 	if err := spec.Validate(); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
+	var inherited string
 	if m.GetDeclaredPermissions() != nil {
-		if err := i.CheckJoin(ctx, m); err != nil {
+		var err error
+		if inherited, err = i.PrepareJoin(ctx, m); err != nil {
 			return nil, err
 		}
 	}
@@ -76,7 +78,8 @@ func (i *IdentitiesHandler) CreateToken(ctx context.Context,
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
-	return connect.NewResponse(&adminv1.CreateTokenResponse{Id: id, Token: text, CaPin: i.Trust.Pin()}), nil
+	return connect.NewResponse(&adminv1.CreateTokenResponse{Id: id, Token: text, CaPin: i.Trust.Pin(),
+		InheritedSettings: inherited}), nil
 }
 
 // ListTokens returns the metadata of the tokens whose accounts the caller can see.

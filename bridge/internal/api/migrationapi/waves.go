@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/migration"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
@@ -45,6 +46,11 @@ func parseScope(m *adminv1.MigrationScope) (migration.Scope, error) {
 		PrepareOnly:             m.GetPrepare(),
 		FromClouddriver:         m.GetClouddriver(),
 		MaxAccounts:             int(m.GetMaximum()),
+		Only:                    m.GetOnly(),
+		Approved:                m.GetApprove(),
+	}
+	if err := handover.ValidateSubjects(scope.Approved); err != nil {
+		return scope, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	if scope.FromClouddriver && (len(m.GetEntries()) > 0 || scope.PrepareOnly) {
 		return scope, connect.NewError(connect.CodeInvalidArgument,
@@ -85,6 +91,9 @@ func (a *WavesHandler) PlanMigration(ctx context.Context,
 		return nil, err
 	}
 	steps, err := a.Service.Plan(ctx, scope)
+	if err == nil && r.Msg.GetScope().GetCompare() {
+		err = a.Service.Compare(ctx, userFromContext(ctx), scope, steps)
+	}
 	if err != nil {
 		return nil, toConnectError(err)
 	}
@@ -102,9 +111,10 @@ func (a *WavesHandler) PlanMigration(ctx context.Context,
 			Zone:    step.Zone,
 			Verdict: string(step.Status),
 			Problem: step.Problem, ProblemCode: string(step.ProblemCode),
-			Fix:    step.Fix,
-			Notes:  step.Notes,
-			Secret: secret,
+			Fix:        step.Fix,
+			Notes:      step.Notes,
+			Secret:     secret,
+			Comparison: comparisonToProto(step.Comparison),
 		})
 	}
 	return connect.NewResponse(response), nil
@@ -144,7 +154,11 @@ func (a *WavesHandler) RollbackMigration(ctx context.Context,
 			return nil, connect.NewError(connect.CodeInvalidArgument, err)
 		}
 	}
-	results, err := a.Service.Rollback(ctx, userFromContext(ctx), m.GetWave(), m.GetAccounts(), m.GetForce())
+	if err := handover.ValidateSubjects(m.GetApprove()); err != nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	results, err := a.Service.Rollback(ctx, userFromContext(ctx), migration.RollbackRequest{
+		WaveID: m.GetWave(), Patterns: m.GetAccounts(), Force: m.GetForce(), Approved: m.GetApprove()})
 	if err != nil {
 		return nil, toConnectError(err)
 	}
@@ -153,7 +167,7 @@ func (a *WavesHandler) RollbackMigration(ctx context.Context,
 
 func userFromContext(ctx context.Context) migration.User {
 	caller := admin.CallerFromContext(ctx)
-	return migration.User{Name: caller.Actor(), CanChange: caller.CanManage}
+	return migration.User{Name: caller.Actor(), IsOperator: caller.IsOperator(), CanChange: caller.CanManage}
 }
 
 func resultsToProto(list []migration.Result) (messages []*adminv1.MigrationResult) {
@@ -176,6 +190,7 @@ func (a *WavesHandler) ListWaves(ctx context.Context,
 	if err != nil {
 		return nil, toConnectError(err)
 	}
+	a.Service.Confirm(ctx, list, r.Msg.GetConfirm())
 	response := &adminv1.ListWavesResponse{}
 	for _, w := range list {
 		wave := &adminv1.Wave{Wave: w.ID, Actor: w.Actor, Created: respond.TimestampFromMillis(w.CreatedAt),
@@ -188,9 +203,10 @@ func (a *WavesHandler) ListWaves(ctx context.Context,
 				Prepared:  a.CachingSuspended,
 				State:     a.State,
 				Reason:    a.Reason, ReasonCode: string(a.ReasonCode),
-				Place:   a.Placement,
-				Note:    a.StatusMessage,
-				Changed: respond.TimestampFromMillis(a.UpdatedAt),
+				Place:       a.Placement,
+				Note:        a.StatusMessage,
+				Unconfirmed: a.Unconfirmed,
+				Changed:     respond.TimestampFromMillis(a.UpdatedAt),
 			})
 		}
 		response.Waves = append(response.Waves, wave)

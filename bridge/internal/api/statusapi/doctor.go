@@ -33,8 +33,7 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 		target.Agents = append(target.Agents, doctor.AgentStatus{Name: sess.Agent.GetName(),
 			Version: sess.Agent.GetVersion(), OutdatedReason: session.UpgradeReason(sess.Agent, s.Version)})
 	}
-	replacements, known, err := s.Registry.BuiltIn().Replacements(ctx, s.Registry.Declaration)
-	target.Replacements = &doctor.ReplacementsStatus{List: replacements, IsKnown: known, Err: err}
+	target.Replacements = s.replacements(ctx)
 	if address := s.Trust.AgentsAddress(); address != "" {
 		target.AgentEndpoint = &doctor.Endpoint{Address: address, CAPin: s.Trust.PresentedPin()}
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/ownership"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
@@ -50,6 +51,7 @@ type StatusHandler struct {
 	Trust            *trust.Manager
 	Cache            *cache.Writer
 	Registry         *accounts.Registry
+	Handover         *handover.Service
 	Directory        *directory.Directory
 	Sessions         *session.Service
 	Runner           *operations.CountingRunner

@@ -21,6 +21,7 @@ import (
 
 func releaseCommand(o *cmdutil.Options) *cobra.Command {
 	var yes bool
+	var approved []string
 	release := &cobra.Command{
 		Use:   "release ACCOUNT",
 		Short: "Return an account to the built-in Kubernetes provider",
@@ -41,7 +42,7 @@ To undo the release, run "fairlead account resume".`,
 					args[0])
 			}
 			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.ReleaseAccount,
-				&adminv1.ReleaseAccountRequest{Name: args[0]})
+				&adminv1.ReleaseAccountRequest{Name: args[0], Approve: approved})
 			if err != nil {
 				return err
 			}
@@ -53,6 +54,7 @@ To undo the release, run "fairlead account resume".`,
 		},
 	}
 	release.Flags().BoolVar(&yes, "yes", false, "confirm the release")
+	cmdutil.ApproveVar(release.Flags(), &approved)
 	return release
 }
 

@@ -13,23 +13,25 @@ import (
 
 func allowReplacementCommand(o *cmdutil.Options) *cobra.Command {
 	var unrestricted bool
+	var approved []string
 	stated := &adminv1.AccountPermissions{}
 	command := &cobra.Command{
 		Use:   "allow-replacement ACCOUNT",
 		Short: "Allow an agent to replace a built-in account",
-		Long: `Allow an agent to replace one of Clouddriver's built-in Kubernetes accounts. As soon as an agent
-declares the account, pipelines deploy to that agent's cluster. To see whether an agent is already
-waiting, run "fairlead account show" first. This command requires the operator role.
+		Long: `Allow an agent to replace one of Clouddriver's built-in Kubernetes accounts. The bridge compares
+each agent that declares the account with the built-in account, and moves the account as soon as
+they match. Until then, the built-in provider keeps serving it, and "fairlead adopt" shows the
+differences. This command requires the operator role.
 
 The replacement can grant only the permissions of the built-in account, and those that you add with
-the flags. To move an account with its own credentials instead, use "fairlead adopt".`,
+the flags. To choose the time of the move and wait for it, use "fairlead adopt --apply" instead.`,
 		Example: `  fairlead account allow-replacement prod-eu
 
   # Also let the replacement grant read access to the dev role
   fairlead account allow-replacement prod-eu --read dev`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			request := &adminv1.AllowReplacementRequest{Name: args[0]}
+			request := &adminv1.AllowReplacementRequest{Name: args[0], Approve: approved}
 			hasRoles := len(stated.GetRead())+len(stated.GetWrite()) > 0
 			if hasRoles && unrestricted {
 				return cmdutil.UsageErrorf("--unrestricted cannot be combined with --read or --write")
@@ -42,8 +44,9 @@ the flags. To move an account with its own credentials instead, use "fairlead ad
 				return err
 			}
 			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-				fmt.Fprintf(w, "An agent can now replace built-in account %s. To undo, run "+
-					"\"fairlead account remove %s --yes\".\n", args[0], shell.Quote(args[0]))
+				fmt.Fprintf(w, "A matching agent can now replace built-in account %s.\n"+
+					"To see the result or the differences: fairlead adopt --accounts %s\n"+
+					"To undo: fairlead account remove %[2]s --yes\n", args[0], shell.Quote(args[0]))
 			})
 		},
 	}
@@ -51,5 +54,6 @@ the flags. To move an account with its own credentials instead, use "fairlead ad
 	flags.StringSliceVar(&stated.Read, "read", nil, "additional roles that the replacement can allow to view")
 	flags.StringSliceVar(&stated.Write, "write", nil, "additional roles that the replacement can allow to deploy")
 	flags.BoolVar(&unrestricted, "unrestricted", false, "let the replacement allow every user")
+	cmdutil.ApproveVar(flags, &approved)
 	return command
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/identity/join"
 	"github.com/fairlead/fairlead/internal/humantime"
+	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
@@ -56,7 +57,9 @@ resources, nodeSelector, tolerations, affinity, priorityClassName, podLabels, po
 rbac.level, rbac.namespaces and rbac.extraRules. The default RBAC level cannot deploy Namespaces,
 roles, CRDs or custom resources.
 
-Without --read and --write, every Spinnaker user can deploy to the account.
+If Clouddriver has a built-in account with the name, the agent inherits its settings and permissions,
+and waits for "fairlead adopt". Otherwise, every Spinnaker user can deploy to the account unless you
+set --read and --write.
 
 The output contains the token. Do not paste it into a chat or a ticket.`,
 		Example: `  # Install an agent with kubectl
@@ -274,6 +277,11 @@ func describeToken(in *join.Installation) string {
 	text := fmt.Sprintf("Created token %s for account %s.", in.TokenID, in.Account)
 	if in.EnrollWithin != 0 {
 		text += " The agent must enroll within " + humantime.Format(in.EnrollWithin) + "."
+	}
+	if in.IsTakeover() {
+		text += fmt.Sprintf("\nThe agent inherits the account's settings (%s).\n"+
+			`After you install it, run "fairlead adopt --accounts %s".`,
+			strings.Join(in.InheritedSettingNames(), ", "), shell.Quote(in.Account))
 	}
 	return text
 }

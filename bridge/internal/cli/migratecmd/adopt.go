@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/internal/glob"
@@ -18,18 +19,21 @@ import (
 )
 
 const adoptHelp = `Migrate accounts from Clouddriver's built-in Kubernetes provider to agents, in waves, while
-pipelines keep running. By default, the command only shows the plan, which lists each account as
-ready, already migrated, or blocked. For a blocked account, the plan includes the reason and the
-fix.
+pipelines keep running. An account moves to the agent that "fairlead agent join" installed for it.
+Without such an agent, the account moves with its kubeconfig to an agent that can reach its cluster.
+
+By default, the command only shows the plan. It compares each account with its agent: the cluster,
+the settings, the access, and a dry run of the resources that Spinnaker has deployed. A difference,
+or anything that could not be checked, blocks the account until you fix or --approve it.
 
 Clouddriver's configuration and stored accounts are not modified. While an agent serves an account,
-the account's definition in Clouddriver is inactive. Changes to that definition are still synced to
-the agent. A rollback reactivates the definition.
+the account's definition in Clouddriver is inactive. If the account moved with its kubeconfig,
+changes to that definition are still synced to the agent. A rollback reactivates the definition.
 
 The migration stops if an account does not become usable in time, is not fully cached, or has a
 failed operation. To resume after a failure or Ctrl-C, run the same command again. The command then
 checks that all migrated accounts are usable and monitors the last wave again. To continue without
-an unusable account, run "fairlead account deactivate NAME".
+an unusable account, roll it back, and exclude it from --accounts.
 
 In polling mode, an account is usable once its agent reaches the API server. The command does not
 check Clouddriver's polls.`
@@ -40,13 +44,16 @@ const adoptExample = `  # Show which accounts can be migrated
   # Migrate production accounts 10% at a time, monitoring each wave for 30 seconds
   fairlead adopt --apply --accounts 'prod-*'
 
+  # Migrate an account although its environment differs
+  fairlead adopt --apply --accounts prod-eu --approve environment
+
   # Return all adopted accounts to the built-in provider
   fairlead adopt --rollback --yes`
 
 // adoptFlags are the flags of "adopt".
 type adoptFlags struct {
 	apply, rollback, skipConfirmation bool
-	accountPatterns                   []string
+	accountPatterns, approved         []string
 	waveSize                          string
 	waitTimeout, monitorPeriod        time.Duration
 }
@@ -78,6 +85,7 @@ func NewAdoptCommand(o *cmdutil.Options) *cobra.Command {
 	flags.DurationVar(&a.waitTimeout, "wait", 2*time.Minute, "how long --apply waits for a wave to become usable")
 	flags.DurationVar(&a.monitorPeriod, "soak", 30*time.Second,
 		"how long --apply monitors a wave before starting the next")
+	cmdutil.ApproveVar(flags, &a.approved)
 	cmdutil.AddFlagAlias(adopt, "watch", "soak")
 	adopt.MarkFlagsMutuallyExclusive("apply", "rollback")
 	return adopt
@@ -99,7 +107,10 @@ func (a *adoptFlags) validate(c *cobra.Command) error {
 	case a.monitorPeriod < 0:
 		return cmdutil.UsageErrorf("--soak must not be negative, got %s", a.monitorPeriod)
 	case a.rollback && !a.skipConfirmation:
-		return cmdutil.UsageErrorf("--rollback requires confirmation; check that Clouddriver can access these clusters directly, then pass --yes to confirm")
+		return cmdutil.UsageErrorf("--rollback requires confirmation; pass --yes to confirm")
+	}
+	if err := handover.ValidateSubjects(a.approved); err != nil {
+		return cmdutil.UsageErrorf("--%v", err)
 	}
 	_, err := parseWaveSize(a.waveSize, 1)
 	return err
@@ -122,6 +133,9 @@ func (a *adoptFlags) run(o *cmdutil.Options, c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	if err := d.compareReadyAccounts(a.migrationScope(0), plan); err != nil {
+		return err
+	}
 	if a.apply {
 		return a.runApply(d, plan)
 	}
@@ -129,7 +143,8 @@ func (a *adoptFlags) run(o *cmdutil.Options, c *cobra.Command) error {
 }
 
 func (a *adoptFlags) migrationScope(maxAccounts uint32) *adminv1.MigrationScope {
-	return &adminv1.MigrationScope{Accounts: a.accountPatterns, Clouddriver: true, Maximum: maxAccounts}
+	return &adminv1.MigrationScope{Accounts: a.accountPatterns, Clouddriver: true, Maximum: maxAccounts,
+		Approve: a.approved}
 }
 
 // parseWaveSize converts --wave, a count or a percentage of total, to the number of accounts per wave.
@@ -157,9 +172,10 @@ func (a *adoptFlags) showPlan(o *cmdutil.Options, c *cobra.Command, plan *adminv
 			return nil
 		}
 		counts.print(out)
+		printComparisons(out, plan.GetSteps())
 		printBlockedAccounts(out, plan.GetSteps())
 		if counts.ready > 0 {
-			fmt.Fprintln(out, "\nTo migrate the ready accounts: "+a.commandLine("--apply"))
+			fmt.Fprintln(out, "\nTo migrate the ready accounts: "+a.commandLine(a.applyFlags()))
 		}
 	}
 	return counts.blockedError()
@@ -174,14 +190,14 @@ func replaceAccountWithPlaceholder(fix, account string) string {
 	return fix
 }
 
-// printBlockedAccounts prints why accounts are blocked. It groups the accounts by problem, because hundreds of accounts
-// can have the same problem.
+// printBlockedAccounts prints why accounts cannot be compared. It groups the accounts by problem, because hundreds of
+// accounts can have the same problem.
 func printBlockedAccounts(w io.Writer, steps []*adminv1.MigrationStep) {
 	type blocker struct{ problem, fix string }
 	names := map[blocker][]string{}
 	var order []blocker
 	for _, s := range steps {
-		if s.GetProblem() == "" {
+		if s.GetProblem() == "" || s.GetComparison() != nil {
 			continue
 		}
 		key := blocker{output.OneLine(s.GetProblem()), output.OneLine(replaceAccountWithPlaceholder(s.GetFix(),
@@ -196,6 +212,13 @@ func printBlockedAccounts(w io.Writer, steps []*adminv1.MigrationStep) {
 		fmt.Fprintf(w, "\n%d blocked (%s): %s.\n", len(names[key]), output.TruncateList(names[key]), key.problem)
 		fmt.Fprintf(w, "  Fix: %s.\n", key.fix)
 	}
+}
+
+func (a *adoptFlags) applyFlags() string {
+	if len(a.approved) == 0 {
+		return "--apply"
+	}
+	return "--apply --approve " + strings.Join(a.approved, ",")
 }
 
 // commandLine returns a "fairlead adopt" command line that has the given flags and selects the same accounts as this

@@ -119,6 +119,7 @@ func (w *adoptRun) refreshAccounts() error {
 	for _, a := range accounts {
 		switch state := dynamic.State(a.GetState()); {
 		case state == "" || w.verifiedAccounts[a.GetAccount()]:
+		case w.remainingAccounts[a.GetAccount()]: // An adopted account is about to move to its own agent.
 		case state == dynamic.Deleting || state == dynamic.DeleteFailed:
 			w.unverifiedAccounts = nil
 			return fmt.Errorf("account %s is being rolled back or removed; wait for that to finish, then run the same command again",
@@ -134,7 +135,9 @@ func (w *adoptRun) refreshAccounts() error {
 
 // migrateNextWave assigns the next accounts to agents.
 func (w *adoptRun) migrateNextWave(size uint32) error {
-	response, err := w.applyWave(w.migrationScope(size))
+	scope := w.migrationScope(size)
+	scope.Only = slices.Sorted(maps.Keys(w.remainingAccounts)) // Do not compare the blocked accounts again.
+	response, err := w.applyWave(scope)
 	if err != nil {
 		return err
 	}
@@ -183,10 +186,10 @@ func (w *adoptRun) printSummary(plan *adminv1.PlanMigrationResponse, alreadyMigr
 	}
 	printAccounts(w.unverifiedAccounts, "migrated but not yet verified")
 	printAccounts(w.deactivatedAccounts, "deactivated and served by Clouddriver")
+	printComparisons(out, plan.GetSteps())
 	printBlockedAccounts(out, plan.GetSteps())
 	if w.waveID != 0 {
-		fmt.Fprintf(out, "\nTo list the accounts: fairlead migrate armory --list --wave %d\nTo roll back: %s\n", w.waveID,
-			w.commandLine("--rollback --yes"))
+		fmt.Fprintf(out, "\nTo roll back: %s\n", w.commandLine("--rollback --yes"))
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (a *adoptFlags) runRollback(d *migrationClient) error {
 	all := &adminv1.RollbackMigrationResponse{}
 	for batch := range slices.Chunk(names, migration.RollbackBatchSize) {
 		d.opts.ProgressMessage = fmt.Sprintf("%d of %d rolled back, %d in progress", rolledBack, len(names), len(batch))
-		response, err := d.rollBack(&adminv1.RollbackMigrationRequest{Accounts: batch})
+		response, err := d.rollBack(&adminv1.RollbackMigrationRequest{Accounts: batch, Approve: a.approved})
 		if err != nil {
 			return d.addResumeHint(err)
 		}
@@ -43,15 +43,16 @@ func (a *adoptFlags) runRollback(d *migrationClient) error {
 		}
 	}
 	if len(all.GetResults()) == 0 {
-		return cmdutil.NewError(cmdutil.ExitNotFound, "nothing to roll back: no matching account is currently migrated by \"fairlead adopt\"")
+		return cmdutil.NewError(cmdutil.ExitNotFound, "nothing to roll back: no matching account is currently migrated by \"fairlead adopt\"\n"+
+			`To return any other account to the built-in provider, run "fairlead account release NAME --yes".`)
 	}
 	return d.printRollbackResults(all)
 }
 
 // listAdoptedAccounts returns the adopted accounts that match --accounts, newest first. It omits accounts that were
 // rolled back.
-func (a *adoptFlags) listAdoptedAccounts(d *migrationClient) ([]*adminv1.WaveAccount, error) {
-	waves, err := d.listAllWaves()
+func (a *adoptFlags) listAdoptedAccounts(d *migrationClient, confirm ...string) ([]*adminv1.WaveAccount, error) {
+	waves, err := d.listAllWaves(confirm...)
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ type accountProblem struct{ account, reason string }
 // succeed, it marks all unverified accounts as verified. usableAfter is the time from start until the accounts were
 // usable.
 func (w *adoptRun) verifyWave(accountsToMonitor []string, start time.Time) (usableAfter time.Duration, err error) {
-	if err := w.waitUntilUsable(w.unverifiedAccounts, start); err != nil {
+	if err := w.waitUntilUsable(w.unverifiedAccounts); err != nil {
 		return 0, err
 	}
 	usableAfter = time.Since(start)
@@ -42,10 +42,13 @@ func (w *adoptRun) verifyWave(accountsToMonitor []string, start time.Time) (usab
 	return usableAfter, nil
 }
 
-// waitUntilUsable waits until the accounts are connected and fully cached.
-func (w *adoptRun) waitUntilUsable(accounts []string, start time.Time) error {
-	for {
+// waitUntilUsable waits until the accounts are connected and fully cached, and Clouddriver uses their agents.
+func (w *adoptRun) waitUntilUsable(accounts []string) error {
+	for start := time.Now(); ; {
 		problems, err := w.findProblems(accounts)
+		if err == nil && len(problems) == 0 {
+			problems, err = w.findUnconfirmed(accounts)
+		}
 		if err != nil || len(problems) == 0 {
 			return err
 		}
@@ -72,8 +75,8 @@ func (w *adoptRun) migrationStoppedError(summary string, problems []accountProbl
 	if len(problems) > maxListed {
 		fmt.Fprintf(&text, "  and %d more (see \"fairlead account list\")\n", len(problems)-maxListed)
 	}
-	return fmt.Errorf("%sFix the problem, or return the account to Clouddriver with \"fairlead account deactivate %s\".\n"+
-		"Then run the same command again to resume.\nTo roll back all accounts: %s", &text, shell.Quote(problems[0].account),
+	return fmt.Errorf("%sFix the problem, or return the account to Clouddriver with \"fairlead adopt --rollback --yes --accounts %s\".\n"+
+		"Then run the same command again to resume, without any account that you returned.\nTo roll back all accounts: %s", &text, shell.Quote(problems[0].account),
 		w.commandLine("--rollback --yes"))
 }
 
@@ -94,6 +97,18 @@ func (w *adoptRun) findProblems(accounts []string) (problems []accountProblem, e
 		}
 	}
 	return problems, nil
+}
+
+// findUnconfirmed returns the accounts whose handover Clouddriver has not confirmed.
+func (w *adoptRun) findUnconfirmed(accounts []string) (problems []accountProblem, err error) {
+	adopted, err := w.listAdoptedAccounts(w.migrationClient, accounts...)
+	for _, a := range adopted {
+		if a.GetUnconfirmed() != "" && slices.Contains(accounts, a.GetAccount()) {
+			reason := "has not moved yet: " + output.OneLine(a.GetUnconfirmed())
+			problems = append(problems, accountProblem{a.GetAccount(), reason})
+		}
+	}
+	return problems, err
 }
 
 // notReadyReason returns why an account is not ready, as a phrase to print after the account's name. It returns "" if

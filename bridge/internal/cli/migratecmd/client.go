@@ -66,10 +66,10 @@ func unwrapResponse[T any](response *connect.Response[T], err error) (*T, error)
 }
 
 // listAllWaves returns every wave. It sends several requests if needed, because a migration with small waves can have
-// more waves than fit in one response.
-func (d *migrationClient) listAllWaves() ([]*adminv1.Wave, error) {
+// more waves than fit in one response. It asks Clouddriver to confirm the named accounts.
+func (d *migrationClient) listAllWaves(confirm ...string) ([]*adminv1.Wave, error) {
 	const pageSize = 200
-	response, err := d.listWaves(&adminv1.ListWavesRequest{Limit: pageSize})
+	response, err := d.listWaves(&adminv1.ListWavesRequest{Limit: pageSize, Confirm: confirm})
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func (d *migrationClient) listAllWaves() ([]*adminv1.Wave, error) {
 		earlier = append(earlier, id)
 	}
 	for ids := range slices.Chunk(earlier, pageSize) {
-		response, err := d.listWaves(&adminv1.ListWavesRequest{Waves: ids, Limit: pageSize})
+		response, err := d.listWaves(&adminv1.ListWavesRequest{Waves: ids, Limit: pageSize, Confirm: confirm})
 		if err != nil {
 			return nil, err
 		}

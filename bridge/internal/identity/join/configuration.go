@@ -37,26 +37,28 @@ kubernetes:
 `, p.BridgeAddress, p.CAPin, proxied, keySecret, cacheFields, p.Account, p.renderAccountSettings("      "))
 }
 
-// renderAccountSettings returns the account's namespaces, labels and permissions as indented lines of YAML.
+// renderAccountSettings returns the account's settings as indented lines of YAML.
 func (p *Plan) renderAccountSettings(indent string) string {
 	var text strings.Builder
-	if namespaces := p.Values.RBAC.Namespaces; len(namespaces) > 0 {
-		fmt.Fprintf(&text, "%snamespaces: %s\n%[1]sonlyNamespacedResources: true\n", indent, formatList(namespaces))
+	if namespaces := p.namespaces(); len(namespaces) > 0 {
+		fmt.Fprintf(&text, "%snamespaces: %s\n", indent, formatList(namespaces))
 	}
+	if len(p.Values.RBAC.Namespaces) > 0 {
+		text.WriteString(indent + "onlyNamespacedResources: true\n")
+	}
+	text.WriteString(p.renderOtherInheritedSettings(indent))
 	if len(p.Labels) > 0 {
 		text.WriteString(indent + "labels:\n")
 		for _, key := range slices.Sorted(maps.Keys(p.Labels)) {
 			fmt.Fprintf(&text, "%s  %q: %q\n", indent, key, p.Labels[key])
 		}
 	}
-	if len(p.ReadRoles)+len(p.WriteRoles) > 0 {
+	roles := p.permissions()
+	if len(roles) > 0 {
 		text.WriteString(indent + "permissions:\n")
 	}
-	if len(p.ReadRoles) > 0 {
-		fmt.Fprintf(&text, "%s  READ: %s\n", indent, formatList(p.ReadRoles))
-	}
-	if len(p.WriteRoles) > 0 {
-		fmt.Fprintf(&text, "%s  WRITE: %s\n", indent, formatList(p.WriteRoles))
+	for _, authorization := range slices.Sorted(maps.Keys(roles)) {
+		fmt.Fprintf(&text, "%s  %s: %s\n", indent, authorization, formatList(roles[authorization]))
 	}
 	return text.String()
 }

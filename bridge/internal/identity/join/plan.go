@@ -31,6 +31,9 @@ type Plan struct {
 	Conflict string
 	// Warnings lists what the user should know before installing the agent, including Conflict.
 	Warnings []string
+
+	isFiatDisabled bool
+	inherited      inheritedSettings
 }
 
 // Installation is a Plan with its enrollment token and the rendered output.
@@ -89,7 +92,7 @@ func Prepare(ctx context.Context, client adminv1connect.AdminServiceClient, a Ag
 	} else if p.Conflict != "" {
 		p.warn("%s", p.Conflict)
 	}
-	p.checkPermissions(status.FiatEnabled != nil && !status.GetFiatEnabled())
+	p.isFiatDisabled = status.FiatEnabled != nil && !status.GetFiatEnabled()
 	p.checkImage()
 	p.checkAddress(status.GetAgentsTlsNames(), a.BridgeAddress == "")
 	return p, nil
@@ -149,6 +152,7 @@ func (p *Plan) Enroll(ctx context.Context, client adminv1connect.AdminServiceCli
 		TtlSeconds:          uint64(p.TokenTTL / time.Second),
 		Description:         truncate.Bytes("agent join "+p.Account, limits.AccountNameBytes),
 		DeclaredPermissions: &adminv1.AccountPermissions{Read: p.ReadRoles, Write: p.WriteRoles},
+		Inherit:             true,
 	}
 	if p.bindsToken() {
 		// Bridges of every release bind a single-use token to one key, and apply its TTL only to enrollment.
@@ -159,6 +163,12 @@ func (p *Plan) Enroll(ctx context.Context, client adminv1connect.AdminServiceCli
 		return nil, err
 	}
 	in := &Installation{Plan: *p, Token: created.Msg.GetToken(), TokenID: created.Msg.GetId()}
+	inherited, err := parseInheritedSettings(created.Msg.GetInheritedSettings())
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the account settings that the bridge reported: %w", err)
+	}
+	in.inherit(inherited)
+	in.checkPermissions()
 	if in.Manifest, err = in.renderAccountManifest(); err != nil {
 		return nil, fmt.Errorf("cannot render the manifest: %w", err)
 	}

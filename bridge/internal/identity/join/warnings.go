@@ -13,9 +13,9 @@ func (p *Plan) warn(format string, args ...any) {
 	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
 }
 
-func (p *Plan) checkPermissions(isFiatDisabled bool) {
+func (p *Plan) checkPermissions() {
 	fix := "specify roles (--read and --write)"
-	if isFiatDisabled {
+	if p.isFiatDisabled {
 		fix = "enable Fiat, and then " + fix
 	}
 	readOnly := p.RBACLevel == rbacView
@@ -24,7 +24,7 @@ func (p *Plan) checkPermissions(isFiatDisabled bool) {
 		p.warn("every Spinnaker user can view account %q; to restrict access, %s", p.Account, fix)
 	case len(p.ReadRoles)+len(p.WriteRoles) == 0:
 		p.warn("every Spinnaker user can deploy to account %q; to restrict access, %s", p.Account, fix)
-	case isFiatDisabled:
+	case p.isFiatDisabled:
 		p.warn("Clouddriver does not use Fiat, so account %q rejects every deployment unless Gate's login provider "+
 			"gives the user a role with write access; enable Fiat, or join again without roles (--read and --write)",
 			p.Account)

@@ -379,8 +379,11 @@ func PlacementKey(agent *linkv1.Agent, identity Identity) string {
 	if zone := agent.GetZone(); zone != "" {
 		return ZonePlacementKey(zone)
 	}
-	return truncate.Text("identity "+identity.Subject(), 255)
+	return IdentityPlacementKey(identity.Subject())
 }
+
+// IdentityPlacementKey returns the PlacementKey of the agents that have an identity and no zone.
+func IdentityPlacementKey(subject string) string { return truncate.Text("identity "+subject, 255) }
 
 // ZonePlacementKey returns the PlacementKey of the agents in a zone.
 func ZonePlacementKey(zone string) string { return truncate.Text("zone "+zone, 255) }

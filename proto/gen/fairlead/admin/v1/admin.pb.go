@@ -7188,7 +7188,9 @@ type ListWavesRequest struct {
 	// Empty for the newest waves.
 	Waves []uint64 `protobuf:"varint,1,rep,packed,name=waves,proto3" json:"waves,omitempty"`
 	// The maximum number of waves. The default is 20.
-	Limit         uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	// The accounts for which the call waits up to 15 seconds for Clouddriver, and sets WaveAccount.unconfirmed.
+	Confirm       []string `protobuf:"bytes,3,rep,name=confirm,proto3" json:"confirm,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7235,6 +7237,13 @@ func (x *ListWavesRequest) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *ListWavesRequest) GetConfirm() []string {
+	if x != nil {
+		return x.Confirm
+	}
+	return nil
 }
 
 type ListWavesResponse struct {
@@ -14168,10 +14177,11 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x18\n" +
 	"\aapprove\x18\x04 \x03(\tR\aapprove\"Y\n" +
 	"\x19RollbackMigrationResponse\x12<\n" +
-	"\aresults\x18\x01 \x03(\v2\".fairlead.admin.v1.MigrationResultR\aresults\">\n" +
+	"\aresults\x18\x01 \x03(\v2\".fairlead.admin.v1.MigrationResultR\aresults\"X\n" +
 	"\x10ListWavesRequest\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\x04R\x05waves\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit\"B\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x18\n" +
+	"\aconfirm\x18\x03 \x03(\tR\aconfirm\"B\n" +
 	"\x11ListWavesResponse\x12-\n" +
 	"\x05waves\x18\x01 \x03(\v2\x17.fairlead.admin.v1.WaveR\x05waves\"\xc9\x01\n" +
 	"\x04Wave\x12\x12\n" +

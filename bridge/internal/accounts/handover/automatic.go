@@ -1,0 +1,161 @@
+package handover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/wake"
+)
+
+const (
+	// scanInterval is how often a bridge looks for waiting agents, in memory.
+	scanInterval = time.Second
+	// retryInterval is how often a blocked account is compared again. Nothing announces a change of RBAC.
+	retryInterval = 30 * time.Second
+	// agentTimeout is how long Complete waits for an agent, which can be on another bridge.
+	agentTimeout = 15 * time.Second
+	// confirmationTimeout is how long Complete waits for Clouddriver.
+	confirmationTimeout = time.Minute
+
+	systemActor = "fairlead"
+)
+
+// attempt is the last automatic comparison of an account.
+type attempt struct {
+	// input changes when an agent reconnects, or is rejected for another reason.
+	input   string
+	endedAt time.Time
+}
+
+// Run hands over each account whose replacement is allowed, as soon as its waiting agents match.
+func (s *Service) Run(ctx context.Context) error {
+	attempts := map[string]*attempt{}
+	for range wake.NowAndEvery(ctx, scanInterval) {
+		waiting := s.WaitingAgents()
+		maps.DeleteFunc(attempts, func(name string, _ *attempt) bool { return len(waiting[name]) == 0 })
+
+		var group errgroup.Group
+		group.SetLimit(MaxConcurrentComparisons)
+		for name, candidates := range waiting {
+			if !s.isResponsible(name, candidates) {
+				continue
+			}
+			next := &attempt{input: s.describeInput(name, candidates)}
+			if !next.isDueAfter(attempts[name]) {
+				continue
+			}
+			attempts[name] = next
+			group.Go(func() error {
+				_, err := s.switchIfMatching(ctx, name, candidates)
+				next.endedAt = time.Now()
+				return err
+			})
+		}
+		if err := group.Wait(); err != nil && ctx.Err() == nil {
+			s.opts.Log.Warn("failed to hand over an account; retrying", "error", err)
+		}
+	}
+	return nil
+}
+
+func (a *attempt) isDueAfter(last *attempt) bool {
+	return last == nil || last.input != a.input || time.Since(last.endedAt) >= retryInterval
+}
+
+// isResponsible reports whether this bridge hands over the account automatically.
+func (s *Service) isResponsible(name string, candidates []Candidate) bool {
+	if !s.index.IsApproved(name) || s.opts.Registry.IsReleased(name) {
+		return false
+	}
+	first := slices.MinFunc(candidates, func(a, b Candidate) int {
+		return strings.Compare(a.Agent.SessionID, b.Agent.SessionID)
+	})
+	return first.Agent.BridgeName == s.opts.BridgeName
+}
+
+func (s *Service) describeInput(name string, candidates []Candidate) string {
+	var sessions, reasons []string
+	for _, c := range candidates {
+		sessions = append(sessions, c.Agent.SessionID)
+	}
+	for _, r := range s.opts.Rejections() {
+		if r.Name == name {
+			reasons = append(reasons, r.Reason)
+		}
+	}
+	return strings.Join(union(sessions, reasons), "\n")
+}
+
+// switchIfMatching compares an account and stores the result, which admits the agents if they match.
+func (s *Service) switchIfMatching(ctx context.Context, name string, candidates []Candidate) (*Comparison, error) {
+	approval, err := s.index.Approval(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	c, err := s.Compare(ctx, Request{Name: name, Candidates: candidates})
+	if err != nil {
+		return nil, err
+	}
+	if !approval.IsGranted() || s.IsInAgentConfiguration(name) {
+		return c, nil // The approval has ended, or an earlier comparison has admitted the agents.
+	}
+
+	approval.Handover = c.toHandover(approval.Approved)
+	updated, err := s.index.UpdateHandover(ctx, approval)
+	if err != nil || !updated || c.IsBlocked() {
+		return c, err
+	}
+	s.opts.Log.Info("handing over a built-in account", "account", name, "agent", c.Agent)
+	return c, errors.Join(s.audit(ctx, systemActor, name, "agent="+c.Agent), s.AuditApproved(ctx, systemActor, name, c))
+}
+
+// Complete finishes the handover of a resumed account, and waits until Clouddriver confirms it.
+func (s *Service) Complete(ctx context.Context, name string) error {
+	if !s.index.IsReported(name) {
+		return nil // No built-in account has served the name.
+	}
+	if s.index.IsApproved(name) {
+		if err := s.switchNow(ctx, name); err != nil {
+			return err
+		}
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, confirmationTimeout)
+	defer cancel()
+	err := s.index.WaitForOwner(ctx, name, builtin.OwnerAgent)
+	if err == nil || errors.Is(err, builtin.ErrCannotConfirm) {
+		return nil
+	}
+	return reasoncode.Unverified.Wrap(fmt.Errorf("the handover of account %q has not finished, and continues: %w",
+		name, err))
+}
+
+// switchNow compares the account's waiting agents, if any appear within agentTimeout.
+func (s *Service) switchNow(ctx context.Context, name string) error {
+	waitCtx, cancel := context.WithTimeout(ctx, agentTimeout)
+	defer cancel()
+	for range wake.NowAndEvery(waitCtx, scanInterval) {
+		if s.opts.Registry.Has(name) {
+			return nil
+		}
+		candidates := s.WaitingAgents()[name]
+		if len(candidates) == 0 {
+			continue
+		}
+		c, err := s.switchIfMatching(ctx, name, candidates)
+		if err != nil || !c.IsBlocked() {
+			return err
+		}
+		return c.Code().Wrap(errors.New(mismatchMessage(name, c)))
+	}
+	return nil
+}

@@ -1,0 +1,13 @@
+// Package handover decides whether an account can change its owner without a change that a pipeline can see. Every
+// command that moves an account uses it, in both directions.
+//
+// A comparison has four steps: the cluster, the settings, access reviews, and a dry run of the deployed resources. Each
+// owner answers with its own credentials, so no manifest leaves the cluster.
+//
+// Invariants:
+//   - A comparison changes nothing.
+//   - Whatever could not be compared is a difference.
+//   - A difference blocks the handover, unless an operator has approved its subject.
+//   - Missing access is a difference only if the current owner has that access.
+//   - A waiting agent is a rejected one. It is not in the registry, so it cannot affect the account.
+package handover

@@ -1,0 +1,47 @@
+package handover
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// Owner is the system that serves an account before an agent takes it over.
+type Owner interface {
+	// String returns the owner's name in messages, such as "the built-in account".
+	fmt.Stringer
+	// Describe returns the account with its cluster and default namespace. With an error, it returns the parts that are
+	// known, or nil.
+	Describe(ctx context.Context, name string) (*linkv1.Account, error)
+	// Deployed lists the resources that Spinnaker has deployed in the account.
+	Deployed(ctx context.Context, account *linkv1.Account) ([]*linkv1.DeployedResource, error)
+	// Denied returns the part of access that the owner lacks.
+	Denied(ctx context.Context, name string, access []*linkv1.Access) ([]*linkv1.Access, error)
+}
+
+// BuiltIn is Clouddriver's built-in Kubernetes provider as an Owner.
+type BuiltIn struct {
+	*inspect.Inspector
+
+	Index *builtin.Index
+}
+
+func (BuiltIn) String() string { return "the built-in account" }
+
+// Describe implements Owner.
+func (b BuiltIn) Describe(ctx context.Context, name string) (*linkv1.Account, error) {
+	settings, err := b.Index.Settings(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := b.Cluster(ctx, name)
+	account := proto.CloneOf(settings)
+	account.Cluster = cluster.IDs
+	account.DefaultNamespace = cluster.DefaultNamespace
+	return account, err
+}

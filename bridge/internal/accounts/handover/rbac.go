@@ -1,0 +1,81 @@
+package handover
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/fairlead/fairlead/internal/english"
+)
+
+// maxListedNames limits the names in one message.
+const maxListedNames = 5
+
+// rule is the missing access to one resource.
+type rule struct {
+	// first is the first missing access, which identifies the resource.
+	first             access
+	verbs, namespaces []string
+}
+
+func groupByResource(missing accessSet) []*rule {
+	var rules []*rule
+	byResource := map[string]*rule{}
+	for _, a := range missing.sorted() {
+		r := byResource[a.qualifiedResource()]
+		if r == nil {
+			r = &rule{first: a}
+			byResource[a.qualifiedResource()] = r
+			rules = append(rules, r)
+		}
+		r.verbs = union(r.verbs, []string{a.verb})
+		r.namespaces = union(r.namespaces, []string{a.namespace})
+	}
+	return rules
+}
+
+func (r *rule) String() string {
+	text := fmt.Sprintf("the agent cannot %s %s", strings.Join(r.verbs, ", "), r.first.qualifiedResource())
+	if slices.Contains(r.namespaces, "") {
+		return text
+	}
+	return text + " in " + english.List(r.namespaces, maxListedNames)
+}
+
+// rbacValues returns the Helm values that grant the rules. isNamespaced is true if the agent has only Roles.
+func rbacValues(rules []*rule, accountNamespaces []string, isNamespaced bool) string {
+	namespaces := accountNamespaces
+	for _, r := range rules {
+		namespaces = union(namespaces, r.namespaces)
+	}
+
+	var text strings.Builder
+	text.WriteString("rbac:\n")
+	if isNamespaced && slices.Contains(namespaces, "") {
+		text.WriteString("  # Remove rbac.namespaces, because the account needs cluster-wide access.\n")
+	} else if isNamespaced {
+		fmt.Fprintf(&text, "  namespaces: %s\n", quoteList(namespaces...))
+	}
+	text.WriteString("  extraRules:\n")
+	for _, r := range rules {
+		fmt.Fprintf(&text, "    - apiGroups: %s\n      resources: %s\n      verbs: %s\n",
+			quoteList(r.first.group), quoteList(r.first.resource), quoteList(r.verbs...))
+	}
+	return text.String()
+}
+
+func quoteList(values ...string) string {
+	quoted := make([]string, len(values))
+	for i, value := range values {
+		quoted[i] = strconv.Quote(value)
+	}
+	return "[" + strings.Join(quoted, ", ") + "]"
+}
+
+// union returns the sorted values of both lists.
+func union(a, b []string) []string {
+	all := slices.Concat(a, b)
+	slices.Sort(all)
+	return slices.Compact(all)
+}

@@ -1,0 +1,117 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/internal/testing/fakeplugin"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// newHandoverFixture starts a bridge whose fake plugin has the restricted account prod.
+func newHandoverFixture(t *testing.T) (*armoryFixture, *fakeplugin.Plugin) {
+	f := newArmoryFixture(t)
+	plugin := f.RunFakePlugin(fakeplugin.Options{Configured: []map[string]any{{
+		"name": "prod", "kubeconfigContents": testKubeconfig, "environment": "production",
+		"namespaces": []any{"default"}, "requiredGroupMembership": []any{"ops"},
+	}}})
+	f.awaitOutput("doctor --all", "no account or group has the name of a built-in account")
+	return f, plugin
+}
+
+func matchingProd() *linkv1.Account {
+	d := bridgetest.MatchingAccount("prod")
+	d.Environment = "production"
+	d.Namespaces = []string{"default"}
+	d.RequiredGroupMembership = []string{"ops"}
+	return d
+}
+
+func (f *armoryFixture) awaitOutput(args, want string) {
+	f.t.Helper()
+	f.WaitFor(fmt.Sprintf("%q prints %q", args, want), func() bool {
+		out, _ := f.run(args)
+		return strings.Contains(strings.Join(strings.Fields(out), " "), want)
+	})
+}
+
+func (f *armoryFixture) isServedByAgent() bool { return len(f.ListAsFakePlugin().GetAccounts()) > 0 }
+
+func TestHandover_JoinInheritsSettings(t *testing.T) {
+	t.Parallel()
+	f, _ := newHandoverFixture(t)
+	out := f.expectOutput(0, "agent join --account prod --agent-address bridge.example.com:9091 --export",
+		`namespaces: ["default"]`, `defaultNamespace: "default"`, `environment: "production"`, `WRITE: ["ops"]`)
+	if strings.Contains(out, "every Spinnaker user") {
+		t.Errorf("the command warns about an account that inherits its roles:\n%s", out)
+	}
+}
+
+func TestHandover_ReplacementWaitsForMatchingAgent(t *testing.T) {
+	t.Parallel()
+	f, _ := newHandoverFixture(t)
+	f.expectOutput(0, "account allow-replacement prod")
+	elsewhere := matchingProd()
+	elsewhere.Cluster = []string{"uid:other"}
+	f.ConnectWaitingAgent("elsewhere", elsewhere)
+	f.awaitOutput("status", `does not match built-in account "prod" (cluster)`)
+
+	different := matchingProd()
+	different.DefaultNamespace = "fairlead"
+	f.ConnectWaitingAgent("different", different)
+	f.awaitOutput("adopt", `set defaultNamespace: "default"`)
+	if f.isServedByAgent() {
+		t.Fatal("an agent that does not match serves the account")
+	}
+
+	f.expectOutput(cmdutil.ExitUsage, "account allow-replacement prod --approve typo", `unknown difference "typo"`)
+	f.expectOutput(0, "account allow-replacement prod --approve defaultNamespace")
+	f.awaitOutput("adopt", "defined in the configuration of agent different")
+	f.awaitOutput("audit list -o json", "approved defaultNamespace: the built-in account has")
+}
+
+func TestHandover_AdoptWaitsForClouddriverAndReturns(t *testing.T) {
+	t.Parallel()
+	f, plugin := newHandoverFixture(t)
+	f.ConnectWaitingAgent("own", matchingProd())
+	f.awaitOutput("adopt", "prod ready in Clouddriver's configuration agent own")
+	if f.isServedByAgent() {
+		t.Fatal("the plan moved the account")
+	}
+
+	const service = "/fairlead.admin.v1.AdminService/"
+	resume := plugin.PauseReloads()
+	f.Post(service+"ApplyMigration", `{"scope": {"accounts": ["*"], "clouddriver": true}}`)
+	f.WaitFor("the agent has the account", f.isServedByAgent)
+	if _, out := f.Post(service+"ListWaves", `{"confirm": ["prod"]}`); !strings.Contains(out, "unconfirmed") {
+		t.Errorf("the move is confirmed before Clouddriver has reloaded: %s", out)
+	}
+	resume()
+	if _, out := f.Post(service+"ListWaves", `{"confirm": ["prod"]}`); strings.Contains(out, "unconfirmed") {
+		t.Errorf("the move is not confirmed: %s", out)
+	}
+
+	f.expectOutput(0, "adopt --rollback --yes", "prod rolled back")
+	f.awaitOutput("adopt", "prod ready")
+	if f.isServedByAgent() {
+		t.Error("the agent serves the account after the rollback")
+	}
+}
+
+func TestHandover_ComparesHundredAccounts(t *testing.T) {
+	t.Parallel()
+	f := newArmoryFixture(t)
+	var accounts []map[string]any
+	for n := range 100 {
+		accounts = append(accounts, map[string]any{"name": fmt.Sprint("own-", n), "kubeconfigContents": testKubeconfig})
+	}
+	accounts[57]["environment"] = "production" // The fake agent ignores the definition.
+	f.StartFakePlugin(accounts...)
+	f.connectAgent("eu")
+	f.awaitOutput("adopt --accounts own-0", "1 ready")
+	f.expectOutput(cmdutil.ExitCheckFailed, "adopt", "99 ready, 0 already migrated, 1 blocked.",
+		"own-57: environment:", "100 of 100 accounts compared.")
+}

@@ -1,0 +1,98 @@
+package join
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/internal/permission"
+)
+
+// inheritedSettings are the settings of the account that an agent takes over.
+type inheritedSettings struct {
+	Permissions map[string][]string `json:"permissions"`
+	Namespaces  []string            `json:"namespaces"`
+
+	// all maps the name of each setting to its value. It is nil for a new account.
+	all map[string]any
+}
+
+var settingNamePattern = regexp.MustCompile(`^[A-Za-z]+$`)
+
+// parseInheritedSettings parses adminv1.CreateTokenResponse.inherited_settings.
+func parseInheritedSettings(text string) (settings inheritedSettings, err error) {
+	if text == "" {
+		return settings, nil
+	}
+	if err := json.Unmarshal([]byte(text), &settings); err != nil {
+		return settings, err
+	}
+	if err := json.Unmarshal([]byte(text), &settings.all); err != nil {
+		return settings, err
+	}
+	// The names are inserted into shell scripts without quotes.
+	names := slices.AppendSeq(slices.Collect(maps.Keys(settings.all)), maps.Keys(settings.Permissions))
+	for _, name := range names {
+		if !settingNamePattern.MatchString(name) {
+			return settings, fmt.Errorf("invalid name %q", name)
+		}
+	}
+	return settings, nil
+}
+
+// IsTakeover reports whether the agent inherits the settings of an existing account.
+func (p *Plan) IsTakeover() bool { return p.inherited.all != nil }
+
+// InheritedSettingNames returns the sorted names of the inherited settings.
+func (p *Plan) InheritedSettingNames() []string { return slices.Sorted(maps.Keys(p.inherited.all)) }
+
+// inherit completes the plan with an existing account's settings. The user's roles take precedence.
+func (p *Plan) inherit(settings inheritedSettings) {
+	p.inherited = settings
+	if p.IsTakeover() && len(p.ReadRoles)+len(p.WriteRoles) > 0 {
+		p.warn("the roles replace those of account %q; to keep its permissions, omit --read and --write", p.Account)
+	}
+	if len(p.ReadRoles) == 0 {
+		p.ReadRoles = settings.Permissions[permission.Read]
+	}
+	if len(p.WriteRoles) == 0 {
+		p.WriteRoles = settings.Permissions[permission.Write]
+	}
+}
+
+// namespaces returns the account's namespaces, or nil for all.
+func (p *Plan) namespaces() []string {
+	if len(p.Values.RBAC.Namespaces) > 0 {
+		return p.Values.RBAC.Namespaces
+	}
+	return p.inherited.Namespaces
+}
+
+// permissions returns the roles of each authorization that has any.
+func (p *Plan) permissions() map[string][]string {
+	roles := map[string][]string{}
+	maps.Copy(roles, p.inherited.Permissions)
+	roles[permission.Read] = p.ReadRoles
+	roles[permission.Write] = p.WriteRoles
+	maps.DeleteFunc(roles, func(_ string, list []string) bool { return len(list) == 0 })
+	return roles
+}
+
+// renderOtherInheritedSettings returns the inherited settings that no flag affects. Each value is one line of JSON.
+func (p *Plan) renderOtherInheritedSettings(indent string) string {
+	var text strings.Builder
+	for _, name := range p.InheritedSettingNames() {
+		if name == "permissions" || name == "namespaces" {
+			continue
+		}
+		if name == "omitNamespaces" && len(p.namespaces()) > 0 {
+			continue // The two settings are mutually exclusive.
+		}
+		value, _ := json.Marshal(p.inherited.all[name]) // The value was decoded from JSON.
+		fmt.Fprintf(&text, "%s%s: %s\n", indent, name, value)
+	}
+	return text.String()
+}
