@@ -39,13 +39,15 @@ type podFleet struct {
 	oldCLI, kubectlPath, bridgeAddress string
 }
 
+func acceptAgentsInPods(config object) {
+	// The doctor connects to the first name, and the node's address exists only in its network namespace.
+	config["agents"].(object)["tls"] = object{"names": []string{"127.0.0.1", "localhost", testenv.NodeIP}}
+}
+
 // newPodFleet connects agents to the last bridge. The CLI and Clouddriver use the first.
 func newPodFleet(t *testing.T, options testenv.Options) *podFleet {
 	options.Cluster = testenv.NodeCluster
-	options.ConfigureBridge = func(config object) {
-		// The doctor connects to the first name, and the node's address exists only in its network namespace.
-		config["agents"].(object)["tls"] = object{"names": []string{"127.0.0.1", "localhost", testenv.NodeIP}}
-	}
+	options.ConfigureBridge = acceptAgentsInPods
 	f := &podFleet{oldCLI: testenv.Release(t, oldCommit)[testenv.CLIProgram], suite: newSuite(t, options),
 		kubectlPath: testenv.Program(t, testenv.KubectlProgram)}
 	node := f.env.Node

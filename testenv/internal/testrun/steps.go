@@ -169,7 +169,7 @@ func convergenceSoakStep() Step {
 }
 
 // fleetTestPattern selects about half of the node suite, so that an interrupted run repeats less.
-const fleetTestPattern = "^Test(AgentUpgrade|SyncOnConnect)"
+const fleetTestPattern = "^Test(AgentUpgrade|Handover|SyncOnConnect)"
 
 func nodeFleetStep() Step {
 	step := withRunPattern(suiteStep("node"), fleetTestPattern)
