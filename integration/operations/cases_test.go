@@ -53,6 +53,10 @@ import (
 //	[failed TEXT]     the task must fail with TEXT in its messages, or the read must return this status;
 //	                  without this option, the command must succeed
 //	[soon TEXT]       retry until both responses agree and contain TEXT; for reads from the cache
+//	[warns TEXT]      the task log of the agent's account must have a warning with TEXT
+//	[reworded]        kubectl 1.22 words the failure differently, so only the TEXT of failed is compared with it
+//
+// The files in testdata/imagekubectl have the same format, and run only if the built-in account has kubectl 1.22.
 type step struct {
 	file, name     string
 	line           int
@@ -64,6 +68,7 @@ type step struct {
 	wantRejection  string
 	wantFailure    *string
 	wantEventually string
+	isReworded     bool
 	program        string // kubectl, POST or GET
 	arguments      []string
 	stdin          string
@@ -134,7 +139,9 @@ func (s *step) parse(lines []string) error {
 			s.unordered = true
 		case "ours":
 			s.wantStderr = &rest
-		case "instead":
+		case "reworded":
+			s.isReworded = true
+		case "instead", "warns":
 			s.wantWarning = rest
 		case "refused":
 			s.wantRejection = rest

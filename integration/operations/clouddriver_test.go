@@ -68,8 +68,14 @@ func (p *accountPair) forFile(file string) *accountPair {
 	return &accountPair{fixture: p.fixture, accounts: [2]string{restrictedFile + "-stock", restrictedFile}}
 }
 
+// usesImageKubectl reports whether the built-in accounts run kubectl 1.22.
+func usesImageKubectl() bool { return os.Getenv(testenv.KubectlVariable) == testenv.ImageKubectl }
+
 func TestClouddriverOperations_MatchBuiltInAccount(t *testing.T) {
 	files := readCases(t, "testdata/operations")
+	if usesImageKubectl() {
+		maps.Copy(files, readCases(t, "testdata/imagekubectl"))
+	}
 	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
 			p := newAccountPair(t, version)
@@ -205,6 +211,12 @@ func (p *accountPair) checkResults(s step, results [2]commandResult, namespaces 
 			return fmt.Errorf("account %s: it fails without %q: %.4000s", p.accounts[i], *s.wantFailure, a.stdout)
 		}
 	}
+	if !strings.Contains(results[1].taskWarnings, s.wantWarning) {
+		return fmt.Errorf("the task's warnings lack %q: %s", s.wantWarning, results[1].taskWarnings)
+	}
+	if s.isReworded && usesImageKubectl() {
+		return nil
+	}
 	if d := diffResults(s, results, namespaces); d != "" {
 		return errors.New(strings.ReplaceAll(d, "(- kubectl, + ours)", "(- stock, + agent)"))
 	}
@@ -229,6 +241,9 @@ func (p *accountPair) send(ctx context.Context, s step, account, namespace strin
 	}
 	text, err := json.Marshal(response)
 	out := commandResult{stdout: maskAccount(string(text), account) + "\n"}
+	if task, isTask := response.(taskResult); isTask {
+		out.taskWarnings = strings.Join(task.warnings, "\n")
+	}
 	if failed {
 		out.exit = 1
 	}
@@ -238,6 +253,15 @@ func (p *accountPair) send(ctx context.Context, s step, account, namespace strin
 // maskAccount replaces an account's name with a placeholder.
 func maskAccount(text, account string) string {
 	return regexp.MustCompile(`\b`+regexp.QuoteMeta(account)+`\b`).ReplaceAllString(text, "ACCOUNT")
+}
+
+// taskResult is the part of a task that the suite compares.
+type taskResult struct {
+	History []string         `json:"history"`
+	Status  string           `json:"status"`
+	Results []map[string]any `json:"results"`
+	// warnings are not compared, because Clouddriver drops those of built-in accounts.
+	warnings []string
 }
 
 // post runs one operation and returns its task's history, status and results.
@@ -260,10 +284,11 @@ func (p *accountPair) post(ctx context.Context, operation, body, account, namesp
 	if err != nil {
 		return errorResponse(err)
 	}
-	var history []string
+	var history, warnings []string
 	for _, line := range task.History {
 		if strings.HasPrefix(line.Status, "Warning: ") {
-			continue // Clouddriver drops warnings for built-in accounts
+			warnings = append(warnings, line.Status)
+			continue
 		}
 		history = append(history, maskText(maskAccount(line.Phase+": "+line.Status, account), namespace))
 	}
@@ -271,7 +296,7 @@ func (p *accountPair) post(ctx context.Context, operation, body, account, namesp
 	for _, result := range task.ResultObjects {
 		sortLists(result)
 	}
-	return map[string]any{"history": history, "status": task.Status.Status, "results": task.ResultObjects},
+	return taskResult{History: history, Status: task.Status.Status, Results: task.ResultObjects, warnings: warnings},
 		task.Status.Failed, nil
 }
 

@@ -18,6 +18,8 @@ import (
 type commandResult struct {
 	stdout, stderr string
 	exit           int
+	// taskWarnings has the warnings in the log of a Clouddriver task.
+	taskWarnings string
 }
 
 // kubectl runs a real kubectl with the credentials of an account's agent.
@@ -37,7 +39,7 @@ func (c *fixture) kubectl(ctx context.Context, account string, arguments []strin
 	if ctx.Err() != nil {
 		return commandResult{}, fmt.Errorf("kubectl %s: %w", strings.Join(arguments, " "), ctx.Err())
 	}
-	return commandResult{stdout.String(), stderr.String(), command.ProcessState.ExitCode()}, nil
+	return commandResult{stdout: stdout.String(), stderr: stderr.String(), exit: command.ProcessState.ExitCode()}, nil
 }
 
 // execute runs a command line as Clouddriver's plugin does: one Connect call in JSON to the bridge's endpoint.
@@ -45,7 +47,7 @@ func (c *fixture) execute(ctx context.Context, account string, arguments []strin
 	error) {
 	var stdout, stderr bytes.Buffer
 	exit, err := c.stream(ctx, account, arguments, stdin, &stdout, &stderr)
-	return commandResult{stdout.String(), stderr.String(), exit}, err
+	return commandResult{stdout: stdout.String(), stderr: stderr.String(), exit: exit}, err
 }
 
 // stream is like execute, but writes the output as it arrives.

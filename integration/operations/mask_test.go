@@ -26,6 +26,8 @@ var masks = []struct {
 	{regexp.MustCompile(`\.[0-9a-f]{16}\b`), ".EVENT"},
 	// The change cause that kubectl records includes its --kubeconfig flag, which an agent does not have.
 	{regexp.MustCompile(` --kubeconfig=\S+`), ""},
+	// The ID of a container.
+	{regexp.MustCompile(`://[0-9a-f]{64}\b`), "://CONTAINER"},
 	// The node that a pod was scheduled on.
 	{regexp.MustCompile(`\bnode-[123]\b`), "NODE"},
 }

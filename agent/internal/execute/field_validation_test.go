@@ -3,7 +3,6 @@ package execute
 import (
 	"fmt"
 	"net/http"
-	"path"
 	"strings"
 	"sync"
 	"testing"
@@ -154,7 +153,8 @@ func TestFieldValidation_MatchesImageKubectl(t *testing.T) {
 				return c.manifest(group, name+suffix)
 			}
 
-			if got := env.compareWithImageKubectl(imageKubectl, create(c.manifest(group, name), "")); got != c.isCreated {
+			got := env.compareWithImageKubectl(imageKubectl, create(c.manifest(group, name), ""))
+			if got != c.isCreated {
 				t.Errorf("kubectl 1.22 created the resource: %t", got)
 			}
 			for _, s := range []step{
@@ -167,7 +167,8 @@ func TestFieldValidation_MatchesImageKubectl(t *testing.T) {
 			}
 			if c.kind == "Partial" && c.body != "" {
 				existing("-patched")
-				env.compareWithImageKubectl(imageKubectl, patch("partials."+group, name+"-patched", "merge", c.body, false))
+				s := patch("partials."+group, name+"-patched", "merge", c.body, false)
+				env.compareWithImageKubectl(imageKubectl, s)
 			}
 		})
 	}
@@ -226,7 +227,7 @@ func (env *testEnv) compareWithImageKubectl(program string, s step) bool {
 // validationProxy records an executor's writes and its reads of the OpenAPI v2 document.
 type validationProxy struct {
 	mu sync.Mutex
-	// responses has the status of each request, after its field validation or "v2".
+	// responses has the field validation and status of each write, and "v2" for each read.
 	responses []string
 	// failing names the requests whose responses become gateway errors.
 	failing string
@@ -246,7 +247,7 @@ func (env *testEnv) startValidationProxy() *validationProxy {
 func (p *validationProxy) observe(response *http.Response) {
 	name := response.Request.URL.Query().Get("fieldValidation")
 	if response.Request.URL.Path == "/openapi/v2" {
-		name = path.Base(response.Request.URL.Path)
+		name = "v2"
 	}
 	if name == "" {
 		return
@@ -254,7 +255,11 @@ func (p *validationProxy) observe(response *http.Response) {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.responses = append(p.responses, fmt.Sprint(name, " ", response.StatusCode))
+	if name == "v2" {
+		p.responses = append(p.responses, name) // The status depends on when any CRD last changed.
+	} else {
+		p.responses = append(p.responses, fmt.Sprint(name, " ", response.StatusCode))
+	}
 	if name == p.failing {
 		response.StatusCode = http.StatusBadGateway
 	}
@@ -292,7 +297,7 @@ func TestFieldValidation_RepeatsOnlyRejectedWrites(t *testing.T) {
 	proxy.reset("")
 	env.expectExit(createCases("valid", "bare-object", "typo", "preserved"), 1, "/bare-object "+droppedFieldsWarning,
 		`Warning: unknown field "spec.template.metadata.labels"`, `strict decoding error: unknown field "spec.szie"`)
-	proxy.expect(t, "Strict 201", "Strict 400", "v2 200", "Warn 201", "Strict 400", "v2 304", "Strict 201")
+	proxy.expect(t, "Strict 201", "Strict 400", "v2", "Warn 201", "Strict 400", "v2", "Strict 201")
 
 	proxy.reset("Strict")
 	env.expectExit(createCases("duplicate-key"), 1)
@@ -300,7 +305,7 @@ func TestFieldValidation_RepeatsOnlyRejectedWrites(t *testing.T) {
 
 	proxy.reset("Warn")
 	env.expectExit(createCases("nullable"), 1)
-	proxy.expect(t, "Strict 400", "v2 304", "Warn 201")
+	proxy.expect(t, "Strict 400", "v2", "Warn 201")
 }
 
 func TestFieldValidation_StaysStrictWithoutSchema(t *testing.T) {

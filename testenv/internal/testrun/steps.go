@@ -160,6 +160,14 @@ func suiteStep(name string) Step {
 	return Step{Name: name, Test: &GoTest{Packages: []string{"./integration/" + name}}}
 }
 
+// imageKubectlStep compares Clouddriver's operations with a built-in account that has the official images' kubectl.
+func imageKubectlStep() Step {
+	step := withRunPattern(suiteStep("operations"), "^TestClouddriverOperations_")
+	step.Name = "operations-image-kubectl"
+	step.Env = []string{"FAIRLEAD_TEST_KUBECTL=1.22"}
+	return step
+}
+
 // convergenceSoakStep runs the property test of groups with many more sequences than the gate does.
 func convergenceSoakStep() Step {
 	step := suiteStep("convergence")

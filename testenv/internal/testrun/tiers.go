@@ -77,7 +77,7 @@ func fullTier(unit []string) Plan {
 				suiteStep("fastreads"), suiteStep("permissions"), suiteStep("compat"),
 				suiteStep("problems"), suiteStep("accounts"), suiteStep("operations"), suiteStep("dynamicaccounts"),
 				suiteStep("parity"), suiteStep("polling"), suiteStep("convergence"), suiteStep("regressions"),
-				moduleSuiteStep("monitoring"), suiteStep("migrate"), mysqlStep(), containerStep(),
+				moduleSuiteStep("monitoring"), suiteStep("migrate"), imageKubectlStep(), mysqlStep(), containerStep(),
 			}, postgresSteps(), postgresReleaseSteps(), []Step{
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
 				suiteStep("endtoend"), suiteStep("multibridge"), suiteStep("identity"), suiteStep("sso"),
