@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -87,4 +89,21 @@ func TestAccountRemove_ShowsConsequences(t *testing.T) {
 	expectOutput(t, "account remove shop-1 --dry-run -o json", 0, `"dryRun"`, `"impacts"`, `"blocked"`, `"unused"`)
 	expectOutput(t, "account remove shop-1 shop-2 --dry-run", 0, "Every rollout of group pair fails")
 	expectOutput(t, "account remove shop-1 --yes", 0, want...)
+}
+
+func TestAccountRemove_WorksWithoutPreview(t *testing.T) {
+	fakeOldBridge := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/PreviewAccountRemoval") {
+			http.NotFound(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", r.Header.Get("Content-Type"))
+		if strings.Contains(r.Header.Get("Content-Type"), "json") {
+			_, _ = w.Write([]byte("{}"))
+		}
+	}))
+	defer fakeOldBridge.Close()
+
+	flags := " --bridge " + fakeOldBridge.URL + " --token-file " + writeTempFile(t, "token", "test")
+	expectOutput(t, "account remove prod --yes"+flags, 0, "the bridge is too old", "Removed account prod")
 }

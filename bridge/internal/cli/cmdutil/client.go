@@ -97,6 +97,8 @@ func (c *clientInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc 
 			case connect.CodeOf(err) == connect.CodeUnimplemented && isRolloutProcedure(procedure):
 				return nil, NewError(ExitUnreachable, fmt.Sprintf("%s does not support this command; upgrade the "+
 					"bridge to the version of this CLI, or check that --bridge is its admin address", o.DescribeBridge()))
+			case connect.CodeOf(err) == connect.CodeUnimplemented && isOptional(procedure):
+				return nil, err
 			case !isReadOnly(procedure):
 				return response, o.ExplainWriteError(err)
 			case !o.RetryReads || !isBridgeRestarting(err) || time.Now().After(deadline):
@@ -107,6 +109,11 @@ func (c *clientInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc 
 			}
 		}
 	}
+}
+
+// isOptional reports whether a command continues without a procedure that an older bridge lacks.
+func isOptional(procedure string) bool {
+	return procedure == adminv1connect.AdminServicePreviewAccountRemovalProcedure
 }
 
 // isReadOnly reports whether a procedure is known to change nothing.
