@@ -189,6 +189,19 @@ func (f *builtInFixture) testImported(t *testing.T) {
 	f.expectInspection(t, "imported")
 }
 
+// storeAccount writes the row itself, because the API of Clouddriver 1.28 stores no new account with a name in use.
+func (f *builtInFixture) storeAccount(ctx context.Context, t *testing.T, account map[string]any) {
+	t.Helper()
+	body, err := json.Marshal(account)
+	must.NoError(t, err)
+	db, err := testenv.OpenDatabase(f.MySQL.DSN)
+	must.NoError(t, err)
+	defer db.Close()
+	_, err = db.ExecContext(ctx, `INSERT INTO accounts (id, type, body, created_at, last_modified_at, last_modified_by)
+ VALUES (?, 'kubernetes', ?, 1, 1, 'test')`, account["name"], string(body))
+	must.NoError(t, err)
+}
+
 func (f *builtInFixture) testReplaced(t *testing.T) {
 	ctx := must.Context(t, 3*time.Minute)
 	name := f.Clusters[0].Account
@@ -196,7 +209,7 @@ func (f *builtInFixture) testReplaced(t *testing.T) {
 	must.NoError(t, err)
 	account := f.newAccount(map[string]any{"type": "kubernetes", "name": name, "environment": "stored",
 		"kubeconfigContents": string(kubeconfig)})
-	must.NoError(t, f.REST().Do(ctx, "PUT", "/credentials", account, nil))
+	f.storeAccount(ctx, t, account)
 
 	must.NoError(t, f.registry.BuiltIn().WaitForOwner(ctx, name, builtin.OwnerAgent))
 	must.NoError(t, f.Stop(ctx, "agent", 0, false))
