@@ -52,7 +52,7 @@ func TestBuiltInAccounts_KeepTheirCluster(t *testing.T) {
 			o.declareInSecondCluster(t, map[string]any{}, names...)
 			for _, name := range names {
 				o.expectFailure(ctx, t, used, "group", "create", name, "--accounts", s.Clusters[1].Account)
-				o.expectFailure(ctx, t, used, "agent", "join", "--account", name, "--address", "127.0.0.1:9091")
+				o.awaitOutput(ctx, t, `WRITE: ["ops"]`, "agent", "join", "--account", name, "--address", "127.0.0.1:9091")
 				o.awaitOutput(ctx, t, used, "account", "show", name)
 				o.expectDeployTo(ctx, t, name, 0)
 
@@ -62,6 +62,11 @@ func TestBuiltInAccounts_KeepTheirCluster(t *testing.T) {
 			}
 			o.declareInSecondCluster(t, ops, names...)
 			for _, name := range names {
+				o.awaitOutput(ctx, t, "the agent uses another cluster", "adopt", "--accounts", name)
+				o.expectDeployTo(ctx, t, name, 0)
+
+				o.awaitOutput(ctx, t, "can now replace", "account", "allow-replacement", name, "--approve",
+					"cluster,defaultNamespace")
 				o.awaitServedBy(ctx, t, name, "agent")
 				o.expectDeployTo(ctx, t, name, 1)
 			}

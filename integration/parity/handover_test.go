@@ -209,7 +209,7 @@ func (s *suite) allowHandover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	request := connect.NewRequest(&adminv1.AllowReplacementRequest{Name: handoverAccount})
+	request := connect.NewRequest(&adminv1.AllowReplacementRequest{Name: handoverAccount, Approve: []string{"kinds"}})
 	if _, err := admin.AllowReplacement(ctx, request); err != nil {
 		return err
 	}

@@ -36,6 +36,7 @@ func (x *Index) Approve(ctx context.Context, name string, stated permission.Set,
 			"Clouddriver is running, and try again in a few seconds", name), nil
 	}
 
+	stored := approval.claim
 	approval.extend(stated, subjects)
 	r := Request{Name: name}
 	if current != nil { // The claim applies to the stored declaration immediately.
@@ -43,6 +44,9 @@ func (x *Index) Approve(ctx context.Context, name string, stated permission.Set,
 	}
 	if reason := decide(r, found, approval.grantedClaim()); reason != "" {
 		return reason, nil
+	}
+	if approval.grantedClaim() == stored {
+		return "", nil // A write could undo the result of a concurrent comparison.
 	}
 	return "", x.Grant(ctx, approval)
 }

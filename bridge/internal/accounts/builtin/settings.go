@@ -11,11 +11,9 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/inherit"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
-
-// DefaultNamingStrategy is the naming strategy of an account that specifies none.
-const DefaultNamingStrategy = "kubernetesAnnotations"
 
 var (
 	// ErrNotDefined means that Clouddriver has no built-in Kubernetes account with exactly the requested name.
@@ -134,10 +132,10 @@ func WithDefaults(declaration *linkv1.Account) *linkv1.Account {
 	d := proto.CloneOf(declaration)
 	d.Environment = cmp.Or(d.GetEnvironment(), d.GetName())
 	d.AccountType = cmp.Or(d.GetAccountType(), d.GetName())
-	d.NamingStrategy = cmp.Or(d.GetNamingStrategy(), DefaultNamingStrategy)
+	d.NamingStrategy = cmp.Or(d.GetNamingStrategy(), inherit.DefaultNamingStrategy)
 	for _, r := range d.GetCustomResources() {
-		r.SpinnakerKind = cmp.Or(r.GetSpinnakerKind(), "unclassified")
-		r.DeployPriority = cmp.Or(r.GetDeployPriority(), "100")
+		r.SpinnakerKind = cmp.Or(r.GetSpinnakerKind(), inherit.DefaultSpinnakerKind)
+		r.DeployPriority = cmp.Or(r.GetDeployPriority(), inherit.DefaultDeployPriority)
 	}
 	for authorization, roles := range d.GetPermissions() {
 		if len(roles.GetRoles()) == 0 {

@@ -105,7 +105,7 @@ func requiredAccess(account *linkv1.Account, deployed []*linkv1.DeployedResource
 
 	for _, r := range deployed {
 		required.add(r.GetGroup(), r.GetResource(), r.GetNamespace(),
-			"get", "list", "create", "update", "patch", "delete")
+			"get", "list", "watch", "create", "update", "patch", "delete")
 		if isScalable(r) {
 			required.add(r.GetGroup(), r.GetResource()+"/scale", r.GetNamespace(), "patch")
 		}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -32,19 +33,20 @@ const (
 // attempt is the last automatic comparison of an account.
 type attempt struct {
 	// input changes when an agent reconnects, or is rejected for another reason.
-	input   string
-	endedAt time.Time
+	input string
+	// endedAt is nil while the comparison runs.
+	endedAt atomic.Pointer[time.Time]
 }
 
 // Run hands over each account whose replacement is allowed, as soon as its waiting agents match.
 func (s *Service) Run(ctx context.Context) error {
+	var group errgroup.Group
+	group.SetLimit(MaxConcurrentComparisons)
 	attempts := map[string]*attempt{}
 	for range wake.NowAndEvery(ctx, scanInterval) {
 		waiting := s.WaitingAgents()
 		maps.DeleteFunc(attempts, func(name string, _ *attempt) bool { return len(waiting[name]) == 0 })
 
-		var group errgroup.Group
-		group.SetLimit(MaxConcurrentComparisons)
 		for name, candidates := range waiting {
 			if !s.isResponsible(name, candidates) {
 				continue
@@ -55,20 +57,26 @@ func (s *Service) Run(ctx context.Context) error {
 			}
 			attempts[name] = next
 			group.Go(func() error {
-				_, err := s.switchIfMatching(ctx, name, candidates)
-				next.endedAt = time.Now()
-				return err
+				if _, err := s.switchIfMatching(ctx, name, candidates); err != nil && ctx.Err() == nil {
+					s.opts.Log.Warn("failed to hand over an account; retrying", "account", name, "error", err)
+				}
+				next.endedAt.Store(new(time.Now()))
+				return nil
 			})
 		}
-		if err := group.Wait(); err != nil && ctx.Err() == nil {
-			s.opts.Log.Warn("failed to hand over an account; retrying", "error", err)
-		}
 	}
-	return nil
+	return group.Wait()
 }
 
 func (a *attempt) isDueAfter(last *attempt) bool {
-	return last == nil || last.input != a.input || time.Since(last.endedAt) >= retryInterval
+	if last == nil {
+		return true
+	}
+	endedAt := last.endedAt.Load()
+	if endedAt == nil {
+		return false
+	}
+	return last.input != a.input || time.Since(*endedAt) >= retryInterval
 }
 
 // isResponsible reports whether this bridge hands over the account automatically.
@@ -101,6 +109,9 @@ func (s *Service) switchIfMatching(ctx context.Context, name string, candidates 
 	if err != nil {
 		return nil, err
 	}
+	if haveMatched(candidates, approval.Match) {
+		return &Comparison{}, nil // Another result could replace the match while a bridge admits the agents.
+	}
 	c, err := s.Compare(ctx, Request{Name: name, Candidates: candidates})
 	if err != nil {
 		return nil, err
@@ -116,6 +127,15 @@ func (s *Service) switchIfMatching(ctx context.Context, name string, candidates 
 	}
 	s.opts.Log.Info("handing over a built-in account", "account", name, "agent", c.Agent)
 	return c, errors.Join(s.audit(ctx, systemActor, name, "agent="+c.Agent), s.AuditApproved(ctx, systemActor, name, c))
+}
+
+func haveMatched(candidates []Candidate, match *builtin.Match) bool {
+	if match == nil {
+		return false
+	}
+	return slices.ContainsFunc(candidates, func(c Candidate) bool {
+		return slices.Contains(match.Identities, c.Identity)
+	})
 }
 
 // Complete finishes the handover of a resumed account, and waits until Clouddriver confirms it.

@@ -221,6 +221,9 @@ func (p *comparer) compareAccess(ctx context.Context, c *Comparison, candidate C
 	rules := groupByResource(missing)
 	for _, r := range rules {
 		c.add(SubjectAccess, r.String(), accessFix(candidate))
+		if r.allowsEscalation() {
+			c.warn(`"escalate" and "bind" let the agent grant any access; first try the values without them`)
+		}
 		unused = slices.DeleteFunc(unused, func(resource string) bool { return resource == r.first.resource })
 	}
 	if len(rules) > 0 && candidate.Assign == nil {
@@ -279,10 +282,10 @@ func (p *comparer) send(ctx context.Context, candidate Candidate,
 	check.Account = p.name
 	check.Assign = candidate.Assign
 	result, err := p.check(ctx, candidate.Agent, check)
-	if err == nil {
-		err = validateResult(check, result)
-	}
 	if err != nil {
+		return nil, err
+	}
+	if err := validateResult(check, result); err != nil {
 		return nil, fmt.Errorf("cannot check agent %s: %w", candidate.Agent.Name, err)
 	}
 	return result, nil

@@ -145,7 +145,7 @@ func TestCompare_PrintsRBACValues(t *testing.T) {
   extraRules:
     - apiGroups: ["rbac.authorization.k8s.io"]
       resources: ["roles"]
-      verbs: ["create", "delete", "get", "list", "patch", "update"]
+      verbs: ["create", "delete", "get", "list", "patch", "update", "watch"]
 `
 	if got := compareFakes(t, newFakeSide(), nil, agent).RBACValues; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)

@@ -43,6 +43,10 @@ func (r *rule) String() string {
 	return text + " in " + english.List(r.namespaces, maxListedNames)
 }
 
+func (r *rule) allowsEscalation() bool {
+	return slices.Contains(r.verbs, "escalate") || slices.Contains(r.verbs, "bind")
+}
+
 // rbacValues returns the Helm values that grant the rules. isNamespaced is true if the agent has only Roles.
 func rbacValues(rules []*rule, accountNamespaces []string, isNamespaced bool) string {
 	namespaces := accountNamespaces

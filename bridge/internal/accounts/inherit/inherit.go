@@ -23,9 +23,9 @@ const (
 
 // Clouddriver's defaults.
 const (
-	defaultNamingStrategy = "kubernetesAnnotations"
-	defaultSpinnakerKind  = "unclassified"
-	defaultDeployPriority = "100"
+	DefaultNamingStrategy = "kubernetesAnnotations"
+	DefaultSpinnakerKind  = "unclassified"
+	DefaultDeployPriority = "100"
 )
 
 // Names returns the sorted names of all settings.
@@ -44,7 +44,7 @@ func allSettings(a *linkv1.Account) map[string]any {
 		Permissions:                        roles(a),
 		"environment":                      omitDefault(a.GetEnvironment(), a.GetName()),
 		"accountType":                      omitDefault(a.GetAccountType(), a.GetName()),
-		"namingStrategy":                   omitDefault(a.GetNamingStrategy(), defaultNamingStrategy),
+		"namingStrategy":                   omitDefault(a.GetNamingStrategy(), DefaultNamingStrategy),
 		"namespaces":                       sorted(a.GetNamespaces()),
 		"omitNamespaces":                   sorted(a.GetOmitNamespaces()),
 		"kinds":                            sorted(a.GetKinds()),
@@ -137,8 +137,8 @@ func customResources(a *linkv1.Account) []customResource {
 	for _, r := range a.GetCustomResources() {
 		list = append(list, customResource{
 			KubernetesKind: r.GetKubernetesKind(),
-			SpinnakerKind:  cmp.Or(r.GetSpinnakerKind(), defaultSpinnakerKind),
-			DeployPriority: cmp.Or(r.GetDeployPriority(), defaultDeployPriority),
+			SpinnakerKind:  cmp.Or(r.GetSpinnakerKind(), DefaultSpinnakerKind),
+			DeployPriority: cmp.Or(r.GetDeployPriority(), DefaultDeployPriority),
 			Versioned:      r.GetVersioned(),
 			Namespaced:     r.GetNamespaced(),
 		})

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/inherit"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -61,8 +61,8 @@ func (s *search) discover(ctx context.Context) ([]apiResource, error) {
 	if err != nil {
 		return nil, err
 	}
-	strategy := cmp.Or(s.settings.GetNamingStrategy(), builtin.DefaultNamingStrategy)
-	s.hasLabels = out.GetAppliesAppLabels() && strategy == builtin.DefaultNamingStrategy
+	strategy := cmp.Or(s.settings.GetNamingStrategy(), inherit.DefaultNamingStrategy)
+	s.hasLabels = out.GetAppliesAppLabels() && strategy == inherit.DefaultNamingStrategy
 
 	kinds, err := parseAPIResources(out)
 	if slices.ContainsFunc(kinds, apiResource.isAPIService) {

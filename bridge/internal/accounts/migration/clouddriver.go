@@ -16,7 +16,7 @@ var sourceDescriptions = map[scan.Source]string{
 const joinFix = `install an agent in the cluster with "fairlead agent join --account NAME"`
 
 // clouddriverEntries returns Clouddriver's own accounts as input for a plan.
-func (s *Service) clouddriverEntries(ctx context.Context) ([]AccountEntry, error) {
+func (s *Service) clouddriverEntries(ctx context.Context, scope Scope) ([]AccountEntry, error) {
 	found, err := s.opts.ListClouddriverAccounts(ctx)
 	if errors.Is(err, scan.ErrNoPlugin) && len(s.opts.Handover.WaitingAgents()) > 0 {
 		return s.reportedEntries(err), nil
@@ -31,6 +31,10 @@ func (s *Service) clouddriverEntries(ctx context.Context) ([]AccountEntry, error
 		if a.Problem != nil {
 			e.Problem = a.Problem.Error()
 			e.Fix = "fix the account in Clouddriver, or " + joinFix
+		}
+		if scope.WithoutDynamicAccounts {
+			e.Problem = "no agent is waiting for the account, and accounts.dynamic.disabled is set"
+			e.Fix = joinFix
 		}
 		entries = append(entries, e)
 	}

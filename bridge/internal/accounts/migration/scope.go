@@ -39,6 +39,8 @@ type Scope struct {
 	ArmoryPluginOff, PrepareOnly bool
 	// FromClouddriver migrates Clouddriver's own accounts instead of those of the Armory Scale Agent.
 	FromClouddriver bool
+	// WithoutDynamicAccounts lets Clouddriver's accounts move only to waiting agents.
+	WithoutDynamicAccounts bool
 	// MaxAccounts limits how many accounts one call migrates. Zero means no limit.
 	MaxAccounts int
 	// Only limits the scope to these names, unless it is empty. Unlike Patterns, it does not select the wave.

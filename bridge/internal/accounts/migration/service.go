@@ -125,7 +125,7 @@ func (s *Service) loadPlanInput(ctx context.Context, scope Scope) (f PlanInput, 
 		f.GroupNames = s.opts.GroupNames()
 	}
 	if scope.FromClouddriver {
-		if f.Scope.Entries, err = s.clouddriverEntries(ctx); err != nil {
+		if f.Scope.Entries, err = s.clouddriverEntries(ctx, scope); err != nil {
 			return f, err
 		}
 		f.WaitingAgents = s.opts.Handover.WaitingAgents()

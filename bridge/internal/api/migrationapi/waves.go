@@ -90,6 +90,7 @@ func (a *WavesHandler) PlanMigration(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
+	scope.WithoutDynamicAccounts = a.ValidateAccountCount(1) != nil
 	steps, err := a.Service.Plan(ctx, scope)
 	if err == nil && r.Msg.GetScope().GetCompare() {
 		err = a.Service.Compare(ctx, userFromContext(ctx), scope, steps)
@@ -123,13 +124,15 @@ func (a *WavesHandler) PlanMigration(ctx context.Context,
 // ApplyMigration migrates the ready accounts in scope as one wave.
 func (a *WavesHandler) ApplyMigration(ctx context.Context,
 	r *connect.Request[adminv1.ApplyMigrationRequest]) (*connect.Response[adminv1.ApplyMigrationResponse], error) {
-	if err := a.ValidateAccountCount(1); err != nil {
-		return nil, err
+	disabledErr := a.ValidateAccountCount(1)
+	if disabledErr != nil && !r.Msg.GetScope().GetClouddriver() {
+		return nil, disabledErr
 	}
 	scope, err := parseScope(r.Msg.GetScope())
 	if err != nil {
 		return nil, err
 	}
+	scope.WithoutDynamicAccounts = disabledErr != nil
 	id, results, remaining, err := a.Service.Apply(ctx, userFromContext(ctx), scope)
 	if err != nil {
 		return nil, toConnectError(err)
