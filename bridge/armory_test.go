@@ -132,8 +132,7 @@ func TestArmory_PreparedAccountsResumeAfterArmoryStops(t *testing.T) {
 	b.WaitFor("the migration reports that the Armory Scale Agent is running", func() bool {
 		return strings.Contains(apply(""), "plugin is still running")
 	})
-	apply(`,"prepare":true`)
-	agent.accept(agent.waitForAssignment("given"))
+	agent.accept(agent.migrate(b, `{"accounts":["given"],"prepare":true}`))
 	agent.WaitForFrame("the detach", func(f *linkv1.SessionDown) bool {
 		return strings.Contains(f.GetDetached().GetReason(), "the Armory Scale Agent still serves the account")
 	})
@@ -145,4 +144,23 @@ func TestArmory_PreparedAccountsResumeAfterArmoryStops(t *testing.T) {
 	if text := apply(""); strings.Contains(text, "plugin is still running") {
 		t.Errorf("a wave after the Armory Scale Agent: %s", text)
 	}
+}
+
+// migrate applies a migration of one account, passes its handover checks, and returns its assignment.
+func (a dynamicAgent) migrate(b *bridgetest.Bridge, scope string) *linkv1.Assign {
+	a.t.Helper()
+	done := make(chan struct{})
+	defer func() { <-done }()
+	go func() {
+		defer close(done)
+		if code, body := b.Post("/fairlead.admin.v1.AdminService/ApplyMigration", `{"scope":`+scope+`}`); code != 200 {
+			a.t.Error(code, body)
+		}
+	}()
+	return a.WaitForFrame("the assignment", func(f *linkv1.SessionDown) bool {
+		if check := f.GetHandoverCheck(); check != nil {
+			a.Send(bridgetest.PassHandoverCheck(check, bridgetest.MatchingAccount(check.GetAccount())))
+		}
+		return f.GetAssign() != nil
+	}).GetAssign()
 }

@@ -248,15 +248,12 @@ func TestScan_SyncsCopiedAndMigratedAccounts(t *testing.T) {
 		`[{"name":"take-copied"},{"name":"other"}]`); code != http.StatusAccepted {
 		t.Fatal(code, response)
 	}
-	connectDynamicAgent(t, b, "agent-1", "")
+	agent := connectDynamicAgent(t, b, "agent-1", "")
 	b.WaitFor("the agent is known", func() bool {
 		_, response := b.Get("/armory/agents")
 		return strings.Contains(response, "agent-1")
 	})
-	if code, response := b.Post("/fairlead.admin.v1.AdminService/ApplyMigration",
-		`{"scope":{"accounts":["take-*"],"oldPluginOff":true}}`); code != http.StatusOK {
-		t.Fatal(code, response)
-	}
+	agent.migrate(b, `{"accounts":["take-*"],"oldPluginOff":true}`)
 	if got := strings.Join(d.QueryStrings(t,
 		`SELECT CONCAT(name, ' ', source, ' ', origin) FROM fairlead_dynamic ORDER BY name`),
 		", "); got != "other copy , take-copied copy stored:1, take-moved migration stored:1" {

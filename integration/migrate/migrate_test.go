@@ -46,8 +46,6 @@ func TestWave_MigratesAndRollsBackUnderLoad(t *testing.T) {
 			ExtraFields: map[string]any{"kinds": []string{"configMap"}}})
 	}
 	s.seedArmoryAccounts(ctx, accounts...)
-	sums, err := testenv.KubesvcChecksums(ctx, s.db)
-	must.NoError(t, err)
 
 	_, err = shop.Deploy(ctx, shop.Manifests(2, "one")...)
 	must.NoError(t, err)
@@ -57,6 +55,9 @@ func TestWave_MigratesAndRollsBackUnderLoad(t *testing.T) {
 	before := s.views(ctx, shop)
 
 	s.createLoadConfigMap(ctx, polled)
+	s.cacheLoadConfigMap(ctx, polled)
+	sums, err := testenv.KubesvcChecksums(ctx, s.db)
+	must.NoError(t, err)
 	load := &scenario.Load{REST: s.REST(), Accounts: []string{served, served, served, served, polled},
 		Namespace: "shop",
 		Interval:  200 * time.Millisecond}
@@ -154,6 +155,15 @@ func (s *fixture) createLoadConfigMap(ctx context.Context, account string) {
 		"metadata": map[string]any{"name": "load-" + account, "namespace": "shop",
 			"annotations": map[string]any{"strategy.spinnaker.io/versioned": "false"}},
 		"data": map[string]any{"n": "first"}})
+	must.NoError(s.t, err)
+}
+
+// cacheLoadConfigMap makes the load's ConfigMap the resource that the Armory Scale Agent has cached for every account.
+func (s *fixture) cacheLoadConfigMap(ctx context.Context, account string) {
+	s.t.Helper()
+	var live struct{ Manifest map[string]any }
+	must.NoError(s.t, s.REST().Get(ctx, "/manifests/"+account+"/shop/configMap%20load-"+account, &live))
+	_, err := s.db.ExecContext(ctx, "UPDATE kubesvc_cache SET body = ?", toJSON(live.Manifest))
 	must.NoError(s.t, err)
 }
 

@@ -58,6 +58,7 @@ func TestMigrateArmory_MigratesSecretReferences(t *testing.T) {
 	}
 	f.expectOutput(cmdutil.ExitUsage, "migrate armory --plan --kubeconfigs "+dir, "named is empty")
 	writeKubeconfig(t, dir, "named")
+	f.setArmoryCache("named", cachedKubeSystem("fake"))
 	f.expectOutput(0, "migrate armory --apply --prepare --accounts * --wait 1m --kubeconfigs "+dir,
 		"copied prepared zone eu", "named prepared zone eu")
 	if _, body := f.Get("/v1/accounts/named"); !strings.Contains(body, "ops") {

@@ -30,6 +30,10 @@ func relateByIDs(a, b []string) clusterRelation {
 	if len(a) == 0 || len(b) == 0 {
 		return unknownCluster
 	}
+	hasOnlyUID := len(a) == 1 && clusterid.UID(a) != ""
+	if hasOnlyUID && clusterid.UID(b) == "" {
+		return unknownCluster
+	}
 	if clusterid.IsSame(a, b) {
 		return sameCluster
 	}
@@ -52,8 +56,11 @@ func relateByResources(deployed []*linkv1.DeployedResource, results []*linkv1.Dr
 	return relation
 }
 
-func (c *Comparison) addOtherCluster(owner Owner, account, declared *linkv1.Account) {
+func (c *Comparison) addOtherCluster(owner Owner, account, declared *linkv1.Account, isDynamic bool) {
+	fix := "delete the agent, and install it with the kubectl context of the account's cluster"
+	if isDynamic {
+		fix = "use a kubeconfig for the account's cluster"
+	}
 	c.add(SubjectCluster, fmt.Sprintf("the agent uses another cluster (%s) than %s (%s)",
-		clusterid.Format(declared.GetCluster()), owner, clusterid.Format(account.GetCluster())),
-		"delete the agent, and install it with the kubectl context of the account's cluster")
+		clusterid.Format(declared.GetCluster()), owner, clusterid.Format(account.GetCluster())), fix)
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/inherit"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/truncate"
@@ -42,9 +43,10 @@ type Candidate struct {
 
 // comparer compares one account with its candidates. It reads the current owner only once.
 type comparer struct {
-	name  string
-	owner Owner
-	check CheckFunc
+	name    string
+	owner   Owner
+	records *Records
+	check   CheckFunc
 	// applyPolicy returns a declaration as the registry would store it.
 	applyPolicy func(*linkv1.Account) *linkv1.Account
 	approved    []string
@@ -88,7 +90,12 @@ func (p *comparer) compare(ctx context.Context, candidate Candidate) (c *Compari
 		return c, true
 	}
 
-	c.compareSettings(p.owner, p.account, declared)
+	for _, change := range inherit.Changes(p.account, declared) {
+		if p.records.comparesSetting(change.Setting) {
+			c.addSetting(p.owner, change)
+		}
+	}
+	c.addGaps(p.owner, p.records, declared)
 	if err := p.compareClusters(ctx, c, candidate, declared); err != nil {
 		c.add(SubjectUnchecked, err.Error(), retryFix)
 	}
@@ -99,9 +106,9 @@ func (p *comparer) compare(ctx context.Context, candidate Candidate) (c *Compari
 func (p *comparer) compareClusters(ctx context.Context, c *Comparison, candidate Candidate,
 	declared *linkv1.Account) error {
 	needsSameCluster := !slices.Contains(p.approved, SubjectCluster)
-	relation := relateByUID(p.account.GetCluster(), declared.GetCluster())
+	relation := cmp.Or(p.records.clusterRelation(), relateByUID(p.account.GetCluster(), declared.GetCluster()))
 	if relation == otherCluster && needsSameCluster {
-		c.addOtherCluster(p.owner, p.account, declared)
+		c.addOtherCluster(p.owner, p.account, declared, candidate.Assign != nil)
 		return nil // An agent in another cluster must not learn the names of the account's resources.
 	}
 
@@ -109,7 +116,7 @@ func (p *comparer) compareClusters(ctx context.Context, c *Comparison, candidate
 	relation = cmp.Or(relation, relateByResources(deployed, results),
 		relateByIDs(p.account.GetCluster(), declared.GetCluster()))
 	if relation == otherCluster {
-		c.addOtherCluster(p.owner, p.account, declared)
+		c.addOtherCluster(p.owner, p.account, declared, candidate.Assign != nil)
 	}
 	if err != nil || p.accountErr != nil {
 		return err
@@ -120,6 +127,7 @@ func (p *comparer) compareClusters(ctx context.Context, c *Comparison, candidate
 	}
 
 	c.addDryRuns(deployed, results)
+	c.addOutdatedRecords(p.records, results)
 	return p.compareAccess(ctx, c, candidate, deployed, results)
 }
 
@@ -229,7 +237,9 @@ func (p *comparer) compareAccess(ctx context.Context, c *Comparison, candidate C
 	if len(rules) > 0 && candidate.Assign == nil {
 		c.RBACValues = rbacValues(rules, namespacesOf(p.account), denied[clusterWideRead])
 	}
-	if len(unused) > 0 {
+	if len(unused) > 0 && p.records != nil {
+		c.warn("the agent cannot create %s; check whether pipelines deploy any", strings.Join(unused, ", "))
+	} else if len(unused) > 0 {
 		c.warn("unlike %s, the agent cannot create %s; Spinnaker has none deployed now", p.owner,
 			strings.Join(unused, ", "))
 	}

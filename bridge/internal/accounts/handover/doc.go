@@ -6,7 +6,7 @@
 //
 // Invariants:
 //   - A comparison changes nothing.
-//   - Whatever could not be compared is a difference.
+//   - Whatever could not be compared is a difference. What an owner never stores (see Records) is a warning.
 //   - A difference blocks the handover, unless an operator has approved its subject.
 //   - Missing access is a difference only if the current owner has that access.
 //   - A waiting agent is a rejected one. It is not in the registry, so it cannot affect the account.

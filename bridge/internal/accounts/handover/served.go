@@ -31,7 +31,7 @@ func (s *Service) compareServed(ctx context.Context, declared *linkv1.Account,
 		c.compareSettings(owner, account, declared)
 	}
 	if relateServed(account, declared, match) == otherCluster {
-		c.addOtherCluster(owner, account, declared)
+		c.addOtherCluster(owner, account, declared, declared.GetDynamic() != 0)
 	}
 	return c, true
 }

@@ -52,6 +52,8 @@ type Request struct {
 	Name string
 	// From is the current owner. Nil stands for the built-in account.
 	From Owner
+	// Records is set if From answers from stored data.
+	Records *Records
 	// Candidates are the agents that have the account in their configuration.
 	Candidates []Candidate
 	// Definition is the dynamic account that an agent would get instead, or nil.
@@ -70,9 +72,10 @@ func (s *Service) Compare(ctx context.Context, r Request) (*Comparison, error) {
 		return nil, err
 	}
 	p := &comparer{name: r.Name, owner: r.From, check: s.opts.Check, applyPolicy: s.opts.Registry.ApplyPolicy,
-		approved: union(approval.Approved, r.Approved)}
+		records: r.Records, approved: r.Approved}
 	if p.owner == nil {
 		p.owner = s.opts.BuiltIn
+		p.approved = union(approval.Approved, r.Approved) // A stored approval covers only the built-in account.
 	}
 
 	var eligible []store.Agent

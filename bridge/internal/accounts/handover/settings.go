@@ -11,14 +11,18 @@ import (
 // compareSettings adds the settings in which an agent's declaration differs from the other owner's account.
 func (c *Comparison) compareSettings(owner Owner, account, declared *linkv1.Account) {
 	for _, change := range inherit.Changes(account, declared) {
-		message := fmt.Sprintf("%s has %s, and the agent has %s", owner, cmp.Or(change.From, "the default"),
-			cmp.Or(change.To, "the default"))
-		if !change.AffectsPipelines() {
-			c.warn("%s: %s", change.Setting, message)
-			continue
-		}
-		c.add(change.Setting, message, settingFix(change))
+		c.addSetting(owner, change)
 	}
+}
+
+func (c *Comparison) addSetting(owner Owner, change inherit.Change) {
+	message := fmt.Sprintf("%s has %s, and the agent has %s", owner, cmp.Or(change.From, "the default"),
+		cmp.Or(change.To, "the default"))
+	if !change.AffectsPipelines() {
+		c.warn("%s: %s", change.Setting, message)
+		return
+	}
+	c.add(change.Setting, message, settingFix(change))
 }
 
 func settingFix(change inherit.Change) string {

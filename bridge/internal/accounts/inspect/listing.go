@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -65,4 +67,17 @@ func (r listedResource) isDeployed() bool {
 		return false
 	}
 	return r.name == r.artifactName || versionSuffixPattern.ReplaceAllString(r.name, "") == r.artifactName
+}
+
+// IsDeployed reports whether Spinnaker has deployed a resource.
+func IsDeployed(manifest *unstructured.Unstructured) bool {
+	annotations := manifest.GetAnnotations()
+	return listedResource{
+		apiVersion:   manifest.GetAPIVersion(),
+		kind:         manifest.GetKind(),
+		name:         manifest.GetName(),
+		artifactType: strings.Trim(annotations["artifact.spinnaker.io/type"], `"`),
+		artifactName: strings.Trim(annotations["artifact.spinnaker.io/name"], `"`),
+		hasOwner:     len(manifest.GetOwnerReferences()) > 0,
+	}.isDeployed()
 }

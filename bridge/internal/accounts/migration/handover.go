@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
+	"github.com/fairlead/fairlead/bridge/internal/armory/definitions"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/wake"
@@ -26,7 +27,7 @@ const (
 func (s *Service) Compare(ctx context.Context, user User, scope Scope, steps []Step) error {
 	var pending []*Step
 	for i, step := range steps {
-		if step.Status == Ready && scope.FromClouddriver {
+		if step.Status == Ready || step.intent == intentCompareOnly {
 			pending = append(pending, &steps[i])
 		}
 	}
@@ -68,20 +69,45 @@ func (s *Service) compareStep(ctx context.Context, user User, scope Scope, step 
 		return step.markBlocked(reasoncode.PermissionDenied, "the comparison "+permissionDeniedReason,
 			"ask an operator"), nil
 	}
-	request := handover.Request{Name: step.Name, Candidates: step.candidates, Approved: scope.Approved}
-	if step.intent != intentReplace {
-		request.Definition = &step.definition
-	}
-	c, err := s.opts.Handover.Compare(ctx, request)
+	c, err := s.compareOwners(ctx, scope, step)
 	if err != nil {
 		return step, err
 	}
 
 	step.Comparison = c
+	if c.IsBlocked() && step.intent == intentCompareOnly {
+		c.Warnings = append(c.Warnings, "the plugin switch moves this account even while it is blocked")
+	}
 	if c.IsBlocked() {
 		return step.markBlocked(c.Code(), c.Problem(), "remove the differences, or add "+c.ApproveFlag()), nil
 	}
 	return step, nil
+}
+
+func (s *Service) compareOwners(ctx context.Context, scope Scope, step Step) (*handover.Comparison, error) {
+	if step.intent == intentStartCaching {
+		return &handover.Comparison{Warnings: []string{"a prepared account is not compared again"}}, nil
+	}
+	if step.intent == intentStoreInactive && step.hasSameKubeconfig {
+		return &handover.Comparison{Warnings: []string{"the account stays inactive, so no agent has checked it"}}, nil
+	}
+
+	request := handover.Request{Name: step.Name, Candidates: step.candidates, Approved: scope.Approved}
+	if step.intent != intentReplace && step.intent != intentCompareOnly {
+		request.Definition = &step.definition
+	}
+	if scope.FromClouddriver {
+		return s.opts.Handover.Compare(ctx, request)
+	}
+
+	cache := definitions.NewCache()
+	if err := s.opts.Store.EachArmoryResource(ctx, step.Name, cache.Add); err != nil {
+		return nil, err
+	}
+	owner := newArmoryOwner(step, cache)
+	request.From = owner
+	request.Records = &owner.records
+	return s.opts.Handover.Compare(ctx, request)
 }
 
 // replaceAccount hands an account over to its waiting agents. An adopted account stays in its wave.

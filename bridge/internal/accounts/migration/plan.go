@@ -42,6 +42,8 @@ const (
 	// intentStartCaching starts caching for an account that was migrated with Scope.PrepareOnly. This intent is never
 	// stored.
 	intentStartCaching = "finish"
+	// intentCompareOnly marks an account that the plugin switch moves, instead of a wave. It is never stored.
+	intentCompareOnly = "compare"
 )
 
 // ExistingAccount is an existing dynamic account with its decrypted kubeconfig.
@@ -58,6 +60,8 @@ type PlanInput struct {
 	ActiveArmoryTables []string
 	// MayMissArmoryWrites is true if the Armory plugin can be running although ActiveArmoryTables is empty.
 	MayMissArmoryWrites bool
+	// IsPluginActive is true after Clouddriver has switched to the Fairlead plugin.
+	IsPluginActive bool
 	// DynamicAccounts holds the existing dynamic accounts that match the scope. AgentByStaticAccount maps the accounts
 	// in agent configurations to their agents. FairleadAccountNames lists all of Fairlead's accounts.
 	DynamicAccounts      map[string]ExistingAccount
@@ -99,6 +103,11 @@ type Step struct {
 	candidates []handover.Candidate
 	definition dynamic.Definition
 	origin     string
+
+	// These fields describe the account in the Armory Scale Agent.
+	armoryAccount     store.ArmoryAccount
+	agentSettings     string
+	hasSameKubeconfig bool
 }
 
 func (s Step) markBlocked(code reasoncode.Code, problem, fix string) Step {
@@ -167,7 +176,8 @@ func Plan(f PlanInput) []Step {
 // newStep returns a step that describes the account's source and current state.
 func (f PlanInput) newStep(name string, armoryAccount store.ArmoryAccount, inTable bool, e AccountEntry,
 	inFile bool) Step {
-	s := Step{Name: name, Source: "kubesvc_accounts", Status: Ready}
+	s := Step{Name: name, Source: "kubesvc_accounts", Status: Ready, armoryAccount: armoryAccount,
+		agentSettings: e.Settings}
 	var current []string
 	switch {
 	case inTable:
@@ -210,8 +220,7 @@ func (f PlanInput) planAccount(s Step, armoryAccount store.ArmoryAccount, inTabl
 		return f.planMigratedAccount(s, record, f.describeDrift(record, armoryAccount, inTable, e))
 	}
 	if agent, ok := f.AgentByStaticAccount[s.Name]; ok {
-		s.Status, s.TargetState = NoChange, fmt.Sprintf("defined in the configuration of agent %s", agent)
-		return s
+		return f.planAgentAccount(s, agent)
 	}
 	if i := slices.IndexFunc(f.GroupNames, func(g string) bool {
 		return strings.EqualFold(g, s.Name)
@@ -269,6 +278,7 @@ func (f PlanInput) planDynamicAccount(s Step, armoryAccount store.ArmoryAccount,
 		s.Zone = renamed
 	}
 	s.definition.Zone = s.Zone
+	s.hasSameKubeconfig = f.keepsArmoryKubeconfig(s)
 	s.intent, s.TargetState = intentCreate, "dynamic, any zone"
 	if s.Zone != "" {
 		s.TargetState = "dynamic, zone " + s.Zone

@@ -12,6 +12,8 @@ type AccountEntry struct {
 	// Definition is the JSON definition, including the kubeconfig, if the account is to become dynamic. It is "" if the
 	// account stays in its agent's configuration.
 	Definition string
+	// Settings holds the values of definitions.SettingNames in an agent configuration, as JSON, or "".
+	Settings string
 	// Problem explains why the account cannot become dynamic as requested, and Fix explains how to resolve that.
 	Problem, Fix string
 	// Origin identifies the Clouddriver definition that the account is synced from, if there is one.

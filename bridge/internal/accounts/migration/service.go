@@ -138,7 +138,8 @@ func (s *Service) loadPlanInput(ctx context.Context, scope Scope) (f PlanInput, 
 	if f.ArmoryAccounts, err = s.opts.Store.ArmoryAccounts(ctx); err != nil {
 		return f, err
 	}
-	if !s.opts.IsPluginActive() {
+	f.IsPluginActive = s.opts.IsPluginActive()
+	if !f.IsPluginActive {
 		f.MayMissArmoryWrites = len(f.ArmoryAccounts) > 0 && !s.opts.Store.RecordsWriteTimes()
 		if f.ActiveArmoryTables, err = s.opts.Store.ActiveArmoryTables(ctx); err != nil {
 			return f, err

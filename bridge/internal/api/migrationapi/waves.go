@@ -70,6 +70,7 @@ func parseScope(m *adminv1.MigrationScope) (migration.Scope, error) {
 			Zone:       e.GetZone(),
 			Definition: e.GetDefinition(),
 			Problem:    e.GetProblem(),
+			Settings:   e.GetSettings(),
 		})
 	}
 	return scope, nil

@@ -1,4 +1,4 @@
-// Package definitions parses the account definitions that the Armory Scale Agent stored in its kubesvc_accounts table.
+// Package definitions parses the account definitions and cached resources in the Armory Scale Agent's tables.
 // Package store reads the rows, and package migration decides which accounts to migrate.
 //
 // Invariants:
@@ -30,6 +30,9 @@ var (
 	deletingStatuses = []string{"DELETING", "DELETE_FAILED"}
 )
 
+const roleWhitespaceNote = "a role name in the account's permissions contains whitespace; " +
+	"the Armory Scale Agent ignored such permissions and allowed all users, but Fairlead enforces them"
+
 // IsInactive reports whether an Armory status means that the account is inactive or being deactivated.
 func IsInactive(status string) bool { return slices.Contains(inactiveStatuses, status) }
 
@@ -56,8 +59,7 @@ func Parse(account store.ArmoryAccount, kubeconfigOverride string, servers []str
 		}
 	}
 	if hasRoleWithWhitespace(raw["permissions"]) {
-		notes = append(notes,
-			"a role name in the account's permissions contains whitespace; the Armory Scale Agent ignored such permissions and allowed all users, but Fairlead enforces them")
+		notes = append(notes, roleWhitespaceNote)
 	}
 	if raw["name"], err = json.Marshal(account.Name); err != nil {
 		return d, notes, err

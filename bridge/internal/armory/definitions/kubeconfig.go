@@ -118,3 +118,31 @@ func findResolvedKubeconfig(raw map[string]json.RawMessage) (found string) {
 	}
 	return found
 }
+
+// StoredContext returns the kubeconfig context in an account's definition, even if a dynamic account may not use it. It
+// returns nil if there is none.
+func StoredContext(definition []byte) *kubeconfigs.Context {
+	raw, err := decodeObject(definition)
+	if err != nil {
+		return nil
+	}
+	if _, err := inlineKubeconfig(raw, ""); err != nil {
+		return nil
+	}
+	content, _ := decodeString(raw["kubeconfigContents"])
+	name, _ := decodeString(raw["context"])
+	return SelectContext([]byte(content), name)
+}
+
+// SelectContext returns a context of a kubeconfig, or nil. An empty name selects the current context.
+func SelectContext(kubeconfig []byte, name string) *kubeconfigs.Context {
+	file, err := kubeconfigs.Parse(kubeconfig)
+	if err != nil {
+		return nil
+	}
+	selected, err := file.Context(name)
+	if err != nil {
+		return nil
+	}
+	return selected
+}

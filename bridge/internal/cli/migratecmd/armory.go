@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/configcmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
@@ -31,8 +32,9 @@ type armoryFlags struct {
 const migrateArmoryHelp = `Migrate accounts from the Armory Scale Agent in waves, or roll a wave back. Armory's kubesvc_*
 tables are read but never modified.
 
---plan shows what would happen to each account. If an account is blocked, the command prints the fix
-and exits with code 6.
+--plan shows what would happen to each account, and compares it with its agent: the cluster, the
+settings, the access, and a dry run of the resources that Armory has cached. A difference blocks the
+account until you fix or --approve it. The command then prints the fix and exits with code 6.
 
 --apply migrates the accounts that are ready and waits until agents serve them. Run the command
 again to resume after Ctrl-C, or to migrate accounts that are no longer blocked.
@@ -100,6 +102,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 	flags.DurationVar(&m.waitTimeout, "wait", 2*time.Minute, "how long --apply waits for accounts to become usable")
 	flags.BoolVar(&m.force, "force", false, "also roll back accounts that changed after the migration")
 	flags.BoolVar(&m.skipConfirmation, "yes", false, "confirm --rollback")
+	cmdutil.ApproveVar(flags, &m.scope.Approve)
 	armory.MarkFlagsMutuallyExclusive("plan", "apply", "rollback", "list")
 	armory.MarkFlagsOneRequired("plan", "apply", "rollback", "list")
 	parent.AddCommand(armory, migrateValuesCommand())
@@ -116,6 +119,11 @@ func (m *armoryFlags) run(o *cmdutil.Options, c *cobra.Command) error {
 		return cmdutil.UsageErrorf("--rollback removes accounts from Spinnaker unless Clouddriver has its own definition of them; pass --yes to confirm")
 	case m.inlineKubeconfigs && len(m.agentConfigFiles) == 0:
 		return cmdutil.UsageErrorf("--inline requires --agent-config")
+	case len(m.scope.GetApprove()) > 0 && !m.planMode && !m.applyMode:
+		return cmdutil.UsageErrorf("--approve can be used only with --plan or --apply")
+	}
+	if err := handover.ValidateSubjects(m.scope.GetApprove()); err != nil {
+		return cmdutil.UsageErrorf("--%v", err)
 	}
 	switch {
 	case m.planMode:
@@ -164,7 +172,7 @@ func (m *armoryFlags) showPlan(o *cmdutil.Options, c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	plan, err := d.fetchPlan(&m.scope)
+	plan, err := m.fetchComparedPlan(d)
 	if err != nil {
 		return err
 	}
@@ -175,12 +183,21 @@ func (m *armoryFlags) showPlan(o *cmdutil.Options, c *cobra.Command) error {
 	return countPlanStatuses(plan).blockedError()
 }
 
+func (m *armoryFlags) fetchComparedPlan(d *migrationClient) (*adminv1.PlanMigrationResponse, error) {
+	plan, err := d.fetchPlan(&m.scope)
+	if err != nil {
+		return nil, err
+	}
+	return plan, d.compareReadyAccounts(&m.scope, plan)
+}
+
 func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse) {
 	if len(plan.GetSteps()) == 0 {
 		fmt.Fprintln(w, noArmoryAccountsMessage)
 	} else {
 		printPlanTable(w, plan)
 		countPlanStatuses(plan).print(w)
+		printComparisons(w, plan.GetSteps())
 	}
 	notes := map[string][]string{}
 	for _, s := range plan.GetSteps() {
@@ -189,7 +206,7 @@ func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse) {
 		}
 	}
 	for _, s := range plan.GetSteps() {
-		if s.GetProblem() != "" {
+		if s.GetProblem() != "" && s.GetComparison() == nil {
 			fmt.Fprintf(w, "\n%s: %s.\n  Fix: %s.\n", output.OneLine(s.GetAccount()), output.OneLine(s.GetProblem()),
 				output.OneLine(s.GetFix()))
 		}

@@ -4,9 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
@@ -22,10 +26,21 @@ func (m *armoryFlags) runApply(o *cmdutil.Options, c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	response, err := d.applyWave(&m.scope)
+	plan, err := m.fetchComparedPlan(d)
+	if err != nil {
+		return err
+	}
+	var comparisons strings.Builder
+	printComparisons(&comparisons, plan.GetSteps())
+	if comparisons.Len() > 0 {
+		fmt.Fprintln(o.StatusWriter(c), comparisons.String())
+	}
+
+	response, err := m.applyInBatches(d, plan)
 	if err != nil {
 		return d.addResumeHintIfInterrupted(err)
 	}
+	deadline := time.Now().Add(m.waitTimeout)
 	id := response.GetWave()
 	var wave *adminv1.Wave
 	if id != 0 {
@@ -33,7 +48,40 @@ func (m *armoryFlags) runApply(o *cmdutil.Options, c *cobra.Command) error {
 			return d.addResumeHintIfInterrupted(err)
 		}
 	}
-	return printApplyResults(o, c, response, wave)
+	if m.scope.GetPrepare() {
+		return printApplyResults(o, c, response, wave, nil)
+	}
+
+	unconfirmed, err := d.waitForConfirmation(response.GetResults(), deadline)
+	if err != nil {
+		return d.addResumeHintIfInterrupted(err)
+	}
+	return printApplyResults(o, c, response, wave, unconfirmed)
+}
+
+// applyInBatches migrates the accounts of a plan as one wave. The bridge compares each account again, so a single
+// request for all accounts could time out.
+func (m *armoryFlags) applyInBatches(d *migrationClient,
+	plan *adminv1.PlanMigrationResponse) (*adminv1.ApplyMigrationResponse, error) {
+	defer d.showProgress("")
+	all := &adminv1.ApplyMigrationResponse{}
+	for batch := range slices.Chunk(plan.GetSteps(), comparisonBatchSize) {
+		d.showProgress(fmt.Sprintf("migrating accounts (%d of %d)", len(all.GetResults()), len(plan.GetSteps())))
+		scope := proto.CloneOf(&m.scope)
+		for _, step := range batch {
+			scope.Only = append(scope.Only, step.GetAccount())
+		}
+		response, err := d.applyWave(scope)
+		if err != nil {
+			return nil, err
+		}
+		if len(response.GetResults()) > len(batch) {
+			return response, nil // A 0.5.0 bridge migrates all accounts at once.
+		}
+		all.Wave = cmp.Or(response.GetWave(), all.GetWave())
+		all.Results = append(all.Results, response.GetResults()...)
+	}
+	return all, nil
 }
 
 // waitForWave shows progress until no account of the wave is pending or --wait expires.
@@ -68,11 +116,13 @@ func (m *armoryFlags) waitForWave(d *migrationClient, id uint64) (*adminv1.Wave,
 
 // printApplyResults prints the current status of each account in the response.
 func printApplyResults(o *cmdutil.Options, c *cobra.Command, applied *adminv1.ApplyMigrationResponse,
-	wave *adminv1.Wave) error {
+	wave *adminv1.Wave, unconfirmed map[string]*adminv1.WaveAccount) error {
 	current := map[string]*adminv1.WaveAccount{}
 	for _, a := range wave.GetAccounts() {
+		a.Unconfirmed = unconfirmed[a.GetAccount()].GetUnconfirmed()
 		current[a.GetAccount()] = a
 	}
+	maps.Copy(current, unconfirmed)
 	labels, failed := map[string]string{}, 0
 	for _, r := range applied.GetResults() {
 		a := current[r.GetAccount()]

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/bridge/internal/armory/definitions"
 	"github.com/fairlead/fairlead/bridge/internal/armory/settings"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/configcmd"
@@ -40,13 +42,31 @@ func readAgentAccounts(file string, inline bool) ([]*adminv1.MigrationEntry, err
 			return nil, cmdutil.NewError(cmdutil.ExitUsage, fmt.Sprintf("--agent-config: %s: kubernetes.accounts[%d] has no name", file,
 				i))
 		}
-		e := &adminv1.MigrationEntry{File: file, Name: name, Zone: parsed.ZoneID}
+		e := &adminv1.MigrationEntry{File: file, Name: name, Zone: parsed.ZoneID, Settings: encodeSettings(account)}
 		if inline {
 			e.Definition, e.Problem = toDynamicAccountDefinition(account)
 		}
 		entries = append(entries, e)
 	}
 	return entries, nil
+}
+
+// encodeSettings returns the settings that a plan compares, as JSON. It returns "" if they cannot be encoded, and the
+// plan then reports them as unknown.
+func encodeSettings(account map[string]any) string {
+	selected := map[string]any{}
+	for key, value := range account {
+		for _, name := range definitions.SettingNames() {
+			if strings.EqualFold(key, name) {
+				selected[name] = value
+			}
+		}
+	}
+	text, err := json.Marshal(selected)
+	if err != nil {
+		return ""
+	}
+	return string(text)
 }
 
 // toDynamicAccountDefinition converts an account from an agent configuration to a dynamic account definition that

@@ -24,7 +24,9 @@ func (d *migrationClient) compareReadyAccounts(scope *adminv1.MigrationScope,
 	defer func() { d.opts.ProgressMessage = "" }()
 	var names []string
 	for _, s := range plan.GetSteps() {
-		if s.GetVerdict() == "ready" {
+		// Armory can still serve an account that a Fairlead agent has in its configuration.
+		mayAwaitPluginSwitch := s.GetVerdict() == "here" && !scope.GetClouddriver()
+		if s.GetVerdict() == "ready" || mayAwaitPluginSwitch {
 			names = append(names, s.GetAccount())
 		}
 	}
@@ -39,7 +41,8 @@ func (d *migrationClient) compareReadyAccounts(scope *adminv1.MigrationScope,
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(response.GetSteps(), isReadyWithoutComparison) {
+		ignoresBatch := len(response.GetSteps()) > len(batch)
+		if ignoresBatch || slices.ContainsFunc(response.GetSteps(), isReadyWithoutComparison) {
 			cmdutil.Warnf(d.cmd, "the bridge is too old to compare accounts with their agents; upgrade it first")
 			return nil
 		}

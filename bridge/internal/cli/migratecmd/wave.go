@@ -21,6 +21,8 @@ func accountStatus(a *adminv1.WaveAccount) (result, reason string) {
 		return statusRolledBack, a.GetNote()
 	case a.GetNote() != "":
 		return statusFailed, a.GetNote()
+	case a.GetUnconfirmed() != "":
+		return statusPending, a.GetUnconfirmed()
 	case a.GetState() == "ACTIVE" && a.GetPrepared():
 		return statusPrepared, a.GetReason()
 	case a.GetState() == "ACTIVE":

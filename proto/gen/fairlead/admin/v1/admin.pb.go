@@ -6364,7 +6364,9 @@ type MigrationEntry struct {
 	// declares it.
 	Definition string `protobuf:"bytes,4,opt,name=definition,proto3" json:"definition,omitempty"`
 	// Why the account cannot become a dynamic account as requested.
-	Problem       string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
+	// The settings that a plan compares with the agent that declares the account, in JSON. They include no credentials.
+	Settings      string `protobuf:"bytes,6,opt,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6430,6 +6432,13 @@ func (x *MigrationEntry) GetDefinition() string {
 func (x *MigrationEntry) GetProblem() string {
 	if x != nil {
 		return x.Problem
+	}
+	return ""
+}
+
+func (x *MigrationEntry) GetSettings() string {
+	if x != nil {
+		return x.Settings
 	}
 	return ""
 }
@@ -14112,7 +14121,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10KubeconfigsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x86\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa2\x01\n" +
 	"\x0eMigrationEntry\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -14120,7 +14129,8 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"definition\x18\x04 \x01(\tR\n" +
 	"definition\x12\x18\n" +
-	"\aproblem\x18\x05 \x01(\tR\aproblem\"O\n" +
+	"\aproblem\x18\x05 \x01(\tR\aproblem\x12\x1a\n" +
+	"\bsettings\x18\x06 \x01(\tR\bsettings\"O\n" +
 	"\x14PlanMigrationRequest\x127\n" +
 	"\x05scope\x18\x01 \x01(\v2!.fairlead.admin.v1.MigrationScopeR\x05scope\"\x87\x01\n" +
 	"\x15PlanMigrationResponse\x126\n" +
