@@ -125,6 +125,7 @@ func (s *fixture) checkTranscript() {
 	text := startedHeaderPattern.ReplaceAllString(agePattern.ReplaceAllString(s.transcript.String(), "9s ago   "),
 		"STARTED  ")
 	text = repeatedRowsPattern.ReplaceAllString(text, "…\n")
+	text = regexp.MustCompile(`\d+ access reviews`).ReplaceAllString(text, "N access reviews")
 	got := strings.TrimRight(regexp.MustCompile(`(?m)[ \t]+$`).ReplaceAllString(text, ""), "\n") + "\n"
 	if *update {
 		must.NoError(s.t, os.WriteFile(transcriptFile, []byte(got), 0o644))
