@@ -73,7 +73,7 @@ func (b *Bridge) newDynamicAccountService() *dynamic.Service {
 		Log:        b.log,
 
 		EnforcedBinding: b.accountRegistry.EnforcedBinding,
-		CheckHandover: func(ctx context.Context, r dynamic.ChangeRequest, d dynamic.Definition) (string, string,
+		CheckHandover: func(ctx context.Context, r dynamic.ChangeRequest, d *dynamic.Definition) (string, string,
 			error) {
 			return b.handover.CheckDefinition(ctx, r, d)
 		},

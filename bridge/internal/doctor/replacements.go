@@ -73,7 +73,7 @@ func findDifferences(status *ReplacementsStatus) []Finding {
 	for _, d := range differences {
 		findings = append(findings, Finding{Level: Warning, Code: reasoncode.NotApproved,
 			Text: fmt.Sprintf("replacement %s: %s: %s", joinNames(names[d]), d.Subject, d.Message),
-			Fix: fmt.Sprintf(`%s. If this is intended, delete the built-in account or run `+
+			Fix: fmt.Sprintf(`%s. If this is intended, run `+
 				`"fairlead account allow-replacement NAME --approve %s"`, d.Fix, d.Subject)})
 	}
 	return findings

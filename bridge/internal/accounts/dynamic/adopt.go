@@ -28,6 +28,9 @@ func (s *Service) Import(ctx context.Context, req ChangeRequest, d Definition) (
 				"account %q was added through the API (%s) and cannot be overwritten by an import from Clouddriver: %w", d.Name,
 				row.Source, ErrExists)
 		}
+		if err := s.keepDefaultNamespace(ctx, *row, &d); err != nil {
+			return nil, err
+		}
 		return s.applyDefinition(row, req, d)
 	})
 }

@@ -33,7 +33,7 @@ func (s *Service) checkBuiltInName(ctx context.Context, req ChangeRequest, d Def
 
 // checkHandover returns ErrNameInUse if a user's own definition would replace a built-in account that it does not
 // match. It returns the placement that was checked, if any.
-func (s *Service) checkHandover(ctx context.Context, req ChangeRequest, d Definition,
+func (s *Service) checkHandover(ctx context.Context, req ChangeRequest, d *Definition,
 	row store.DynamicAccount) (placement string, err error) {
 	if _, isServed := s.opts.Registry.Get(d.Name); isServed || builtin.IsMigrated(row) {
 		return "", nil
@@ -42,7 +42,7 @@ func (s *Service) checkHandover(ctx context.Context, req ChangeRequest, d Defini
 		return "", err
 	}
 	// The comparison sends the kubeconfig to an agent, so the limits of teams apply first.
-	if err := checkTeamCredentials(req, d); err != nil {
+	if err := checkTeamCredentials(req, *d); err != nil {
 		return "", err
 	}
 

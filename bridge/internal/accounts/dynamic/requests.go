@@ -89,10 +89,11 @@ func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, acti
 		s.checkTeamChange(ctx, req, store.DynamicAccount{}, row)); err != nil {
 		return store.DynamicAccount{}, err
 	}
-	placement, err := s.checkHandover(ctx, req, d, row)
+	placement, err := s.checkHandover(ctx, req, &d, row)
 	if err != nil {
 		return store.DynamicAccount{}, err
 	}
+	row.Definition = d.AgentConfigJSON
 	if activate {
 		row.Placement = cmp.Or(placement, req.Placement)
 	}
@@ -153,7 +154,10 @@ func (s *Service) CreateOrUpdate(ctx context.Context, req ChangeRequest, d Defin
 		if err := s.checkBuiltInName(ctx, req, d, row); err != nil {
 			return nil, err
 		}
-		if _, err := s.checkHandover(ctx, req, d, *row); err != nil {
+		if err := d.inheritFrom(*row); err != nil {
+			return nil, err
+		}
+		if _, err := s.checkHandover(ctx, req, &d, *row); err != nil {
 			return nil, err
 		}
 		return s.applyDefinition(row, req, d)

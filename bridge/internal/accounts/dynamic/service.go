@@ -63,8 +63,8 @@ type Options struct {
 	// EnforcedBinding is accounts.Registry.EnforcedBinding. It may be nil.
 	EnforcedBinding func(account string) (bound []string, approved string)
 	// CheckHandover returns the reason why a definition does not match the built-in account that it would replace, or
-	// "". It also returns the placement that it checked.
-	CheckHandover func(context.Context, ChangeRequest, Definition) (placement, reason string, err error)
+	// "". It also returns the placement that it checked, and adds the default namespace to the definition.
+	CheckHandover func(context.Context, ChangeRequest, *Definition) (placement, reason string, err error)
 	// BridgeName is this bridge's name.
 	BridgeName string
 	Log        *slog.Logger

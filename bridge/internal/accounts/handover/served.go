@@ -58,6 +58,25 @@ func (s *Service) Diagnose(ctx context.Context, declared *linkv1.Account, deadli
 	return c.approve(approval.Approved), nil
 }
 
+// DiagnoseCopy is Diagnose for a dynamic account that has the built-in account's definition and kubeconfig. Only the
+// default namespace can differ, if the kubeconfig has none. Clouddriver need not reach such an account's cluster.
+func (s *Service) DiagnoseCopy(ctx context.Context, declared *linkv1.Account, deadline time.Time) *Comparison {
+	if declared.GetDefaultNamespace() != "default" {
+		return nil
+	}
+	c, err := s.Diagnose(ctx, declared, deadline)
+	if err != nil {
+		return NotCompared(err.Error(), retryFix)
+	}
+	c.Differences = slices.DeleteFunc(c.Differences, func(d Difference) bool {
+		return d.Subject != inherit.DefaultNamespace
+	})
+	for i := range c.Differences {
+		c.Differences[i].Fix = "set the namespace in the kubeconfig's context, or roll back and adopt the account again"
+	}
+	return c
+}
+
 // relateServed compares the clusters of two accounts. The handover may have proved that two different CAs belong to the
 // same cluster, which holds while neither has changed.
 func relateServed(account, declared *linkv1.Account, match *builtin.Match) clusterRelation {

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/internal/truncate"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 const (
@@ -56,7 +57,8 @@ type Request struct {
 	Records *Records
 	// Candidates are the agents that have the account in their configuration.
 	Candidates []Candidate
-	// Definition is the dynamic account that an agent would get instead, or nil.
+	// Definition is the dynamic account that an agent would get instead, or nil. Compare adds the current owner's
+	// default namespace to it.
 	Definition  *dynamic.Definition
 	IsTeamOwned bool
 	// Approved lists approved subjects, in addition to the stored ones.
@@ -87,10 +89,19 @@ func (s *Service) Compare(ctx context.Context, r Request) (*Comparison, error) {
 	}
 
 	p.readOwner(ctx)
-	if r.Definition != nil {
-		return p.compareFirst(ctx, *r.Definition, eligible).approve(p.approved), nil
+	if r.Definition == nil {
+		return p.compareAll(ctx, r.Candidates).approve(p.approved), nil
 	}
-	return p.compareAll(ctx, r.Candidates).approve(p.approved), nil
+	if !slices.ContainsFunc(eligible, rejectsDefaultNamespace) {
+		if err := r.Definition.InheritDefaultNamespace(p.account.GetDefaultNamespace()); err != nil {
+			return nil, err
+		}
+	}
+	return p.compareFirst(ctx, *r.Definition, eligible).approve(p.approved), nil
+}
+
+func rejectsDefaultNamespace(agent store.Agent) bool {
+	return link.Capability(agent.Capability) < link.HandoverChecks
 }
 
 // Switch lets the waiting agents of a comparison take over the account. The caller must be an operator. Switch does not
@@ -124,8 +135,8 @@ func (c *Comparison) toHandover(approved []string) builtin.Handover {
 // CheckDefinition returns the reason why a new definition of a dynamic account may not replace the built-in account, or
 // "". It also returns the placement that it checked.
 func (s *Service) CheckDefinition(ctx context.Context, req dynamic.ChangeRequest,
-	d dynamic.Definition) (placement, reason string, err error) {
-	c, err := s.Compare(ctx, Request{Name: d.Name, Definition: &d, IsTeamOwned: len(req.Team) > 0})
+	d *dynamic.Definition) (placement, reason string, err error) {
+	c, err := s.Compare(ctx, Request{Name: d.Name, Definition: d, IsTeamOwned: len(req.Team) > 0})
 	if err != nil {
 		return "", "", err
 	}

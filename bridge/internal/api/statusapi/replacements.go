@@ -28,11 +28,15 @@ func (s *StatusHandler) replacements(ctx context.Context) *doctor.ReplacementsSt
 	group.SetLimit(handover.MaxConcurrentComparisons)
 	for i, r := range list {
 		declared := s.Registry.Declaration(r.Name)
-		isCopy := r.Reason == builtin.ReasonMigrated && declared.GetDynamic() != 0
-		if declared == nil || r.IsGroup || r.IsAmbiguous || isCopy {
+		if declared == nil || r.IsGroup || r.IsAmbiguous {
 			continue
 		}
+		isCopy := r.Reason == builtin.ReasonMigrated && declared.GetDynamic() != 0
 		group.Go(func() (err error) {
+			if isCopy {
+				status.Comparisons[i] = s.Handover.DiagnoseCopy(ctx, declared, deadline)
+				return nil
+			}
 			status.Comparisons[i], err = s.Handover.Diagnose(ctx, declared, deadline)
 			return err
 		})
