@@ -57,7 +57,8 @@ func TestHandover_ReplacementWaitsForMatchingAgent(t *testing.T) {
 	elsewhere := matchingProd()
 	elsewhere.Cluster = []string{"uid:other"}
 	f.ConnectWaitingAgent("elsewhere", elsewhere)
-	f.awaitOutput("status", `does not match built-in account "prod" (cluster)`)
+	f.awaitOutput("status", "the built-in provider still serves prod")
+	f.awaitOutput("account show prod", `does not match built-in account "prod" (cluster)`)
 
 	different := matchingProd()
 	different.DefaultNamespace = "fairlead"

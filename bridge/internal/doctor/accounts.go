@@ -130,6 +130,11 @@ func describeAccountProblem(a *adminv1.Account, now time.Time, defaultFix string
 	f := Finding{Level: Fault, Code: reasoncode.Degraded, ProblemCode: code, Fix: cmp.Or(accountFix(a), defaultFix),
 		Text: accountsPlaceholder + ": " + cmp.Or(a.GetProblem(), "its state is "+a.GetState())}
 	switch {
+	case accounthealth.IsWaiting(a):
+		f.Level = Warning
+		f.Code = code
+		f.Text = "the built-in provider still serves " + namesPlaceholder + ", for which an agent is waiting"
+		f.Fix = accounthealth.WaitingAdvice
 	case a.GetState() == "refused" && code == reasoncode.DeclarationRejected:
 		f.Level, f.Code = Warning, code
 		f.Text = "the bridge rejected an agent's declaration of " + namesPlaceholder + "; deployments go to the " +

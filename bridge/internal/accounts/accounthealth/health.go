@@ -110,3 +110,13 @@ func ConnectionStatus(a *adminv1.Account) string {
 	}
 	return "Disconnected"
 }
+
+// WaitingAdvice is the next step for an account for which IsWaiting is true.
+const WaitingAdvice = `run "fairlead adopt" to compare and move it, or remove the account from the agent`
+
+// IsWaiting reports whether an agent declares a name that a built-in account still serves. Without such an account, a
+// rejected account is disconnected.
+func IsWaiting(a *adminv1.Account) bool {
+	isRejected := a.GetState() == "refused" && reasoncode.Code(a.GetProblemCode()) == reasoncode.DeclarationRejected
+	return isRejected && a.GetHealth() == string(Degraded)
+}

@@ -52,8 +52,8 @@ func decide(r Request, found []Account, claim store.Claim) string {
 	case len(replaced) == 0:
 		return fmt.Sprintf("name: %q is already used by %s; choose another name", r.Name, found[0])
 	case !r.IsMigration && !outlivesAccount(claim.Reason):
-		return fmt.Sprintf(`name: %q is already used by %s; choose another name, move the account with `+
-			`"fairlead adopt", or ask an operator to run "%s"`, r.Name, replaced[0], command)
+		return fmt.Sprintf(`name: %q is already used by %s; an operator can move it with "fairlead adopt" or "%s"`,
+			r.Name, replaced[0], command)
 	}
 	approval := newApproval(claim)
 	if !isOwner && approval.approvesAnyPermissions() {

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/clusterid"
 	"github.com/fairlead/fairlead/internal/glob"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -73,7 +74,8 @@ func (p *comparer) compareAll(ctx context.Context, candidates []Candidate) *Comp
 
 	result := merge(inCluster)
 	for _, c := range elsewhere {
-		result.warn("agent %s declares the account in another cluster, and stays rejected; delete that agent", c.Agent)
+		result.warn("agent %s (%s) is in another cluster (%s) and stays rejected; delete it",
+			c.Agent, c.match.Identities[0], clusterid.Format(c.match.Cluster))
 	}
 	return result
 }

@@ -209,8 +209,9 @@ func (p *comparer) compareAccess(ctx context.Context, c *Comparison, candidate C
 	}
 	c.AccessReviews = len(reviews)
 	for _, result := range results {
-		required.addMessages(result.GetDenied())
-		denied.addMessages(result.GetDenied())
+		proven := withoutUnprovenEscalation(result.GetDenied())
+		required.addMessages(proven)
+		denied.addMessages(proven)
 	}
 	lost, err := p.grantedToOwner(ctx, denied)
 	if err != nil {
@@ -230,7 +231,8 @@ func (p *comparer) compareAccess(ctx context.Context, c *Comparison, candidate C
 	for _, r := range rules {
 		c.add(SubjectAccess, r.String(), accessFix(candidate))
 		if r.allowsEscalation() {
-			c.warn(`"escalate" and "bind" let the agent grant any access; first try the values without them`)
+			c.warn(`"escalate" and "bind" let the agent grant any access; ` +
+				"limit them with rbac.namespaces, or give the agent the deployed roles' own rules instead")
 		}
 		unused = slices.DeleteFunc(unused, func(resource string) bool { return resource == r.first.resource })
 	}

@@ -141,6 +141,8 @@ func TestCompare_NeedsEveryAgentInTheCluster(t *testing.T) {
 func TestCompare_PrintsRBACValues(t *testing.T) {
 	agent := newFakeSide()
 	agent.lacks = []string{"roles"}
+	agent.dryRun = &linkv1.DryRunResult{State: linkv1.DryRunResult_STATE_DENIED, Denied: []*linkv1.Access{
+		{Verb: "get", Group: rbacGroup, Resource: "roles"}, {Verb: "escalate", Group: rbacGroup, Resource: "roles"}}}
 	want := `rbac:
   extraRules:
     - apiGroups: ["rbac.authorization.k8s.io"]

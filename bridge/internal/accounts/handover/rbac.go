@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/internal/english"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // maxListedNames limits the names in one message.
@@ -43,8 +44,18 @@ func (r *rule) String() string {
 	return text + " in " + english.List(r.namespaces, maxListedNames)
 }
 
-func (r *rule) allowsEscalation() bool {
-	return slices.Contains(r.verbs, "escalate") || slices.Contains(r.verbs, "bind")
+func (r *rule) allowsEscalation() bool { return slices.ContainsFunc(r.verbs, isEscalation) }
+
+func isEscalation(verb string) bool { return verb == "escalate" || verb == "bind" }
+
+// withoutUnprovenEscalation omits "escalate" and "bind" from the result of a dry run that also lacked other access.
+// They make the agent an administrator, and only the next dry run shows whether it needs them.
+func withoutUnprovenEscalation(denied []*linkv1.Access) []*linkv1.Access {
+	others := slices.DeleteFunc(slices.Clone(denied), func(a *linkv1.Access) bool { return isEscalation(a.GetVerb()) })
+	if len(others) > 0 {
+		return others
+	}
+	return denied
 }
 
 // rbacValues returns the Helm values that grant the rules. isNamespaced is true if the agent has only Roles.

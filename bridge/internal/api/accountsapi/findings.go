@@ -154,6 +154,8 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 	listFaults, listWarnings := listFailureFindings(a)
 	switch problem := a.GetProblem(); {
 	case problem == "", len(listFaults) > 0:
+	case accounthealth.IsWaiting(a):
+		add(code, "refused", "warning", problem, accounthealth.WaitingAdvice)
 	case code == reasoncode.DeclarationRejected:
 		add(code, "refused", "fault", problem,
 			"if this agent should not serve the account, remove the account from kubernetes.accounts in the agent configuration")

@@ -61,10 +61,23 @@ func (a *adoptFlags) runApply(d *migrationClient, plan *adminv1.PlanMigrationRes
 	if err := w.printSummary(plan, alreadyMigrated); err != nil {
 		return err
 	}
+	if n := countDiffering(plan); runErr == nil && n > 0 {
+		return cmdutil.NewError(cmdutil.ExitCheckFailed, english.Pluralize(n, "account")+" blocked by differences")
+	}
 	if runErr == nil && len(w.readyAccounts)+alreadyMigrated == 0 {
 		return cmdutil.NewError(cmdutil.ExitNotFound, "no accounts were migrated")
 	}
 	return d.addResumeHint(runErr)
+}
+
+// countDiffering counts the accounts that have an agent but do not match it. A user expects those to move.
+func countDiffering(plan *adminv1.PlanMigrationResponse) (n int) {
+	for _, s := range plan.GetSteps() {
+		if s.GetVerdict() == "blocked" && s.GetComparison() != nil {
+			n++
+		}
+	}
+	return n
 }
 
 // run migrates waves of the given size until no account remains. It stops at the first error.

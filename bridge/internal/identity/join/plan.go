@@ -168,7 +168,9 @@ func (p *Plan) Enroll(ctx context.Context, client adminv1connect.AdminServiceCli
 		return nil, fmt.Errorf("cannot read the account settings that the bridge reported: %w", err)
 	}
 	in.inherit(inherited)
-	in.checkPermissions()
+	if !in.IsTakeover() || len(p.ReadRoles)+len(p.WriteRoles) > 0 {
+		in.checkPermissions() // Inherited permissions change nothing.
+	}
 	if in.Manifest, err = in.renderAccountManifest(); err != nil {
 		return nil, fmt.Errorf("cannot render the manifest: %w", err)
 	}
