@@ -24,7 +24,7 @@ func TestAdopt_PlansEachClouddriverAccount(t *testing.T) {
 		"3 ready, 0 already migrated, 3 blocked.", "2 blocked (own-exec, own-exec-2):",
 		"1 blocked (own-file): kubeconfigFile:")
 	f.expectOutput(0, "adopt --accounts own-1 -o json", `"verdict": "ready"`)
-	f.expectOutput(0, "adopt --accounts nobody", "No matching accounts found")
+	f.expectOutput(0, "adopt --accounts nobody", "No matching accounts found", `matches "nobody"`)
 }
 
 func TestAdopt_RejectsInvalidFlags(t *testing.T) {

@@ -252,7 +252,7 @@ func accessFix(candidate Candidate) string {
 	if candidate.Assign != nil {
 		return "grant this access to the identity that the agent gets from the kubeconfig"
 	}
-	return `add the RBAC values to the agent's Helm values, or to "fairlead agent join --values"`
+	return `merge these values into the agent's current ones, in Helm or with "fairlead agent join --values"`
 }
 
 // review returns the access that the candidate lacks.

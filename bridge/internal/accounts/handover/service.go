@@ -106,7 +106,7 @@ func rejectsDefaultNamespace(agent store.Agent) bool {
 
 // Switch lets the waiting agents of a comparison take over the account. The caller must be an operator. Switch does not
 // wait for the agents or for Clouddriver.
-func (s *Service) Switch(ctx context.Context, name string, c *Comparison) error {
+func (s *Service) Switch(ctx context.Context, actor, name string, c *Comparison) error {
 	if c.IsBlocked() {
 		return errors.New(c.Problem())
 	}
@@ -115,7 +115,10 @@ func (s *Service) Switch(ctx context.Context, name string, c *Comparison) error 
 		return err
 	}
 	approval.Handover = c.toHandover(approval.Approved)
-	return s.index.Grant(ctx, approval)
+	if err := s.index.Grant(ctx, approval); err != nil {
+		return err
+	}
+	return s.audit(ctx, actor, name, "agent="+c.Agent)
 }
 
 // toHandover returns the state to store. It keeps a new approval only if the comparison has needed it.

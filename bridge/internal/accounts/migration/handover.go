@@ -128,7 +128,7 @@ func (s *Service) replaceAccount(ctx context.Context, user User, id uint64, step
 		return Result{}, err
 	}
 
-	if err := s.opts.Handover.Switch(ctx, step.Name, step.Comparison); err != nil {
+	if err := s.opts.Handover.Switch(ctx, user.Name, step.Name, step.Comparison); err != nil {
 		return Result{}, err
 	}
 	if err := s.deleteReplacedCopy(ctx, user, step.Name); err != nil {

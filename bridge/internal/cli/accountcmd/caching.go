@@ -36,6 +36,7 @@ To undo the release, run "fairlead account resume".`,
 		Example: `  fairlead account release prod-eu --yes`,
 		Args:    cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
+			cmdutil.WarnAboutGroups(o, c, args[0])
 			if !yes {
 				return cmdutil.UsageErrorf("releasing account %q blocks agents from serving it; "+
 					"add --yes to confirm",

@@ -133,6 +133,7 @@ func (a *adoptFlags) run(o *cmdutil.Options, c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	a.warnAboutUnmatchedPatterns(c, plan)
 	if err := d.compareReadyAccounts(a.migrationScope(0), plan); err != nil {
 		return err
 	}
@@ -140,6 +141,15 @@ func (a *adoptFlags) run(o *cmdutil.Options, c *cobra.Command) error {
 		return a.runApply(d, plan)
 	}
 	return a.showPlan(o, c, plan)
+}
+
+func (a *adoptFlags) warnAboutUnmatchedPatterns(c *cobra.Command, plan *adminv1.PlanMigrationResponse) {
+	for _, pattern := range a.accountPatterns {
+		matches := func(s *adminv1.MigrationStep) bool { return glob.MatchAny([]string{pattern}, s.GetAccount()) }
+		if !slices.ContainsFunc(plan.GetSteps(), matches) {
+			cmdutil.Warnf(c, "--accounts: no built-in Kubernetes account matches %q", pattern)
+		}
+	}
 }
 
 func (a *adoptFlags) migrationScope(maxAccounts uint32) *adminv1.MigrationScope {

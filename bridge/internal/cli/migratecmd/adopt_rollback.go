@@ -23,6 +23,7 @@ func (a *adoptFlags) runRollback(d *migrationClient) error {
 		names = append(names, account.GetAccount())
 	}
 	slices.Sort(names)
+	cmdutil.WarnAboutGroups(d.opts, d.cmd, names...)
 	start, rolledBack := time.Now(), 0
 	all := &adminv1.RollbackMigrationResponse{}
 	for batch := range slices.Chunk(names, migration.RollbackBatchSize) {

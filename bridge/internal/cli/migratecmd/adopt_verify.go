@@ -21,7 +21,11 @@ var failureOutcomes = map[string]bool{"failed": true, "not_started": true, "resu
 	"absent": true}
 
 // accountProblem is the reason why an account is not ready.
-type accountProblem struct{ account, reason string }
+type accountProblem struct {
+	account, reason string
+	// isPending is true if the account only needs more time.
+	isPending bool
+}
 
 // verifyWave waits until all unverified accounts are usable, and then monitors accountsToMonitor. If both steps
 // succeed, it marks all unverified accounts as verified. usableAfter is the time from start until the accounts were
@@ -93,7 +97,8 @@ func (w *adoptRun) findProblems(accounts []string) (problems []accountProblem, e
 	}
 	for _, name := range slices.Sorted(slices.Values(accounts)) {
 		if reason := notReadyReason(listed[name]); reason != "" {
-			problems = append(problems, accountProblem{name, reason})
+			isPending := listed[name].GetState() == "connected" && listed[name].GetProblem() == ""
+			problems = append(problems, accountProblem{name, reason, isPending})
 		}
 	}
 	return problems, nil
@@ -105,7 +110,7 @@ func (w *adoptRun) findUnconfirmed(accounts []string) (problems []accountProblem
 	for _, a := range adopted {
 		if a.GetUnconfirmed() != "" && slices.Contains(accounts, a.GetAccount()) {
 			reason := "has not moved yet: " + output.OneLine(a.GetUnconfirmed())
-			problems = append(problems, accountProblem{a.GetAccount(), reason})
+			problems = append(problems, accountProblem{a.GetAccount(), reason, true})
 		}
 	}
 	return problems, err
@@ -150,8 +155,13 @@ func (w *adoptRun) monitorWave(accounts []string, start time.Time) error {
 		switch {
 		case err != nil:
 			return err
-		case len(problems) > 0:
+		case slices.ContainsFunc(problems, func(p accountProblem) bool { return !p.isPending }):
 			return w.migrationStoppedError("accounts became unhealthy after the migration", problems)
+		case len(problems) > 0:
+			// Another agent has taken over the caching, as the account's own agent does from an earlier adoption.
+			if err := w.waitUntilUsable(accounts); err != nil {
+				return err
+			}
 		}
 		count, err := w.checkOperations(accounts, start)
 		if err != nil {

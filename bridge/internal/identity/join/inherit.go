@@ -55,6 +55,11 @@ func (p *Plan) inherit(settings inheritedSettings) {
 	if p.IsTakeover() && len(p.ReadRoles)+len(p.WriteRoles) > 0 {
 		p.warn("the roles replace those of account %q; to keep its permissions, omit --read and --write", p.Account)
 	}
+	namespaces := slices.Sorted(slices.Values(p.namespaces()))
+	if p.IsTakeover() && !slices.Equal(namespaces, settings.Namespaces) {
+		p.warn("rbac.namespaces changes the namespaces of account %q; to keep them, set it to the same list, or omit it",
+			p.Account)
+	}
 	if len(p.ReadRoles) == 0 {
 		p.ReadRoles = settings.Permissions[permission.Read]
 	}
