@@ -102,6 +102,37 @@ func TestHandover_AdoptWaitsForClouddriverAndReturns(t *testing.T) {
 	}
 }
 
+func TestHandover_LaterDifferenceIsReportedAndBlocksRelease(t *testing.T) {
+	t.Parallel()
+	f, _ := newHandoverFixture(t)
+	f.expectOutput(0, "account allow-replacement prod")
+	agent := f.ConnectWaitingAgent("own", matchingProd())
+	f.WaitFor("the agent has the account", f.isServedByAgent)
+
+	changed := matchingProd()
+	changed.DefaultNamespace = "fairlead"
+	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{
+		Accounts: &linkv1.Accounts{Accounts: []*linkv1.Account{changed}}}})
+	f.awaitOutput("doctor", "replacement prod: defaultNamespace:")
+	f.expectOutput(cmdutil.ExitFailed, "account release prod --yes", "--approve defaultNamespace")
+}
+
+func TestHandover_DoctorComparesEarlierReplacement(t *testing.T) {
+	t.Parallel()
+	f := newArmoryFixture(t)
+	f.ConnectWaitingAgent("own", &linkv1.Account{Name: "prod", Cluster: []string{"uid:b"}, DefaultNamespace: "other"})
+	f.WaitFor("the agent has the account", f.isServedByAgent)
+	f.ReportAsFakePlugin(nil, "prod")
+	f.StartFakePlugin(map[string]any{"name": "prod", "namespaces": []any{"default"}})
+
+	for _, subject := range []string{"cluster", "defaultNamespace", "namespaces"} {
+		f.awaitOutput("doctor", "replacement prod: "+subject+":")
+	}
+	if !f.isServedByAgent() {
+		t.Error("the earlier replacement has stopped working")
+	}
+}
+
 func TestHandover_ComparesHundredAccounts(t *testing.T) {
 	t.Parallel()
 	f := newArmoryFixture(t)

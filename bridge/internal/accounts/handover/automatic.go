@@ -177,5 +177,6 @@ func (s *Service) switchNow(ctx context.Context, name string) error {
 		}
 		return c.Code().Wrap(errors.New(mismatchMessage(name, c)))
 	}
-	return nil
+	return reasoncode.Disconnected.Wrap(fmt.Errorf("no agent is connected for account %q; the built-in provider "+
+		"keeps serving it until a matching agent connects", name))
 }

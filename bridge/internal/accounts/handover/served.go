@@ -50,6 +50,9 @@ func (s *Service) Diagnose(ctx context.Context, declared *linkv1.Account, deadli
 		c, _ = s.compareServed(clusterCtx, declared, nil)
 	}
 	if settings, err := s.index.Settings(ctx, declared.GetName()); err == nil {
+		if approval.Match != nil {
+			settings.DefaultNamespace = approval.Match.DefaultNamespace
+		}
 		c.compareSettings(s.opts.BuiltIn, settings, declared)
 	}
 	if declared.GetDefaultNamespace() == "" {
@@ -114,7 +117,7 @@ func (s *Service) CheckReturn(ctx context.Context, actor, name string, approved 
 	// What could not be checked at the handover is no reason to skip the checks now.
 	stored := slices.DeleteFunc(approval.Approved, func(subject string) bool { return subject == SubjectUnchecked })
 	if c.approve(union(stored, approved)).IsBlocked() {
-		return c.Code().Wrap(fmt.Errorf("the agent keeps account %q: %s. Correct the built-in account, or add %s",
+		return c.Code().Wrap(fmt.Errorf("the agent keeps account %q: %s. Fix that and try again, or add %s",
 			name, c.Problem(), c.ApproveFlag()))
 	}
 	return s.AuditApproved(ctx, actor, name, c)
@@ -171,6 +174,6 @@ func (s *Service) InheritedSettings(ctx context.Context, name string) (map[strin
 	if err == nil || slices.Contains(approval.Approved, SubjectUnchecked) {
 		return inherit.Settings(account), nil
 	}
-	return nil, reasoncode.Unverified.Wrap(fmt.Errorf(`cannot read the settings of built-in account %q: %w. To replace `+
-		`it anyway, run "fairlead account allow-replacement" with --approve unchecked`, name, err))
+	return nil, reasoncode.Unverified.Wrap(fmt.Errorf(`cannot read the settings of built-in account %q: %w. Try again, `+
+		`or, to inherit nothing, run "fairlead account allow-replacement" with --approve unchecked`, name, err))
 }

@@ -24,7 +24,7 @@ const (
 )
 
 // ErrNoPlugin means that no plugin is available to run an inspection.
-var ErrNoPlugin = errors.New("no Clouddriver with a plugin later than version 0.5.0 is connected")
+var ErrNoPlugin = errors.New("no Clouddriver is connected, or its plugin is of version 0.5.0 or earlier")
 
 // Queue passes inspections to the plugins of this bridge. The number of their workers limits the concurrency.
 type Queue struct {

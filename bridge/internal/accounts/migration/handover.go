@@ -75,6 +75,9 @@ func (s *Service) compareStep(ctx context.Context, user User, scope Scope, step 
 	}
 
 	step.Comparison = c
+	if scope.FromClouddriver && step.intent != intentReplace {
+		c.Warnings = append(c.Warnings, "no agent is waiting for the account, so it moves with its kubeconfig")
+	}
 	if c.IsBlocked() && step.intent == intentCompareOnly {
 		c.Warnings = append(c.Warnings, "the plugin switch moves this account even while it is blocked")
 	}

@@ -278,11 +278,15 @@ func describeToken(in *join.Installation) string {
 	if in.EnrollWithin != 0 {
 		text += " The agent must enroll within " + humantime.Format(in.EnrollWithin) + "."
 	}
-	if in.IsTakeover() {
-		text += fmt.Sprintf("\nThe agent inherits the account's settings (%s).\n"+
-			`After you install it, run "fairlead adopt --accounts %s".`,
-			strings.Join(in.InheritedSettingNames(), ", "), shell.Quote(in.Account))
+	if !in.IsTakeover() {
+		return text
 	}
+	text += fmt.Sprintf("\nThe agent inherits the account's settings (%s).",
+		strings.Join(in.InheritedSettingNames(), ", "))
+	if in.Conflict != "" {
+		return text + "\nIt does not inherit the previous agent's RBAC, so repeat any --rbac and --values."
+	}
+	text += fmt.Sprintf("\nAfter you install it, run \"fairlead adopt --accounts %s\".", shell.Quote(in.Account))
 	return text
 }
 
