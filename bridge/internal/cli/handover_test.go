@@ -133,6 +133,23 @@ func TestHandover_DoctorComparesEarlierReplacement(t *testing.T) {
 	}
 }
 
+func TestHandover_ApprovalDoesNotCoverStoppedClouddriver(t *testing.T) {
+	t.Parallel()
+	f, plugin := newHandoverFixture(t)
+	plugin.Stop()
+	f.expectOutput(0, "account allow-replacement prod --approve unchecked")
+	elsewhere := matchingProd()
+	elsewhere.Cluster = []string{"uid:other"}
+	f.ConnectWaitingAgent("elsewhere", elsewhere)
+
+	const want = "retry when it is running"
+	f.expectOutput(cmdutil.ExitFailed, "agent join --account prod --agent-address bridge.example.com:9091", want)
+	f.expectOutput(cmdutil.ExitFailed, "adopt --apply", want)
+	if f.isServedByAgent() {
+		t.Error("the account moved without a comparison")
+	}
+}
+
 func TestHandover_ComparesHundredAccounts(t *testing.T) {
 	t.Parallel()
 	f := newArmoryFixture(t)

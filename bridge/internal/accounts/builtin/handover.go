@@ -194,6 +194,9 @@ func (x *Index) mismatchReason(ctx context.Context, h Handover, identity string,
 	return ""
 }
 
+// IsVerified reports whether a comparison has seen the built-in account's cluster. m may be nil.
+func (m *Match) IsVerified() bool { return m != nil && len(m.BuiltInCluster) > 0 }
+
 func (m *Match) includesCluster(cluster []string) bool {
 	if len(m.Cluster) > 0 && len(cluster) == 0 {
 		return false

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/inherit"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
 	"github.com/fairlead/fairlead/internal/clusterid"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -44,7 +45,7 @@ func (s *Service) Diagnose(ctx context.Context, declared *linkv1.Account, deadli
 		return nil, err
 	}
 	c := &Comparison{}
-	if approval.Match == nil {
+	if !approval.Match.IsVerified() {
 		clusterCtx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
 		c, _ = s.compareServed(clusterCtx, declared, nil)
@@ -83,7 +84,7 @@ func (s *Service) DiagnoseCopy(ctx context.Context, declared *linkv1.Account, de
 // relateServed compares the clusters of two accounts. The handover may have proved that two different CAs belong to the
 // same cluster, which holds while neither has changed.
 func relateServed(account, declared *linkv1.Account, match *builtin.Match) clusterRelation {
-	if match == nil || len(match.BuiltInCluster) == 0 {
+	if !match.IsVerified() {
 		return relateByIDs(account.GetCluster(), declared.GetCluster())
 	}
 	isUnchanged := clusterid.IsSame(match.BuiltInCluster, account.GetCluster()) &&
@@ -105,7 +106,8 @@ func (s *Service) CheckReturn(ctx context.Context, actor, name string, approved 
 	if err != nil {
 		return err
 	}
-	if _, err := s.index.Settings(ctx, name); errors.Is(err, builtin.ErrSettingsUnknown) && approval.Match == nil {
+	if _, err := s.index.Settings(ctx, name); errors.Is(err, builtin.ErrSettingsUnknown) &&
+		!approval.Match.IsVerified() {
 		return nil // An older plugin must not block the return of an account that moved with it.
 	}
 	c, isDefined := s.compareServed(ctx, declared, approval.Match)
@@ -127,7 +129,7 @@ func (s *Service) CheckReturn(ctx context.Context, actor, name string, approved 
 // replacement, the release is what restores the account's behavior.
 func (s *Service) CheckRelease(ctx context.Context, actor, name string, approved []string) error {
 	approval, err := s.index.Approval(ctx, name)
-	if err != nil || approval.Match == nil {
+	if err != nil || !approval.Match.IsVerified() {
 		return err
 	}
 	return s.CheckReturn(ctx, actor, name, approved)
@@ -168,6 +170,9 @@ func (s *Service) InheritedSettings(ctx context.Context, name string) (map[strin
 	}
 
 	account, err := s.opts.BuiltIn.Describe(ctx, name)
+	if errors.Is(err, inspect.ErrNoPlugin) {
+		return nil, errClouddriverDown
+	}
 	if account.GetDefaultNamespace() != "" {
 		return inherit.Settings(account), nil // The settings do not depend on a connection to the cluster.
 	}
@@ -175,5 +180,5 @@ func (s *Service) InheritedSettings(ctx context.Context, name string) (map[strin
 		return inherit.Settings(account), nil
 	}
 	return nil, reasoncode.Unverified.Wrap(fmt.Errorf(`cannot read the settings of built-in account %q: %w. Try again, `+
-		`or, to inherit nothing, run "fairlead account allow-replacement" with --approve unchecked`, name, err))
+		`or, to join without them, run "fairlead account allow-replacement" with --approve unchecked`, name, err))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -25,6 +26,11 @@ const (
 	// comparisonTimeout limits the comparison of one account.
 	comparisonTimeout = 10 * time.Minute
 )
+
+// errClouddriverDown means that a current plugin has reported, but is not connected. This is not a difference, so an
+// approval cannot turn a restart of Clouddriver into an unchecked move.
+var errClouddriverDown = reasoncode.Unverified.Wrap(
+	errors.New("cannot read the built-in account, because no Clouddriver is connected; retry when it is running"))
 
 // Options configures a Service.
 type Options struct {
@@ -89,6 +95,9 @@ func (s *Service) Compare(ctx context.Context, r Request) (*Comparison, error) {
 	}
 
 	p.readOwner(ctx)
+	if errors.Is(p.accountErr, inspect.ErrNoPlugin) {
+		return nil, errClouddriverDown
+	}
 	if r.Definition == nil {
 		return p.compareAll(ctx, r.Candidates).approve(p.approved), nil
 	}

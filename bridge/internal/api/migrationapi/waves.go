@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -80,6 +81,9 @@ func parseScope(m *adminv1.MigrationScope) (migration.Scope, error) {
 func toConnectError(err error) error {
 	if errors.Is(err, dynamic.ErrNotLoaded) || errors.Is(err, scan.ErrNoPlugin) {
 		return connect.NewError(connect.CodeUnavailable, err)
+	}
+	if reasoncode.FromError(err) == reasoncode.Unverified {
+		return connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	return respond.Unavailable(err)
 }

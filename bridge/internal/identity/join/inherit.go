@@ -55,6 +55,10 @@ func (p *Plan) inherit(settings inheritedSettings) {
 	if p.IsTakeover() && len(p.ReadRoles)+len(p.WriteRoles) > 0 {
 		p.warn("the roles replace those of account %q; to keep its permissions, omit --read and --write", p.Account)
 	}
+	if p.IsTakeover() && settings.all["defaultNamespace"] == nil {
+		p.warn("the default namespace of account %q is unknown, so manifests without a namespace will go to %q; "+
+			"set defaultNamespace in the agent's account", p.Account, p.Namespace)
+	}
 	namespaces := slices.Sorted(slices.Values(p.namespaces()))
 	if p.IsTakeover() && !slices.Equal(namespaces, settings.Namespaces) {
 		p.warn("rbac.namespaces changes the namespaces of account %q; to keep them, set it to the same list, or omit it",
