@@ -27,9 +27,6 @@ var stockBugObjects = map[string]bool{
 	"StatefulSet golden/unannotated":  true,
 }
 
-// minObjects is the minimum size of the corpus.
-const minObjects = 60
-
 // fixedCorpus returns the suite's own objects and the golden corpus, without events and stockBugObjects.
 func fixedCorpus() ([]*unstructured.Unstructured, error) {
 	objects, err := golden.Corpus()

@@ -20,7 +20,8 @@ func TestDecide_LimitsPermissions(t *testing.T) {
 		{"unreadable original", `{"permissions":7}`, ops, "would grant"},
 	} {
 		got := decide(Request{Name: "prod", IsMigration: true, Permissions: permission.Parse([]byte(c.replacement))},
-			[]Account{{Name: "prod", Provider: kubernetes, Permissions: permission.Parse([]byte(c.builtIn))}}, store.Claim{})
+			[]Account{{Name: "prod", Provider: kubernetes, Permissions: permission.Parse([]byte(c.builtIn))}},
+			store.Claim{})
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}

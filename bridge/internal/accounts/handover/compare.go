@@ -135,7 +135,7 @@ func (p *comparer) compareClusters(ctx context.Context, c *Comparison, candidate
 func (p *comparer) dryRun(ctx context.Context, candidate Candidate) ([]*linkv1.DeployedResource,
 	[]*linkv1.DryRunResult, error) {
 	if p.accountErr != nil {
-		return nil, nil, nil //nolint:nilerr // compare has reported the error.
+		return nil, nil, nil // compare has reported the error.
 	}
 	deployed, err := p.listDeployed()
 	if err != nil {

@@ -69,7 +69,7 @@ func (s *Service) compareStep(ctx context.Context, user User, scope Scope, step 
 		return step.markBlocked(reasoncode.PermissionDenied, "the comparison "+permissionDeniedReason,
 			"ask an operator"), nil
 	}
-	c, err := s.compareOwners(ctx, scope, step)
+	c, err := s.compareOwners(ctx, scope, &step)
 	if err != nil {
 		return step, err
 	}
@@ -87,7 +87,8 @@ func (s *Service) compareStep(ctx context.Context, user User, scope Scope, step 
 	return step, nil
 }
 
-func (s *Service) compareOwners(ctx context.Context, scope Scope, step Step) (*handover.Comparison, error) {
+// compareOwners also adds the inherited default namespace to the step's definition.
+func (s *Service) compareOwners(ctx context.Context, scope Scope, step *Step) (*handover.Comparison, error) {
 	if step.intent == intentStartCaching {
 		return &handover.Comparison{Warnings: []string{"a prepared account is not compared again"}}, nil
 	}
@@ -107,7 +108,7 @@ func (s *Service) compareOwners(ctx context.Context, scope Scope, step Step) (*h
 	if err := s.opts.Store.EachArmoryResource(ctx, step.Name, cache.Add); err != nil {
 		return nil, err
 	}
-	owner := newArmoryOwner(step, cache)
+	owner := newArmoryOwner(*step, cache)
 	request.From = owner
 	request.Records = &owner.records
 	return s.opts.Handover.Compare(ctx, request)

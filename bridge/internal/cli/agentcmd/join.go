@@ -57,9 +57,9 @@ resources, nodeSelector, tolerations, affinity, priorityClassName, podLabels, po
 rbac.level, rbac.namespaces and rbac.extraRules. The default RBAC level cannot deploy Namespaces,
 roles, CRDs or custom resources.
 
-If Clouddriver has a built-in account with the name, the agent inherits its settings and permissions,
-and waits for "fairlead adopt". Otherwise, every Spinnaker user can deploy to the account unless you
-set --read and --write.
+If Clouddriver has a built-in account with the name, the agent inherits its settings and
+permissions, and waits for "fairlead adopt". Otherwise, every Spinnaker user can deploy to the
+account unless you set --read and --write.
 
 The output contains the token. Do not paste it into a chat or a ticket.`,
 		Example: `  # Install an agent with kubectl
