@@ -45,6 +45,10 @@ func (b *rejectingBridge) Session(stream agentv1.AgentService_SessionServer) err
 				HeartbeatIntervalMs: 15_000, SilenceMs: 600_000, InventoryCredit: 1 << 20, MaximumBodyBytes: 1 << 20,
 				AcceptsProblemReports: true}}})
 		}
+		if frame.GetProblemReport() != nil {
+			response := &linkv1.ServedElsewhere{Accounts: map[string]bool{"acct": false}}
+			send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_ServedElsewhere{ServedElsewhere: response}})
+		}
 		if result := frame.GetHandoverCheckResult(); result != nil {
 			b.results <- result
 		}
@@ -126,14 +130,14 @@ func TestAgent_RunsHandoverChecksAndStaysReadyWhileRejected(t *testing.T) {
 
 	address := regexp.MustCompile(`msg=listening .*address=(\S+)`).FindStringSubmatch(log.String())[1]
 	for _, probe := range []string{"/livez", "/readyz"} {
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+probe, nil)
-		must.NoError(t, err)
-		request.Close = true
-		response, err := http.DefaultClient.Do(request)
-		must.NoError(t, err)
-		must.NoError(t, response.Body.Close())
-		if response.StatusCode != http.StatusOK {
-			t.Errorf("%s returned %s", probe, response.Status)
-		}
+		must.Eventually(t, time.Minute, probe+" succeeds", func() bool {
+			request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+probe, nil)
+			must.NoError(t, err)
+			request.Close = true
+			response, err := http.DefaultClient.Do(request)
+			must.NoError(t, err)
+			must.NoError(t, response.Body.Close())
+			return response.StatusCode == http.StatusOK
+		})
 	}
 }

@@ -152,6 +152,7 @@ func testRestoreOfOlderSchema(t *testing.T, d *storetest.DB) {
 	d.Exec(t, "ALTER TABLE fairlead_refused DROP COLUMN load_failure")
 	d.Exec(t, "ALTER TABLE fairlead_operation DROP COLUMN objects")
 	d.Exec(t, "ALTER TABLE fairlead_group_change DROP COLUMN target_key")
+	d.Exec(t, "ALTER TABLE fairlead_claim DROP COLUMN handover")
 	s := d.Open(t)
 	s.ReturnMark(agent)
 	expectRestores(t, d, s, 1)
