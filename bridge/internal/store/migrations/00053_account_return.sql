@@ -1,6 +1,6 @@
 -- +goose Up
 -- The accounts that are leaving their agents. Older bridges neither write nor read this table.
-CREATE TABLE fairlead_return (
+CREATE TABLE IF NOT EXISTS fairlead_return (
   account varchar(255) NOT NULL,
   cause   varchar(16)  NOT NULL,
   phase   varchar(16)  NOT NULL,

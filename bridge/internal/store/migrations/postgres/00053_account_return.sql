@@ -1,5 +1,5 @@
 -- +goose Up
-CREATE TABLE fairlead_return (
+CREATE TABLE IF NOT EXISTS fairlead_return (
   account varchar(255) COLLATE "C" NOT NULL,
   cause   varchar(16) COLLATE "C" NOT NULL,
   phase   varchar(16) COLLATE "C" NOT NULL,
