@@ -81,7 +81,8 @@ func TestMigrateArmory_BlocksKubeconfigOfAnotherCluster(t *testing.T) {
 	reference := map[string]any{"kubeconfigContents": "encryptedFile:k8s!n:a!k:b"}
 	idle := armoryDynamicAccount("idle", reference)
 	idle.Status = "INACTIVE"
-	f := newArmoryFixture(t, armoryDynamicAccount("by-uid", reference), armoryDynamicAccount("by-host", reference), idle)
+	f := newArmoryFixture(t, armoryDynamicAccount("by-uid", reference), armoryDynamicAccount("by-host", reference),
+		idle)
 	f.setArmoryCache("by-uid", cachedKubeSystem("other"))
 	f.connectAgent("eu")
 	dir := t.TempDir()
