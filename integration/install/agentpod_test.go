@@ -189,6 +189,16 @@ func (a *agentPod) confine(user *syscall.Credential) {
 // run starts the agent and waits until its readiness probe succeeds.
 func (a *agentPod) run() {
 	a.t.Helper()
+	a.start()
+	must.NoError(a.t, testenv.Wait(must.Context(a.t, time.Minute), func(ctx context.Context) error {
+		return a.Probe(ctx, a.container, a.container.ReadinessProbe)
+	}))
+	must.NoError(a.t, a.Probe(a.t.Context(), a.container, a.container.LivenessProbe))
+}
+
+// start is like run, but does not wait until the agent is ready.
+func (a *agentPod) start() {
+	a.t.Helper()
 	ctx, stop := context.WithCancel(context.WithoutCancel(a.t.Context()))
 	cmd, err := a.Command(ctx, a.container, a.log)
 	must.NoError(a.t, err)
@@ -209,10 +219,6 @@ func (a *agentPod) run() {
 			a.t.Logf("end of the agent's log:\n%s", tail(a.log.String()))
 		}
 	})
-	must.NoError(a.t, testenv.Wait(must.Context(a.t, time.Minute), func(ctx context.Context) error {
-		return a.Probe(ctx, a.container, a.container.ReadinessProbe)
-	}))
-	must.NoError(a.t, a.Probe(a.t.Context(), a.container, a.container.LivenessProbe))
 }
 
 // awaitLog waits until the agent's log contains text.

@@ -125,8 +125,12 @@ rbac: {create: false}`, x.bridge.Agents, pin, account)))
 			return buildMTLSKustomization(t, x, account, pin)
 		}), ca.issueSecret("fairlead", "fairlead-agent-client", "kustomize.agents.example.com"))
 		a := newAgentPod(t, x.env, all, deploymentOf(t, all, "fairlead-agent").Spec.Template, "fairlead")
-		a.run()
+		a.start()
 		a.awaitLog(t, "bridge rejected the account")
+		must.NoError(t, a.Probe(t.Context(), a.container, a.container.LivenessProbe))
+		if a.Probe(t.Context(), a.container, a.container.ReadinessProbe) == nil {
+			t.Error("the agent is ready, so it could replace a pod that may serve the account")
+		}
 		for _, name := range accountNames(t, x.admin) {
 			if name == account {
 				t.Errorf("the bridge accepted %s", account)

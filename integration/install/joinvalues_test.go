@@ -138,7 +138,9 @@ kubectl -n quota wait quota/team --timeout=2m --for=jsonpath='{.status.used.limi
 	x.expectOperations(t, account, []operation{{"apply -o json -f -", fmt.Sprintf(secretJSON, "pay"), true},
 		{"delete secret key --namespace pay", "", true}})
 
-	x.shell(t, regexp.MustCompile(`kubectl delete role.*`).FindString(apply(limit+"rbac: {namespaces: [pay]}")))
+	output := apply(limit + "rbac: {namespaces: [pay]}")
+	revoke := regexp.MustCompile(`kubectl --context CONTEXT delete role.*`).FindString(output)
+	x.shell(t, strings.Replace(revoke, "CONTEXT", `"$AGENT_CONTEXT"`, 1))
 	x.expectAccess(t, account, name, "pay")
 }
 
