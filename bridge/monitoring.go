@@ -11,7 +11,11 @@ import (
 
 // buildMonitoring creates the metrics endpoint and the monitor of readiness and problems.
 func (b *Bridge) buildMonitoring() {
-	b.metricsServer = metrics.NewServer(b.cfg.Metrics.Address, b.metricsRegistry, b.agentMetrics, b.log)
+	agentMetrics := b.agentMetrics.All()
+	if b.cfg.Metrics.SummarizeAgents {
+		agentMetrics = b.agentMetrics.Summary()
+	}
+	b.metricsServer = metrics.NewServer(b.cfg.Metrics.Address, b.metricsRegistry, agentMetrics, b.log)
 	b.statusMonitor = status.NewMonitor(status.Options{
 		Config:          b.cfg,
 		Version:         b.version,

@@ -71,6 +71,7 @@ func (s *fixture) configureBridge(config map[string]any) {
 		"tls.key"),
 		filepath.Join(s.tlsDir, "ca.crt")
 	section(config, "metrics")["agents"] = "1s"
+	section(config, "metrics")["summarizeAgents"] = true
 	section(config, "cache")["checkInterval"] = "2s"
 	section(config, "cache")["maximumApplications"] = maxApplications
 	section(config, "operations")["absentWait"] = "250ms"

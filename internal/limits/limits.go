@@ -43,7 +43,7 @@ const (
 	// MetricSeries is the number of metric series per agent: additional series are dropped.
 	MetricSeries = 500
 	// AgentsWithMetrics is the number of agents whose metrics a bridge exports: additional agents are omitted.
-	AgentsWithMetrics = 5000
+	AgentsWithMetrics = 20_000
 	// SessionRate is the number of new sessions per second per bridge: additional sessions are queued.
 	SessionRate = 100
 	// SessionRatePerIdentity is the number of new sessions per second per identity: additional sessions are queued.

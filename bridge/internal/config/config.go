@@ -129,6 +129,8 @@ type Metrics struct {
 	Address string
 	// Agents is how often agents send their metrics. Zero disables forwarding.
 	Agents time.Duration
+	// SummarizeAgents exports a few series for each agent, and totals for the others.
+	SummarizeAgents bool
 }
 
 // These are the values of Cache.Mode.

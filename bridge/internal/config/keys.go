@@ -207,6 +207,10 @@ var keys = []Key{
 	{"metrics.agents", "1m",
 		"How often agents send their metrics, which the bridge serves at `/metrics/agents`. 0 disables forwarding.",
 		func(c *Config) any { return &c.Metrics.Agents }},
+	{"metrics.summarizeAgents", "false",
+		"Serve [nine series for each agent](metrics.md#forwarded-metrics), and totals for the others. " +
+			"New installations set `true`.",
+		func(c *Config) any { return &c.Metrics.SummarizeAgents }},
 	{"cache.mode", CacheModeSQL,
 		"`sql` writes Clouddriver's SQL cache. `polling` lets Clouddriver poll through the agents, which also works with Redis.",
 		func(c *Config) any { return &c.Cache.Mode }},

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"net"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/internal/wake"
@@ -19,14 +21,15 @@ import (
 type Server struct {
 	address      string
 	registry     *prometheus.Registry
-	agentMetrics prometheus.Gatherer
+	agentMetrics iter.Seq[*dto.MetricFamily]
 	log          *slog.Logger
 	// listenErr is nil unless the port cannot be opened.
 	listenErr atomic.Pointer[error]
 }
 
 // NewServer returns a server that listens on address. An empty address disables the endpoint.
-func NewServer(address string, registry *prometheus.Registry, agents prometheus.Gatherer, log *slog.Logger) *Server {
+func NewServer(address string, registry *prometheus.Registry, agents iter.Seq[*dto.MetricFamily],
+	log *slog.Logger) *Server {
 	return &Server{address: address, registry: registry, agentMetrics: agents, log: log}
 }
 
@@ -49,7 +52,7 @@ func (s *Server) Run(ctx context.Context) error {
 		return nil
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/metrics/agents", promhttp.HandlerFor(s.agentMetrics, promhttp.HandlerOpts{MaxRequestsInFlight: 2}))
+	mux.Handle("/metrics/agents", newAgentsHandler(s.agentMetrics))
 	mux.Handle("/metrics", promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{Registry: s.registry}))
 	return admin.Serve(ctx, listener, mux, s.log)
 }

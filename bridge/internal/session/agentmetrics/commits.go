@@ -1,7 +1,6 @@
 package agentmetrics
 
 import (
-	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -39,7 +38,7 @@ type commitHistory []minuteHistogram
 
 // add adds the changes that an agent committed between two of its metrics reports to the current minute. It ignores the
 // reports if a restart of the agent has reset the counters.
-func (c *commitHistory) add(now time.Time, before, after []*dto.MetricFamily) {
+func (c *commitHistory) add(now time.Time, before, after []sample) {
 	oldBuckets, newBuckets := commitBuckets(before), commitBuckets(after)
 	changes, previous := map[float64]uint64{}, uint64(0)
 	for _, bound := range slices.Sorted(maps.Keys(newBuckets)) {
@@ -68,21 +67,22 @@ func (c *commitHistory) add(now time.Time, before, after []*dto.MetricFamily) {
 }
 
 // commitBuckets returns the cumulative counts of the commit latency histogram, without invalid bounds.
-func commitBuckets(families []*dto.MetricFamily) map[float64]uint64 {
-	found := map[float64]uint64{}
-	i, ok := slices.BinarySearchFunc(families, commitLatencyMetric, func(f *dto.MetricFamily, name string) int {
-		return cmp.Compare(f.GetName(), name)
+func commitBuckets(samples []sample) map[float64]uint64 {
+	index := slices.IndexFunc(samples, func(s sample) bool {
+		return s.series.name == commitLatencyMetric && s.series.metricType == dto.MetricType_HISTOGRAM
 	})
-	if !ok || len(families[i].GetMetric()) == 0 {
-		return found
+	if index < 0 {
+		return nil
 	}
-	histogram := families[i].GetMetric()[0].GetHistogram()
-	for _, b := range histogram.GetBucket() {
-		if bound := b.GetUpperBound(); bound > 0 {
-			found[bound] = b.GetCumulativeCount()
+
+	histogram := samples[index]
+	found := make(map[float64]uint64, len(histogram.values))
+	for i, bound := range histogram.series.bounds {
+		if bound > 0 {
+			found[bound] = uint64(histogram.values[firstBucketIndex+i])
 		}
 	}
-	found[math.Inf(1)] = histogram.GetSampleCount()
+	found[math.Inf(1)] = uint64(histogram.values[countIndex])
 	return found
 }
 

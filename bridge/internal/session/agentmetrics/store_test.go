@@ -3,10 +3,12 @@ package agentmetrics_test
 import (
 	"bytes"
 	"fmt"
+	"iter"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
@@ -16,12 +18,13 @@ import (
 
 func gatherText(t *testing.T, s *agentmetrics.Store) string {
 	t.Helper()
-	families, err := s.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	return toText(t, s.All())
+}
+
+func toText(t *testing.T, families iter.Seq[*dto.MetricFamily]) string {
+	t.Helper()
 	var out bytes.Buffer
-	for _, f := range families {
+	for f := range families {
 		if _, err := expfmt.MetricFamilyToText(&out, f); err != nil {
 			t.Fatal(err)
 		}
@@ -158,7 +161,7 @@ func TestStore_AgentCannotSuppressOtherAgents(t *testing.T) {
 func TestStore_EvictsLargestIdentityWhenFull(t *testing.T) {
 	s := agentmetrics.New(nil)
 	const text = "# TYPE go_goroutines gauge\ngo_goroutines 7\n"
-	const limit = 5000
+	const limit = limits.AgentsWithMetrics
 	for i := range limit {
 		if err := s.Put(agentmetrics.Agent{SessionID: fmt.Sprint(i), Name: fmt.Sprint("many", i), Identity: "many"},
 			[]byte(text)); err != nil {
@@ -207,8 +210,8 @@ func FuzzNothingThatAnAgentSaysBreaksTheBridgesMetrics(f *testing.F) {
 		s := agentmetrics.New(nil)
 		_ = s.Put(testAgent("1", name), text) // Rejections are expected.
 		_ = s.Put(testAgent("2", name+"x"), text)
-		output := gatherText(t, s)
-		if output != "" {
+		_ = s.Put(testAgent("2", name+"x"), text)
+		for _, output := range []string{gatherText(t, s), toText(t, s.Summary())} {
 			parser := expfmt.NewTextParser(model.LegacyValidation)
 			if _, err := parser.TextToMetricFamilies(strings.NewReader(output)); err != nil {
 				t.Errorf("%v\n%s", err, output)

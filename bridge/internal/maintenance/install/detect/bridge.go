@@ -32,8 +32,8 @@ type BridgeSettings struct {
 	InheritedPullSecrets []string
 	// HealthFailAfter is the value of HealthFailAfterEnvVar. It is empty if the output does not set the variable.
 	HealthFailAfter string
-	// MoveApproval is the value of MoveApprovalEnvVar. It is empty if the output does not set the variable.
-	MoveApproval string
+	// FirstInstallDefaults holds the variables that a first install turns on. The output omits those that are empty.
+	FirstInstallDefaults map[string]string
 	// Extras are the user's additions to the container. HasExtrasFile is true if they come from --bridge-extras.
 	Extras        extras.Extras
 	HasExtrasFile bool
@@ -144,8 +144,10 @@ func configuredValue(bridgeConfig []byte, section, key string) string {
 // IsReplacedByConfig reports whether the user has moved a variable of the installed bridge to the bridge
 // configuration.
 func (b BridgeSettings) IsReplacedByConfig(variable string) bool {
-	if variable == MoveApprovalEnvVar {
-		return b.configuredMoveApproval() != ""
+	for _, d := range firstInstallDefaults {
+		if variable == d.variable {
+			return d.valueIn(b.Config) != ""
+		}
 	}
 	return variable == HealthFailAfterEnvVar && configuredValue(b.Config, "health", "failAfter") != "" ||
 		variable == CacheModeEnvVar && configuredValue(b.Config, "cache", "mode") != ""

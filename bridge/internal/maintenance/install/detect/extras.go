@@ -24,7 +24,8 @@ func VariableSource(name string) string {
 		TableNamespaceEnvVar: "Clouddriver's sql.table-namespace", FiatURLEnvVar: "--fiat-url",
 		AdvertiseAddressEnvVar: "--agent-address", AgentTLSNamesEnvVar: "--tls-name", RegistryEnvVar: "--registry",
 		PullSecretEnvVar: "--image-pull-secret", HealthFailAfterEnvVar: "--fail-after", CacheModeEnvVar: "--cache-mode",
-		MoveApprovalEnvVar: "accounts.requireMoveApproval in --bridge-config",
+		SummarizeAgentsEnvVar: "metrics.summarizeAgents in --bridge-config",
+		MoveApprovalEnvVar:    "accounts.requireMoveApproval in --bridge-config",
 	}[name]
 }
 

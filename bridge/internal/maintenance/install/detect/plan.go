@@ -91,7 +91,7 @@ func Run(ctx context.Context, options Options, result *report.Report) (Plan, err
 		func() error { return p.Bridge.resolvePullSecrets(ctx, s) },
 		func() error {
 			p.Bridge.resolveHealthFailAfter(s, p.EncryptionKey.AlreadyExists)
-			p.Bridge.resolveMoveApproval(s, p.EncryptionKey.AlreadyExists)
+			p.Bridge.resolveFirstInstallDefaults(s, p.EncryptionKey.AlreadyExists)
 			return p.AgentAccess.resolve(ctx, s, p.Bridge.Config)
 		},
 		func() (err error) {

@@ -48,7 +48,8 @@ func (c *customizer) bridgeVariables() []envVar {
 			c.AgentAccess.AdvertiseAddress},
 		envVar{detect.RegistryEnvVar, c.Registry}, envVar{detect.PullSecretEnvVar, c.Bridge.PullSecret},
 		envVar{detect.HealthFailAfterEnvVar, c.Bridge.HealthFailAfter},
-		envVar{detect.MoveApprovalEnvVar, c.Bridge.MoveApproval},
+		envVar{detect.MoveApprovalEnvVar, c.Bridge.FirstInstallDefaults[detect.MoveApprovalEnvVar]},
+		envVar{detect.SummarizeAgentsEnvVar, c.Bridge.FirstInstallDefaults[detect.SummarizeAgentsEnvVar]},
 		envVar{detect.CacheModeEnvVar, c.Cache.Variable})
 	if c.AgentAccess.CoexistsWithArmory {
 		variables = append(variables, envVar{detect.ListenAddressEnvVar, ":" +
