@@ -110,11 +110,11 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		DynamicAccounts:     b.dynamicAccounts,
 		Rejections:          b.rejections,
 		TeamTokenPatterns:   b.trustManager.Tokens().TeamTokenPatterns,
-		ExplainDisconnect:   b.trustManager.Tokens().ExplainDisconnect,
+		Lockouts:            b.trustManager.Tokens().Lockouts,
 		IsBuiltIn:           b.accountRegistry.BuiltIn().IsReported,
 		KindSyncStatus:      b.sessionService.KindStatus,
 		QueryPeerKindStatus: b.peerClient.Kinds,
-		Repairs:             b.restoreDetector.Repairs,
+		Repairs:             b.restoreDetector.RepairsOf,
 		Epochs:              b.store.AccountEpochs,
 		CanRollBackCA:       b.trustManager.CanRollBackCA,
 		PollProblem:         b.pollTracker.AccountProblem,
@@ -123,7 +123,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 	}
 	replacements := &accountsapi.ReplacementHandler{Registry: b.accountRegistry, Handover: b.handover}
 	singleAccounts := namespaces.Guard{Next: b.countingRunner, Accounts: b.groups.Directory.Accounts}
-	b.statusAPI = b.newStatusAPI(accountsAPI)
+	b.statusAPI = b.newStatusAPI(accountsAPI.WithoutCacheDetails())
 	handlers := adminHandlers{
 		Auditor:       audit,
 		StatusHandler: b.statusAPI,
@@ -293,7 +293,7 @@ func (b *Bridge) newMigrationService() *migration.Service {
 }
 
 func (b *Bridge) accountDeclarations() (declarations []*linkv1.Account, complete bool) {
-	all, _, complete := b.accountRegistry.List()
+	all, complete := b.accountRegistry.ListWithoutSessions()
 	for _, a := range all {
 		declarations = append(declarations, a.Declaration)
 	}

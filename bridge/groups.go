@@ -37,7 +37,7 @@ func (b *Bridge) loadGroups(ctx context.Context) ([]groupspec.Spec, error) {
 func (b *Bridge) newGroups() *group.Groups {
 	return group.New(group.Options{
 		Directory: &registry.Directory{
-			Accounts: catalog.New(b.accountRegistry, b.policies.ForAccount, b.dynamicAccounts),
+			Accounts: catalog.New(b.accountRegistry, b.policies.CachePolicy, b.dynamicAccounts),
 			Specs:    b.groupRegistry.Specs,
 			IsBuiltInName: func(name string) bool {
 				return b.accountRegistry.BuiltIn().IsContested(store.ClaimKey{Name: name, IsGroup: true})

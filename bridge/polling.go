@@ -37,7 +37,7 @@ func (b *Bridge) pollSkipReason(name string) string {
 
 // listPollableAccounts returns the accounts that can be polled now, and whether each has kinds to poll.
 func (b *Bridge) listPollableAccounts() map[string]bool {
-	all, _, _ := b.accountRegistry.List()
+	all, _ := b.accountRegistry.ListWithoutSessions()
 	pollable := make(map[string]bool, len(all))
 	for _, a := range all {
 		if name := a.Declaration.GetName(); b.pollSkipReason(name) == "" {

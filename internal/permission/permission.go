@@ -53,6 +53,19 @@ func FromAccount(d *linkv1.Account) Set {
 	return New(roles, d.GetRequiredGroupMembership())
 }
 
+// HaveSameRoles reports whether two accounts declare the same permissions and required groups, in the same order.
+func HaveSameRoles(a, b *linkv1.Account) bool {
+	if a == b {
+		return true
+	}
+	if !slices.Equal(a.GetRequiredGroupMembership(), b.GetRequiredGroupMembership()) {
+		return false
+	}
+	return maps.EqualFunc(a.GetPermissions(), b.GetPermissions(), func(a, b *linkv1.Roles) bool {
+		return slices.Equal(a.GetRoles(), b.GetRoles())
+	})
+}
+
 // Parse returns the permissions in the JSON definition of an account, or the zero value if they are invalid.
 func Parse(definition []byte) Set {
 	var account struct {

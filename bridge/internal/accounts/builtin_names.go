@@ -3,8 +3,6 @@ package accounts
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -42,12 +40,7 @@ func (r *Registry) removeContested(ctx context.Context) error {
 	if err := r.builtIn.Refresh(ctx); err != nil {
 		return err
 	}
-	r.mu.Lock()
-	names := slices.Collect(maps.Keys(r.accounts))
-	r.mu.Unlock()
-	names = slices.DeleteFunc(names,
-		func(name string) bool { return !r.builtIn.IsContested(store.ClaimKey{Name: name}) })
-	return forEach(ctx, names, func(ctx context.Context, name string) error {
+	return forEach(ctx, r.contestedNames(), func(ctx context.Context, name string) error {
 		// Another bridge may have just removed the account and its claim.
 		rows, err := r.opts.Store.Accounts(ctx, []string{name})
 		d := r.Declaration(name)
@@ -62,6 +55,31 @@ func (r *Registry) removeContested(ctx context.Context) error {
 		_, _, err = r.removeImmediately(ctx, name)
 		return err
 	})
+}
+
+// contestedNames returns the accounts that lack a claim on the name of a built-in account. New accounts, claims and
+// reports all change the list's revision, so an empty result stays valid until then.
+func (r *Registry) contestedNames() (contested []string) {
+	r.mu.Lock()
+	revision := r.listRevision
+	isUnchanged := revision == r.uncontestedRevision
+	names := r.namesLocked()
+	r.mu.Unlock()
+	if isUnchanged {
+		return nil
+	}
+
+	for _, name := range names {
+		if r.builtIn.IsContested(store.ClaimKey{Name: name}) {
+			contested = append(contested, name)
+		}
+	}
+	if len(contested) == 0 {
+		r.mu.Lock()
+		r.uncontestedRevision = revision
+		r.mu.Unlock()
+	}
+	return contested
 }
 
 // RemoveUnlessShared is Remove for a removal that no user of the bridge requested. If a built-in account or a group

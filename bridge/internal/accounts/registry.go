@@ -44,7 +44,9 @@ type Account struct {
 
 // CacheFields returns the setting of the agent that last reported the cluster. isKnown is false if no agent has.
 func (a Account) CacheFields() (mode cachefields.Mode, isKnown bool) {
-	mode, _ = cachefields.ParseMode(a.Facts.GetCacheFields()) // Any other value counts as unset.
+	if text := a.Facts.GetCacheFields(); text != "" {
+		mode, _ = cachefields.ParseMode(text) // Any other value counts as unset.
+	}
 	return mode, mode != "" || a.Facts.GetServerVersion() != ""
 }
 
@@ -169,6 +171,11 @@ type Registry struct {
 	// removalListener is the function that SetRemovalListener registered, or nil.
 	removalListener func(account string)
 	accounts        map[string]*accountEntry
+	// sortedNames caches the sorted keys of accounts. It is nil after the keys have changed.
+	sortedNames  []string
+	resourcePool *resourcePool
+	// uncontestedRevision is the last listRevision at which no account had the name of a built-in account.
+	uncontestedRevision uint64
 	// totalUsage is how much of Limits all accounts use. usageByOwner is how much the accounts of each identity use.
 	totalUsage   quotaUsage
 	usageByOwner map[string]quotaUsage
@@ -203,6 +210,9 @@ type Registry struct {
 // directory tracks them. Declaration and Facts are replaced, never modified.
 type accountEntry struct {
 	Account
+	// customResources is the reference of Facts to Registry.resourcePool.
+	customResources *sharedList
+
 	owner            string // result of ownerAfter, or ""
 	declarationBytes int    // size of the declaration
 	revision         uint64 // revision of the database row
@@ -216,6 +226,7 @@ func New(opts Options) *Registry {
 		overLimitCounter:   newOverLimitCounter(opts.Metrics),
 		returnsChanged:     wake.New(),
 		cacheTaskSlots:     make(chan struct{}, maxCacheTasks),
+		resourcePool:       newResourcePool(),
 		usageByOwner:       map[string]quotaUsage{},
 		accounts:           map[string]*accountEntry{},
 		changed:            make(chan struct{}),
@@ -294,7 +305,7 @@ func (r *Registry) List() (all []Account, revision string, complete bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all = make([]Account, 0, len(r.accounts))
-	for _, name := range slices.Sorted(maps.Keys(r.accounts)) {
+	for _, name := range r.namesLocked() {
 		all = append(all, r.accountWithSessions(r.accounts[name]))
 	}
 	return all, strconv.FormatUint(r.listRevision, 10), r.loaded
@@ -305,10 +316,31 @@ func (r *Registry) ListWithoutSessions() (all []Account, complete bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all = make([]Account, 0, len(r.accounts))
-	for _, name := range slices.Sorted(maps.Keys(r.accounts)) {
+	for _, name := range r.namesLocked() {
 		all = append(all, r.accounts[name].Account)
 	}
 	return all, r.loaded
+}
+
+// namesLocked returns the sorted names of all accounts. The caller must hold r.mu, and must not modify the result.
+func (r *Registry) namesLocked() []string {
+	if r.sortedNames == nil {
+		r.sortedNames = slices.Sorted(maps.Keys(r.accounts))
+	}
+	return r.sortedNames
+}
+
+// Count returns the number of accounts, and how many of them an agent serves.
+func (r *Registry) Count() (total, connected int) {
+	r.mu.Lock()
+	names := r.namesLocked()
+	r.mu.Unlock()
+	for _, name := range names {
+		if len(r.opts.Directory.RemoteSessions(name)) > 0 || len(r.opts.Directory.LocalSessions(name)) > 0 {
+			connected++
+		}
+	}
+	return len(names), connected
 }
 
 // Get returns the account with the given name.
@@ -365,9 +397,7 @@ func hasVisibleChange(a, b *accountEntry) bool {
 	if a == nil || b == nil {
 		return a != b
 	}
-	return !proto.Equal(a.Declaration, b.Declaration) ||
-		!proto.Equal(&linkv1.Facts{CustomResources: a.Facts.GetCustomResources()},
-			&linkv1.Facts{CustomResources: b.Facts.GetCustomResources()})
+	return a.customResources != b.customResources || !proto.Equal(a.Declaration, b.Declaration)
 }
 
 // putEntry adds or replaces an account in memory. The caller must hold r.mu.
@@ -384,7 +414,11 @@ func (r *Registry) putEntry(name string, next *accountEntry) {
 	} else if next.ProblemSince.IsZero() {
 		next.ProblemSince = time.Now()
 	}
-	if previous != nil {
+	next.customResources = r.resourcePool.acquire(next.Facts)
+	if previous == nil {
+		r.sortedNames = nil
+	} else {
+		r.resourcePool.release(previous.customResources)
 		r.updateUsage(previous, -1)
 	}
 	r.updateUsage(next, 1)
@@ -399,6 +433,8 @@ func (r *Registry) putEntry(name string, next *accountEntry) {
 // deleteEntry removes an account from memory. The caller must hold r.mu.
 func (r *Registry) deleteEntry(name string) {
 	if a := r.accounts[name]; a != nil {
+		r.sortedNames = nil
+		r.resourcePool.release(a.customResources)
 		r.updateUsage(a, -1)
 		r.accountsGeneration++
 		delete(r.accounts, name)

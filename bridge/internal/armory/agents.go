@@ -25,6 +25,11 @@ type agentResponse struct {
 
 func (a *API) agentResponses(ctx context.Context) []agentResponse {
 	registered, _, _ := a.Accounts.List()
+	byAgent := map[string][]int{}
+	for i, account := range registered {
+		byAgent[account.DeclaringAgent] = append(byAgent[account.DeclaringAgent], i)
+	}
+
 	list := []agentResponse{}
 	for _, agent := range a.DynamicAccounts.Agents() {
 		resp := agentResponse{
@@ -36,10 +41,10 @@ func (a *API) agentResponses(ctx context.Context) []agentResponse {
 			Version:        agent.Version,
 			Accounts:       []string{},
 		}
-		for _, a := range registered {
-			if a.DeclaringAgent == agent.Name &&
-				(slices.Contains(a.LocalSessionIDs, agent.SessionID) ||
-					slices.Contains(a.OtherBridges, agent.BridgeName)) {
+		for _, i := range byAgent[agent.Name] {
+			a := &registered[i]
+			isLocal := slices.Contains(a.LocalSessionIDs, agent.SessionID)
+			if isLocal || slices.Contains(a.OtherBridges, agent.BridgeName) {
 				resp.Accounts = append(resp.Accounts, a.Declaration.GetName())
 			}
 		}

@@ -3,6 +3,8 @@ package cache
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -31,20 +33,36 @@ func (w *Writer) runBackfill(ctx context.Context) {
 func (w *Writer) Backfill(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
-	fences, err := w.opts.Store.TrackedFences(ctx)
-	if err != nil {
-		return err
-	}
-	err = w.opts.Store.ShareRevisions(ctx)
+	err := w.opts.Store.ShareRevisions(ctx)
 	for t := range keySlots {
-		err = errors.Join(err, w.indexRows(ctx, t, fences))
+		err = errors.Join(err, w.indexRows(ctx, t))
 	}
 	return err
 }
 
-func (w *Writer) indexRows(ctx context.Context, t cats.Type, fences map[string]store.Fence) error {
-	byFence, count := map[store.Fence][]store.Row{}, 0
+// findUnindexedAccounts returns the fences of the tracked accounts that have rows to index. Usually, there are none.
+func (w *Writer) findUnindexedAccounts(ctx context.Context, t cats.Type) (map[string]store.Fence, error) {
+	accounts := map[string]bool{}
 	err := w.opts.Store.ScanUnindexedRows(ctx, w.rowTable(t), func(row store.Row) bool {
+		if account, _, err := cats.ParseID(row.ID); err == nil && indexValue(t, row.ID) != "" {
+			accounts[account] = true
+		}
+		return true
+	})
+	if err != nil {
+		return nil, err
+	}
+	return w.opts.Store.TrackedFences(ctx, slices.Collect(maps.Keys(accounts)))
+}
+
+func (w *Writer) indexRows(ctx context.Context, t cats.Type) error {
+	fences, err := w.findUnindexedAccounts(ctx, t)
+	if err != nil || len(fences) == 0 {
+		return err
+	}
+
+	byFence, count := map[store.Fence][]store.Row{}, 0
+	err = w.opts.Store.ScanUnindexedRows(ctx, w.rowTable(t), func(row store.Row) bool {
 		account, _, err := cats.ParseID(row.ID)
 		row.IndexValue = indexValue(t, row.ID)
 		if fence, isTracked := fences[account]; err == nil && isTracked && row.IndexValue != "" {

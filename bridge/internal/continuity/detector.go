@@ -60,7 +60,7 @@ func (d *Detector) Run(ctx context.Context) error {
 	var refreshedAt time.Time
 	for range wake.Every(ctx, advanceInterval) {
 		d.Advance(ctx)
-		if d.LastRestore() != 0 && time.Since(refreshedAt) >= repairsRefreshInterval {
+		if isRecent(d.LastRestore()) && time.Since(refreshedAt) >= repairsRefreshInterval {
 			refreshedAt = time.Now()
 			d.refreshRepairs(ctx)
 		}

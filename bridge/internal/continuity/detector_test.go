@@ -51,3 +51,32 @@ func TestDetector_AcceptsOnlyMarksOfItsKeyFile(t *testing.T) {
 		t.Error("an authentic mark that the database lacks does not count as a restore")
 	}
 }
+
+func TestRepairsOf_ReadsFencesOnlyWhileARepairCanChange(t *testing.T) {
+	d := storetest.Migrated(t)
+	s := d.Open(t)
+	detector := continuity.New(s, newKeyring(t), "b", slog.New(slog.DiscardHandler))
+	_, _, err := s.Attach(t.Context(), "prod", "agent", 0)
+	must.NoError(t, err)
+	d.Exec(t, "INSERT INTO fairlead_continuity (id, mark, restored) VALUES ('lost', 1, 0)")
+
+	now := time.Now().UnixMilli()
+	for _, step := range []struct {
+		name               string
+		restored, repaired int64
+		wantPending        bool
+	}{
+		{"an old restore", 1000, 0, true},
+		{"its repair", 1000, 1000, false},
+		{"the fence is not read again", 1000, 0, false},
+		{"a new restore", now, 1000, true},
+		{"its repair", now, now, false},
+		{"the backup replaces the fence", now, 1000, true},
+	} {
+		d.Exec(t, "UPDATE fairlead_continuity SET restored = ? WHERE id = 'lost'", step.restored)
+		d.Exec(t, "UPDATE fairlead_fence SET repaired = ?", step.repaired)
+		if got := detector.RepairsOf(t.Context(), []string{"prod"}).IsPending("prod"); got != step.wantPending {
+			t.Errorf("%s: pending = %t", step.name, got)
+		}
+	}
+}

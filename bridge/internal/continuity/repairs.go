@@ -2,6 +2,7 @@ package continuity
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -9,6 +10,9 @@ import (
 
 // repairsRefreshInterval bounds the age of the state that Detector.Repairs returns when a database outage begins.
 const repairsRefreshInterval = 10 * time.Second
+
+// restoreLoadPeriod is how long a restore may keep loading tables after its detection, which can undo a repair.
+const restoreLoadPeriod = 24 * time.Hour
 
 // Repairs is the progress of the cache repair after the last restore. The zero value means that there was no restore.
 type Repairs struct {
@@ -50,6 +54,21 @@ func (d *Detector) Repairs(ctx context.Context) Repairs {
 	}
 	return Repairs{restore: restore}
 }
+
+// RepairsOf is like Repairs, but its result is current only for the given accounts. Long after a restore, it scans the
+// fences only while one of these accounts is pending.
+func (d *Detector) RepairsOf(ctx context.Context, accounts []string) Repairs {
+	known := d.repairs.Load()
+	if known == nil || isRecent(known.restore) || slices.ContainsFunc(accounts, known.IsPending) {
+		return d.Repairs(ctx)
+	}
+	if restore, err := d.store.LastRestore(ctx); err != nil || restore != known.restore {
+		return d.Repairs(ctx)
+	}
+	return *known
+}
+
+func isRecent(restore int64) bool { return time.Since(time.UnixMilli(restore)) < restoreLoadPeriod }
 
 func (d *Detector) refreshRepairs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, advanceTimeout)

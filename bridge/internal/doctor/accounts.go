@@ -99,28 +99,32 @@ func checkAccounts(_ context.Context, env *checkInput) (findings []Finding) {
 
 // accountFindings returns the findings of one account. In their texts, namesPlaceholder stands for its name.
 func accountFindings(a *adminv1.Account, now time.Time) (findings []Finding) {
-	show := fmt.Sprintf(`run "fairlead account show %s" for the cause and the fix`, shell.Quote(a.GetName()))
 	health, code := accounthealth.ForAccount(a), reasoncode.Code(a.GetProblemCode())
 	switch {
 	case code.IsPollFailure(): // PollProblems covers these accounts.
 	case health.NeedsAttention():
-		findings = []Finding{describeAccountProblem(a, now, show)}
+		findings = []Finding{describeAccountProblem(a, now, showAdvice(a))}
 	case len(a.GetListFailures()) > 0: // A Role may omit kinds on purpose.
 		var resources []string
 		for _, f := range a.GetListFailures() {
 			resources = append(resources, accounthealth.DescribeResources(f.GetKind(), f.GetNamespace()))
 		}
 		findings = noteFinding(reasoncode.ListFailed, accountsPlaceholder+" cannot list or watch "+
-			summarizeNames(resources)+", so Spinnaker does not show these resources", show)
+			summarizeNames(resources)+", so Spinnaker does not show these resources", showAdvice(a))
 	}
 	if a.GetFreeze() != nil {
 		findings = append(findings,
 			noteFinding(reasoncode.Frozen, "a freeze rejects changes to "+namesPlaceholder, freezeAdvice)...)
 	}
 	if a.GetState() == "paused" {
-		findings = append(findings, noteFinding(reasoncode.Paused, "caching is paused for "+namesPlaceholder, show)...)
+		findings = append(findings,
+			noteFinding(reasoncode.Paused, "caching is paused for "+namesPlaceholder, showAdvice(a))...)
 	}
 	return findings
+}
+
+func showAdvice(a *adminv1.Account) string {
+	return fmt.Sprintf(`run "fairlead account show %s" for the cause and the fix`, shell.Quote(a.GetName()))
 }
 
 // describeAccountProblem returns why an account needs attention. An account without an agent is only a warning, because

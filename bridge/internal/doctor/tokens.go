@@ -15,9 +15,9 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// rejectionReportPeriod is how long a failed enrollment is reported. An agent that still has a previous identity
+// RejectionReportPeriod is how long a failed enrollment is reported. An agent that still has a previous identity
 // presents its token only when it renews its certificate, which it does once in this period.
-const rejectionReportPeriod = 24 * time.Hour
+const RejectionReportPeriod = 24 * time.Hour
 
 // enrollmentRetryPeriod is how long a failed enrollment is a problem. An agent without an identity retries sooner.
 const enrollmentRetryPeriod = 3 * time.Minute
@@ -25,7 +25,8 @@ const enrollmentRetryPeriod = 3 * time.Minute
 // restoreReportPeriod is how long a restore is reported.
 const restoreReportPeriod = 24 * time.Hour
 
-// TokensStatus holds all tokens, or the error from listing them.
+// TokensStatus holds the tokens, or the error from listing them. Problems needs only the tokens that were rejected
+// within RejectionReportPeriod, because the others cause only notes.
 type TokensStatus struct {
 	List []*adminv1.Token
 	// Shared lists the join tokens with which too many agents have enrolled, or may have.
@@ -66,7 +67,7 @@ func checkTokens(_ context.Context, env *checkInput) (findings []Finding) {
 		state, name := identity.StateOfToken(t, env.Now), t.GetId()+" for "+english.List(t.GetAccounts(), 1)
 		if state == identity.TokenPermanent {
 			byState[state] = append(byState[state], name)
-		} else if at := t.GetLastRejected().AsTime(); env.Now.Sub(at) < rejectionReportPeriod {
+		} else if at := t.GetLastRejected().AsTime(); env.Now.Sub(at) < RejectionReportPeriod {
 			isRetrying[state] = isRetrying[state] || env.Now.Sub(at) < enrollmentRetryPeriod
 			byState[state] = append(byState[state], fmt.Sprintf("%s (agent %q, %s)", name,
 				truncate.Text(t.GetRejectedAgent(), 63), humantime.FormatAgo(at, env.Now)))

@@ -27,10 +27,10 @@ func TestExplainDisconnect_BlamesOnlyTheSessionsToken(t *testing.T) {
 			token.ID, token.Hash[0], token.AccountPatterns = string(rune('a'+i)), byte(i), []string{"prod"}
 			m.updateCache([]store.Token{token}, lastSeen)
 		}
-		if err := m.ExplainDisconnect("prod", lastSeen); reasoncode.FromError(err) != c.want {
+		if err := m.Lockouts().ExplainDisconnect("prod", lastSeen); reasoncode.FromError(err) != c.want {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
-		if err := m.ExplainDisconnect("other", lastSeen); err != nil {
+		if err := m.Lockouts().ExplainDisconnect("other", lastSeen); err != nil {
 			t.Errorf("%s: another account got %v", name, err)
 		}
 	}

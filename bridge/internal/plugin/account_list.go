@@ -46,6 +46,7 @@ func (s *Server) buildAccountList(previous accountList, compact bool) (accountLi
 		CustomKindSets: map[string]*clouddriverv1.CustomKindSet{}}
 	entries := make(map[string]*accountEntry, len(all))
 	var digests strings.Builder
+	var lastKinds kindSet
 	for _, a := range all {
 		name := a.Declaration.GetName()
 		tentative := s.opts.BuiltIn == nil || s.opts.BuiltIn.IsTentative(store.ClaimKey{Name: name, IsGroup: a.IsGroup})
@@ -55,7 +56,7 @@ func (s *Server) buildAccountList(previous accountList, compact bool) (accountLi
 			kinds = previous.message.GetCustomKindSets()[entry.message.GetCustomKindSet()]
 		} else {
 			var err error
-			if entry, kinds, err = s.encodeAccount(a, tentative, compact); err != nil {
+			if entry, kinds, err = s.encodeAccount(a, tentative, compact, &lastKinds); err != nil {
 				s.opts.Log.Error("failed to send an account to Clouddriver", "account", name, "error", err)
 				message.Complete = false
 				continue
@@ -75,8 +76,8 @@ func (s *Server) buildAccountList(previous accountList, compact bool) (accountLi
 }
 
 // encodeAccount returns an account's entry, and the set of custom kinds to which the entry refers, if any.
-func (s *Server) encodeAccount(a call.Account, tentative, compact bool) (*accountEntry, *clouddriverv1.CustomKindSet,
-	error) {
+func (s *Server) encodeAccount(a call.Account, tentative, compact bool,
+	lastKinds *kindSet) (*accountEntry, *clouddriverv1.CustomKindSet, error) {
 	message, err := accountToProto(a, s.opts.Polling != nil, compact)
 	if err != nil {
 		return nil, nil, err
@@ -84,16 +85,38 @@ func (s *Server) encodeAccount(a call.Account, tentative, compact bool) (*accoun
 	message.Tentative = tentative
 	var kinds *clouddriverv1.CustomKindSet
 	if undeclared := undeclaredResources(a); compact && len(undeclared) > 0 {
-		kinds = &clouddriverv1.CustomKindSet{Namespaced: make(map[string]bool, len(undeclared))}
-		for _, r := range undeclared {
-			kinds.Namespaced[r.GetKubernetesKind()] = r.GetNamespaced()
-		}
-		if message.CustomKindSet, err = computeDigest(kinds); err != nil {
+		if err := lastKinds.update(undeclared); err != nil {
 			return nil, nil, err
 		}
+		kinds = lastKinds.message
+		message.CustomKindSet = lastKinds.id
 	}
 	digest, err := computeDigest(message)
 	return &accountEntry{source: a, message: message, digest: digest}, kinds, err
+}
+
+// kindSet is an encoded set of custom kinds. Consecutive accounts usually have the same set.
+type kindSet struct {
+	resources []*linkv1.CustomResource
+	message   *clouddriverv1.CustomKindSet
+	id        string
+}
+
+// update encodes resources if they differ. It compares pointers, because the registry shares equal resources.
+func (k *kindSet) update(resources []*linkv1.CustomResource) error {
+	if slices.Equal(k.resources, resources) {
+		return nil
+	}
+	message := &clouddriverv1.CustomKindSet{Namespaced: make(map[string]bool, len(resources))}
+	for _, r := range resources {
+		message.Namespaced[r.GetKubernetesKind()] = r.GetNamespaced()
+	}
+	id, err := computeDigest(message)
+	if err != nil {
+		return err
+	}
+	*k = kindSet{resources: resources, message: message, id: id}
+	return nil
 }
 
 // changesSince returns the message that turns the previous list into l. A plugin keeps the accounts that an incomplete

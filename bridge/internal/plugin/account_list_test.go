@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"google.golang.org/protobuf/encoding/protojson"
+
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -88,5 +90,34 @@ func TestAccountList_DoesNotEncodeUnchangedAccountAgain(t *testing.T) {
 	must.NoError(t, err)
 	if len(second.entries) != 2 || second.entries["a"] != first.entries["a"] {
 		t.Errorf("got the entries %v after %v", second.entries, first.entries)
+	}
+}
+
+// BenchmarkAccountList measures 10,000 accounts that have the same 100 CRDs.
+func BenchmarkAccountList(b *testing.B) {
+	facts := &linkv1.Facts{}
+	for i := range 100 {
+		kind := fmt.Sprintf("Kind%d.example.com", i)
+		facts.CustomResources = append(facts.CustomResources, &linkv1.CustomResource{KubernetesKind: kind})
+	}
+	all := make([]call.Account, 10_000)
+	for i := range all {
+		all[i] = call.Account{Declaration: &linkv1.Account{Name: fmt.Sprint("cluster-", i)}, ClusterInfo: facts}
+	}
+	s := &Server{opts: Options{Scanner: &fakeScanner{}, Accounts: newFakeRegistry(all...)}}
+	sent, err := s.buildAccountList(accountList{}, true)
+	must.NoError(b, err)
+	text, err := protojson.Marshal(sent.message)
+	must.NoError(b, err)
+
+	for name, previous := range map[string]accountList{"first": {}, "next": sent} {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				_, err := s.buildAccountList(previous, true)
+				must.NoError(b, err)
+			}
+			b.ReportMetric(float64(len(text)), "B/list")
+		})
 	}
 }

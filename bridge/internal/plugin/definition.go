@@ -157,6 +157,9 @@ func accountDefinition(a call.Account, compact bool) map[string]any {
 // Clouddriver would try to delete "none/NAME".
 func undeclaredResources(a call.Account) []*linkv1.CustomResource {
 	discovered := a.ClusterInfo.GetCustomResources()
+	if len(a.Declaration.GetCustomResources()) == 0 {
+		return discovered
+	}
 	declared := map[string]bool{}
 	for _, r := range a.Declaration.GetCustomResources() {
 		declared[strings.ToLower(qualifyKind(r.GetKubernetesKind(), discovered))] = true

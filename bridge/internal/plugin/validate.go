@@ -22,7 +22,7 @@ func (s *Server) ValidateManifests(_ context.Context, request *connect.Request[c
 	problems := annotations.ValidateManifests(manifests)
 	if more := annotations.SingleAccountProblems(manifests); len(more) > 0 {
 		// Groups are loaded before accounts, so a missing group is certain only once the accounts are complete.
-		switch _, isComplete := s.opts.Accounts.List(); {
+		switch isComplete := s.opts.Accounts.IsComplete(); {
 		case s.opts.IsGroup(request.Msg.GetAccount()):
 		case !isComplete:
 			return nil, connect.NewError(connect.CodeUnavailable, errors.New("the bridge has not loaded all groups yet"))

@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/proto/cats"
@@ -16,22 +15,31 @@ import (
 // compare these rows every few seconds. The bridge therefore reads the rows' digests with a few queries, and requests a
 // comparison only for the accounts whose digest has changed.
 
+// newApplicationCheck returns the function that runs each check.
+func (s *Service) newApplicationCheck() func(context.Context) error {
+	sampler := &applicationSampler{cache: s.cfg.Cache, mayBePolled: s.cfg.Accounts.BuiltIn().IsReported}
+	return func(ctx context.Context) error { return s.checkApplicationRows(ctx, sampler) }
+}
+
 // checkApplicationRows requests a comparison for each account whose application rows have changed since they were last
 // compared.
-func (s *Service) checkApplicationRows(ctx context.Context) error {
+func (s *Service) checkApplicationRows(ctx context.Context, sampler *applicationSampler) error {
 	s.mu.Lock()
 	holders := maps.Clone(s.cachingSessions)
 	s.mu.Unlock()
-	found, err := s.cfg.Cache.Digests(ctx, slices.Collect(maps.Keys(holders)), cats.Applications)
+	group := &linkv1.Group{Type: string(cats.Applications)}
+	compared := make(map[string]*link.Rows, len(holders))
+	for account, sess := range holders {
+		compared[account] = sess.lastComparedDigest(account, group)
+	}
+
+	changed, err := sampler.findChanged(ctx, compared)
 	if err != nil {
 		return err
 	}
-	group := &linkv1.Group{Type: string(cats.Applications)}
-	for account, sess := range holders {
-		current := link.Rows{Count: found[account].Count, Xor: found[account].XOR}
-		sess.mu.Lock()
-		lastCompared := sess.stateMachine.LastComparedDigest(account, group)
-		sess.mu.Unlock()
+	for account, current := range changed {
+		sess := holders[account]
+		lastCompared := sess.lastComparedDigest(account, group) // The agent may have written during the query.
 		if isOverwritten(lastCompared, current) {
 			sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Recheck(now, account, "") })
 			continue
@@ -40,7 +48,14 @@ func (s *Service) checkApplicationRows(ctx context.Context) error {
 			sess.updateStateMachine(func(now time.Time) { sess.stateMachine.RequestComparison(now, account, group) })
 		}
 	}
+	sampler.listApplications(ctx)
 	return nil
+}
+
+func (sess *session) lastComparedDigest(account string, group *linkv1.Group) *link.Rows {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.stateMachine.LastComparedDigest(account, group)
 }
 
 // isOverwritten reports whether another writer has replaced application rows. That writer is a poll of the built-in

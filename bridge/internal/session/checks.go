@@ -30,7 +30,7 @@ func (s *Service) Run(ctx context.Context) error {
 	wg.Go(func() { s.runRepairs(ctx) })
 	wg.Go(func() { s.runBalancer(ctx) })
 	wg.Go(func() {
-		_ = s.cfg.Directory.Poll(ctx, s.cfg.ApplicationCheckInterval, "applications", s.checkApplicationRows)
+		_ = s.cfg.Directory.Poll(ctx, s.cfg.ApplicationCheckInterval, "applications", s.newApplicationCheck())
 	})
 	fences := time.NewTicker(min(s.cfg.CacheCheckInterval, fenceCheckInterval))
 	defer fences.Stop()

@@ -93,14 +93,8 @@ func (m *Monitor) Problems() (list []string) {
 // PluginStatus returns the status that the plugin shows in Clouddriver's /health. That page needs no authentication,
 // so it gets only the check and the reason code of each problem.
 func (m *Monitor) PluginStatus() plugin.Status {
-	all, _, _ := m.opts.Registry.List()
-	status := plugin.Status{Version: m.opts.Version, AgentCount: len(m.opts.Sessions.Sessions()),
-		AccountCount: len(all)}
-	for _, a := range all {
-		if a.IsConnected() {
-			status.ConnectedAccountCount++
-		}
-	}
+	status := plugin.Status{Version: m.opts.Version, AgentCount: len(m.opts.Sessions.Sessions())}
+	status.AccountCount, status.ConnectedAccountCount = m.opts.Registry.Count()
 	for _, f := range m.healthProblems() {
 		status.Problems = append(status.Problems,
 			fmt.Sprintf(`the check %s reports %s; for details, run "fairlead status"`, f.Check, f.Code))

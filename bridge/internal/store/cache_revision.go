@@ -5,6 +5,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -65,13 +66,24 @@ func (s *Store) DeleteRevisions(ctx context.Context, fence Fence) error {
 	return nil
 }
 
-// TrackedFences returns the fences of the accounts whose writes update revisions.
-func (s *Store) TrackedFences(ctx context.Context) (map[string]Fence, error) {
-	rows, err := s.db.QueryContext(ctx, `SELECT account, epoch, holder FROM fairlead_fence WHERE tracked_epoch = epoch`)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read account fences: %w", err)
+// TrackedFences returns the fences of those accounts whose writes update revisions. It uses the primary key.
+func (s *Store) TrackedFences(ctx context.Context, accounts []string) (map[string]Fence, error) {
+	query := statement{
+		text: `SELECT account, epoch, holder FROM {table} WHERE tracked_epoch = epoch AND account IN ({list})`,
 	}
-	return collectFences(rows)
+	tracked := map[string]Fence{}
+	for part := range slices.Chunk(accounts, maxStatementRows) {
+		rows, err := s.db.QueryContext(ctx, query.render("fairlead_fence", "?", len(part)), toArgs(part)...)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read account fences: %w", err)
+		}
+		fences, err := collectFences(rows)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(tracked, fences)
+	}
+	return tracked, nil
 }
 
 // ScanUnindexedRows calls visit with the ID and caching agent of each row that has no value in the application column,

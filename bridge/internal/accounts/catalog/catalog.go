@@ -3,6 +3,7 @@ package catalog
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -17,14 +18,15 @@ import (
 // up accounts.
 type Catalog struct {
 	registry  *accounts.Registry
-	policyFor func(account string) accounts.Policy
+	policyFor func(account string) *linkv1.CachePolicy
 	// dynamicLabels returns the labels of a dynamic account. The account's declaration has no labels, because the
 	// bridge does not send them to agents.
 	dynamicLabels func(account string) map[string]string
 }
 
 // New returns the catalog of the accounts in registry.
-func New(registry *accounts.Registry, policy func(account string) accounts.Policy, dynamics *dynamic.Service) Catalog {
+func New(registry *accounts.Registry, policy func(account string) *linkv1.CachePolicy,
+	dynamics *dynamic.Service) Catalog {
 	return Catalog{registry: registry, policyFor: policy, dynamicLabels: dynamics.Labels}
 }
 
@@ -43,10 +45,15 @@ func (c Catalog) partitionByRemoval() (current, departing []accounts.Account, co
 	// Read these names first, so that an account whose return ends in between is not listed again.
 	unlisted := c.registry.ReleasedOrUnlistedAccounts()
 	all, complete := c.registry.ListWithoutSessions()
+	maps.Copy(unlisted, c.registry.ReleasedOrUnlistedAccounts())
+	if len(unlisted) == 0 {
+		return all, nil, complete
+	}
+
 	current = all[:0] // Filter in place, because the list is large and belongs to this call.
 	for _, a := range all {
 		name := a.Declaration.GetName()
-		if _, wasUnlisted := unlisted[name]; wasUnlisted || c.registry.IsUnlisted(name) {
+		if _, isUnlisted := unlisted[name]; isUnlisted {
 			departing = append(departing, a)
 		} else {
 			current = append(current, a)
@@ -77,7 +84,7 @@ func (c Catalog) toCallAccount(a accounts.Account) call.Account {
 	if a.Declaration.GetDynamic() != 0 {
 		view.Labels = c.dynamicLabels(a.Declaration.GetName())
 	}
-	policy := c.policyFor(a.Declaration.GetName()).Cache
+	policy := c.policyFor(a.Declaration.GetName())
 	if !policy.GetAll() && len(policy.GetKinds()) == 0 {
 		return view
 	}

@@ -1,8 +1,6 @@
 package catalog
 
 import (
-	"slices"
-
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 )
@@ -17,7 +15,6 @@ type RegistryWithGroups struct {
 // List returns the accounts of the registry, followed by one account for each group.
 func (w RegistryWithGroups) List() (all []accounts.Account, revision string, complete bool) {
 	all, revision, complete = w.Registry.List()
-	all = slices.Clone(all)
 	for _, g := range w.Groups.Directory.GroupAccounts() {
 		all = append(all, accounts.Account{Declaration: g.Declaration})
 	}

@@ -68,16 +68,22 @@ func (s *Service) OnAccountsDeclared(info Session, declared []*linkv1.Account) {
 			s.recordAssignmentResult(sess, s.rows[d.GetName()], "", "")
 		}
 	}
+	isAffected := len(s.rows) > 0 || len(sess.declaredRevisions) > 0
 	s.mu.Unlock()
-	s.triggerReconcile()
+	if isAffected {
+		s.triggerReconcile()
+	}
 }
 
 // OnSessionClosed removes a session that has ended.
 func (s *Service) OnSessionClosed(session string) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
+	sess := s.sessions[session]
 	delete(s.sessions, session)
-	s.mu.Unlock()
-	s.triggerReconcile()
+	if sess != nil && len(sess.declaredRevisions)+len(sess.sentAssignments) > 0 {
+		s.triggerReconcile()
+	}
 }
 
 // OnAssignmentFailed records an agent's report that it cannot serve an assigned account.

@@ -29,13 +29,23 @@ func (idle *idleState) markChanged(now time.Time) { idle.changedAt, idle.idleUnt
 // isIdle reports whether a reconcile can be skipped. It returns false after a database error, so that the reconcile
 // reports the error.
 func (s *Service) isIdle(ctx context.Context, idle *idleState, now time.Time) bool {
-	generation := s.opts.Directory.Generation()
+	generation := s.relevantGeneration()
 	digest, err := s.opts.Store.DynamicAccountsDigest(ctx)
 	if err != nil || digest != idle.accountsDigest || generation != idle.directoryGeneration {
 		idle.accountsDigest, idle.directoryGeneration = digest, generation
 		idle.markChanged(now)
 	}
 	return now.Before(idle.idleUntil)
+}
+
+// relevantGeneration returns the directory's generation, or 0 if there is no account that an agent could affect.
+func (s *Service) relevantGeneration() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.rows) == 0 {
+		return 0
+	}
+	return s.opts.Directory.Generation()
 }
 
 // enterIdle starts an idle period after a reconcile that left nothing to do. It does nothing if the last change was

@@ -287,11 +287,7 @@ func (s *Service) List() ([]store.DynamicAccount, bool) {
 }
 
 // Agents returns the agents that are connected to any bridge.
-func (s *Service) Agents() []store.Agent {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(s.agents)
-}
+func (s *Service) Agents() []store.Agent { return s.opts.Directory.Agents() }
 
 // WaitUntilStable waits until none of the named accounts is about to change state automatically, or until ctx is done.
 func (s *Service) WaitUntilStable(ctx context.Context, names []string) {

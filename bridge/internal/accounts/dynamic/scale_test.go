@@ -27,7 +27,7 @@ func (allServedRegistry) IsReleased(string) bool                { return false }
 func newServiceWithAgents(agents int) *Service {
 	served := accounts.Account{Declaration: &linkv1.Account{Dynamic: 1}, DeclaringAgent: "agent",
 		LocalSessionIDs: []string{"s"}}
-	s := New(Options{Registry: allServedRegistry{account: served}})
+	s := New(Options{Registry: allServedRegistry{account: served}, Directory: directory.New(directory.Options{})})
 	for i := range agents {
 		zone := fmt.Sprint("zone-", i)
 		placement := directory.ZonePlacementKey(zone)
@@ -107,5 +107,24 @@ func BenchmarkChooseAPlaceForAnAccountWithoutAZone(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+func TestReconnect_CostsNothingWithoutDynamicAccounts(t *testing.T) {
+	s := newServiceWithAgents(0)
+	generation := s.relevantGeneration()
+	s.opts.Directory.AddSession("s", &linkv1.Agent{}, identity.Identity{}, func(string) {})
+	s.OnAccountsDeclared(Session{ID: "s"}, []*linkv1.Account{{Name: "static"}})
+	s.OnSessionClosed("s")
+	if len(s.wakeup) > 0 || s.relevantGeneration() != generation {
+		t.Error("the reconnect causes a reconcile")
+	}
+}
+
+func TestPendingEvents_DoesNotListAgentsWhileAllAccountsAreServed(t *testing.T) {
+	s := newServiceWithAgents(3)
+	s.opts.Directory.AddSession("s", &linkv1.Agent{}, identity.Identity{}, func(string) {})
+	if events := s.pendingEvents(); len(events) > 0 || s.agentsGeneration != 0 {
+		t.Errorf("got %d events, and the agents of generation %d", len(events), s.agentsGeneration)
 	}
 }

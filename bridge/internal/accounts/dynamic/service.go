@@ -85,8 +85,8 @@ type Service struct {
 	lastWriteSeq map[string]uint64
 	// loaded is true after the rows have been read once.
 	loaded bool
-	// agents is a copy of the directory's list of connected agents. agentsGeneration is the directory's generation at
-	// the time of the copy.
+	// agents is a copy of the directory's list of connected agents, which is updated only while an account is not
+	// settled. agentsGeneration is the directory's generation at the time of the copy.
 	agents           []store.Agent
 	agentsGeneration uint64
 	// clockOffsetMillis is the database clock minus the local clock, in milliseconds.
@@ -198,7 +198,7 @@ func (s *Service) reconcile(ctx, runCtx context.Context) (requeue bool, err erro
 	return requeue, s.syncAssignments(ctx)
 }
 
-// refresh updates the in-memory rows, assignment results and agents.
+// refresh updates the in-memory rows and assignment results.
 func (s *Service) refresh(ctx context.Context) error {
 	s.mu.Lock()
 	writesBefore := s.writeSeq
@@ -254,7 +254,6 @@ func (s *Service) refresh(ctx context.Context) error {
 	}
 	s.resultsReadAtMillis = clock
 	s.loaded = true
-	s.refreshAgents()
 	if changed {
 		s.notifyChanged()
 	}
@@ -339,12 +338,18 @@ type pendingEvent struct {
 func (s *Service) pendingEvents() []pendingEvent {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	names := s.unsettledAccounts()
+	if len(names) == 0 {
+		return nil
+	}
+
+	s.refreshAgents()
 	hasNewAgents := s.hasNewAgents
 	s.hasNewAgents = false
 	now := time.Now()
 	var list []pendingEvent
 	load := sync.OnceValue(s.countAccountsByPlacement) // Count lazily: there can be thousands of accounts.
-	for _, name := range slices.Sorted(maps.Keys(s.rows)) {
+	for _, name := range names {
 		row := s.rows[name]
 		obs := s.observe(row, now)
 		obs.CountByPlacement = load
@@ -371,6 +376,33 @@ func (s *Service) pendingEvents() []pendingEvent {
 		}
 	}
 	return list
+}
+
+// unsettledAccounts returns the sorted names of the accounts that can have an event. The caller must hold s.mu.
+func (s *Service) unsettledAccounts() (names []string) {
+	for name, row := range s.rows {
+		if s.isSettled(row) {
+			delete(s.unservedSince, name)
+		} else {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// isSettled reports whether an account has no event, whichever other agents are connected.
+func (s *Service) isSettled(row store.DynamicAccount) bool {
+	registered, _ := s.opts.Registry.Get(row.Name)
+	if State(row.State) == Inactive {
+		return !registered.IsConnected() && row.DueAt == 0
+	}
+	hasPendingChange := row.PreviousRevision != 0 || row.Reason != "" || !isStable(row)
+	if State(row.State) != Active || hasPendingChange {
+		return false
+	}
+	isCurrent := registered.Declaration.GetDynamic() == row.Revision && registered.DeclaringAgent == row.Agent
+	return isCurrent && registered.IsConnected()
 }
 
 // countAccountsByPlacement counts the accounts in each placement. It includes dynamic accounts and the accounts in the

@@ -124,7 +124,7 @@ func TestService_RetriesFailedAccountOnNewPlacement(t *testing.T) {
 	if done, err := s.writeRow(t.Context(), row, failed, nil, StepResult{TimerDelay: time.Hour}); !done || err != nil {
 		t.Fatal(done, err)
 	}
-	connectAgent := func(zone string, local bool) {
+	connectAgent := func(zone string, local bool) []pendingEvent {
 		t.Helper()
 		if local {
 			info, all := &linkv1.Agent{Capability: 2, Name: "agent-" + zone, Zone: zone},
@@ -138,17 +138,17 @@ func TestService_RetriesFailedAccountOnNewPlacement(t *testing.T) {
 			t.Fatal("the agent cannot be stored")
 		}
 		// The service reconciles on every change, so it can run before the new agent is in its list.
-		s.pendingEvents()
+		early := s.pendingEvents()
 		if err := errors.Join(s.opts.Directory.Refresh(t.Context()), s.refresh(t.Context())); err != nil {
 			t.Fatal(err)
 		}
+		return append(early, s.pendingEvents()...)
 	}
 	for _, c := range []struct {
 		zone       string
 		here, want bool
 	}{{"b", true, false}, {"a", true, true}, {"c", false, true}} {
-		connectAgent(c.zone, c.here)
-		if got := s.pendingEvents(); (len(got) == 1) != c.want {
+		if got := connectAgent(c.zone, c.here); (len(got) == 1) != c.want {
 			t.Errorf("agent connected in zone %s (local: %t): events %v", c.zone, c.here, got)
 		}
 		if got := s.pendingEvents(); len(got) != 0 {

@@ -1,9 +1,7 @@
 package fiat
 
 import (
-	"maps"
-	"slices"
-
+	"github.com/fairlead/fairlead/internal/permission"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -31,7 +29,7 @@ func (s *Syncer) takeSnapshot() (current snapshot, complete bool) {
 // mayRevokeAccess reports whether s differs from previous by more than accounts that are new to Fiat.
 func (s snapshot) mayRevokeAccess(previous snapshot) bool {
 	for name, before := range previous {
-		if now, exists := s[name]; !exists || !hasSameRoles(now.declaration, before.declaration) {
+		if now, exists := s[name]; !exists || !permission.HaveSameRoles(now.declaration, before.declaration) {
 			return true
 		}
 	}
@@ -41,12 +39,4 @@ func (s snapshot) mayRevokeAccess(previous snapshot) bool {
 		}
 	}
 	return false
-}
-
-// hasSameRoles reports whether two accounts have the same permissions and required groups.
-func hasSameRoles(a, b *linkv1.Account) bool {
-	return a == b || slices.Equal(a.GetRequiredGroupMembership(), b.GetRequiredGroupMembership()) &&
-		maps.EqualFunc(a.GetPermissions(), b.GetPermissions(), func(a, b *linkv1.Roles) bool {
-			return slices.Equal(a.GetRoles(), b.GetRoles())
-		})
 }

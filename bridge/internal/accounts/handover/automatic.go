@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/wake"
 )
@@ -20,8 +21,10 @@ import (
 const (
 	// scanInterval is how often a bridge looks for waiting agents, in memory.
 	scanInterval = time.Second
-	// retryInterval is how often a blocked account is compared again. Nothing announces a change of RBAC.
-	retryInterval = 30 * time.Second
+	// A blocked account is compared again, because nothing announces a change of RBAC. The interval is the time for
+	// which the account has been blocked, divided by retryDivisor, within these limits.
+	minRetryInterval, maxRetryInterval = 30 * time.Second, 5 * time.Minute
+	retryDivisor                       = 5
 	// agentTimeout is how long Complete waits for an agent, which can be on another bridge.
 	agentTimeout = 15 * time.Second
 	// confirmationTimeout is how long Complete waits for Clouddriver.
@@ -34,6 +37,8 @@ const (
 type attempt struct {
 	// input changes when an agent reconnects, or is rejected for another reason.
 	input string
+	// inputSince is when the first attempt with this input started.
+	inputSince time.Time
 	// endedAt is nil while the comparison runs.
 	endedAt atomic.Pointer[time.Time]
 }
@@ -44,15 +49,20 @@ func (s *Service) Run(ctx context.Context) error {
 	group.SetLimit(MaxConcurrentComparisons)
 	attempts := map[string]*attempt{}
 	for range wake.NowAndEvery(ctx, scanInterval) {
-		waiting := s.WaitingAgents()
+		rejections := s.approvedRejections()
+		reasons := map[string][]string{}
+		for _, r := range rejections {
+			reasons[r.Name] = append(reasons[r.Name], r.Reason)
+		}
+		waiting := s.findWaitingAgents(rejections)
 		maps.DeleteFunc(attempts, func(name string, _ *attempt) bool { return len(waiting[name]) == 0 })
 
 		for name, candidates := range waiting {
-			if !s.isResponsible(name, candidates) {
+			if !s.isResponsible(candidates) {
 				continue
 			}
-			next := &attempt{input: s.describeInput(name, candidates)}
-			if !next.isDueAfter(attempts[name]) {
+			next := nextAttempt(attempts[name], describeInput(candidates, reasons[name]), time.Now())
+			if next == nil {
 				continue
 			}
 			attempts[name] = next
@@ -68,37 +78,51 @@ func (s *Service) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-func (a *attempt) isDueAfter(last *attempt) bool {
+// nextAttempt returns the attempt to start now, or nil if none is due. last is nil before the first attempt.
+func nextAttempt(last *attempt, input string, now time.Time) *attempt {
 	if last == nil {
-		return true
+		return &attempt{input: input, inputSince: now}
 	}
 	endedAt := last.endedAt.Load()
 	if endedAt == nil {
-		return false
+		return nil
 	}
-	return last.input != a.input || time.Since(*endedAt) >= retryInterval
+	if last.input != input {
+		return &attempt{input: input, inputSince: now}
+	}
+
+	blockedFor := endedAt.Sub(last.inputSince)
+	interval := min(max(blockedFor/retryDivisor, minRetryInterval), maxRetryInterval)
+	if now.Sub(*endedAt) < interval {
+		return nil
+	}
+	return &attempt{input: input, inputSince: last.inputSince}
 }
 
-// isResponsible reports whether this bridge hands over the account automatically.
-func (s *Service) isResponsible(name string, candidates []Candidate) bool {
-	if !s.index.IsApproved(name) || s.opts.Registry.IsReleased(name) {
-		return false
+// approvedRejections returns all rejections of the accounts that may be handed over, and that this bridge rejects.
+func (s *Service) approvedRejections() []rejected.Account {
+	rejections := s.opts.Rejections()
+	isSelected := map[string]bool{}
+	for _, r := range rejections {
+		if r.Bridge == s.opts.BridgeName && s.index.IsApproved(r.Name) && !s.opts.Registry.IsReleased(r.Name) {
+			isSelected[r.Name] = true
+		}
 	}
+	return slices.DeleteFunc(rejections, func(r rejected.Account) bool { return !isSelected[r.Name] })
+}
+
+// isResponsible reports whether this bridge hands over the account for which the candidates wait.
+func (s *Service) isResponsible(candidates []Candidate) bool {
 	first := slices.MinFunc(candidates, func(a, b Candidate) int {
 		return strings.Compare(a.Agent.SessionID, b.Agent.SessionID)
 	})
 	return first.Agent.BridgeName == s.opts.BridgeName
 }
 
-func (s *Service) describeInput(name string, candidates []Candidate) string {
-	var sessions, reasons []string
+func describeInput(candidates []Candidate, reasons []string) string {
+	var sessions []string
 	for _, c := range candidates {
 		sessions = append(sessions, c.Agent.SessionID)
-	}
-	for _, r := range s.opts.Rejections() {
-		if r.Name == name {
-			reasons = append(reasons, r.Reason)
-		}
 	}
 	return strings.Join(union(sessions, reasons), "\n")
 }

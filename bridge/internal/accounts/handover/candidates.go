@@ -18,16 +18,23 @@ import (
 // WaitingAgents returns, by account, the agents that declare a built-in account and wait for its handover. A team's
 // agent counts only after an operator has allowed the replacement, so that no team can put itself into a plan.
 func (s *Service) WaitingAgents() map[string][]Candidate {
-	rejections := slices.DeleteFunc(s.opts.Rejections(), func(r rejected.Account) bool {
-		return r.LoadFailure != "" || !s.index.IsReported(r.Name) || s.IsInAgentConfiguration(r.Name)
-	})
-	if len(rejections) == 0 {
+	return s.findWaitingAgents(s.opts.Rejections())
+}
+
+func (s *Service) findWaitingAgents(rejections []rejected.Account) map[string][]Candidate {
+	byAgent := map[string][]rejected.Account{}
+	for _, r := range rejections {
+		if r.LoadFailure == "" && s.index.IsReported(r.Name) && !s.IsInAgentConfiguration(r.Name) {
+			byAgent[r.Agent] = append(byAgent[r.Agent], r)
+		}
+	}
+	if len(byAgent) == 0 {
 		return nil
 	}
 
 	waiting := map[string][]Candidate{}
 	for _, agent := range s.opts.Agents() {
-		for _, r := range rejections {
+		for _, r := range byAgent[agent.Name] {
 			if !isRejectedAgent(r, agent) {
 				continue
 			}

@@ -86,13 +86,19 @@ func (r *Report) addDeclaredAccounts(ctx context.Context, s *store.Store) error 
 	if err != nil {
 		return err
 	}
-	rows, err := s.Accounts(ctx, slices.Collect(maps.Keys(revisions)))
-	for _, row := range rows {
-		if !row.RemovalInProgress {
-			r.isProtected[row.Name] = accounts.IsProtectedFromTeams(row, r.isOlderTeamToken)
+	const batchSize = 200 // A row includes the account's facts, which can be large.
+	for names := range slices.Chunk(slices.Collect(maps.Keys(revisions)), batchSize) {
+		rows, err := s.Accounts(ctx, names)
+		if err != nil {
+			return err
+		}
+		for _, row := range rows {
+			if !row.RemovalInProgress {
+				r.isProtected[row.Name] = accounts.IsProtectedFromTeams(row, r.isOlderTeamToken)
+			}
 		}
 	}
-	return err
+	return nil
 }
 
 func (r *Report) addDynamicAccounts(ctx context.Context, s *store.Store, h *history) error {

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -22,6 +23,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/continuity"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/cachefields"
@@ -62,10 +64,10 @@ type AccountsHandler struct {
 	Rejections func() []rejected.Account
 	// TeamTokenPatterns returns the account patterns of an identity's token if a team issued that token, or nil.
 	TeamTokenPatterns func(subject string) []string
-	// ExplainDisconnect returns an error if the token of a disconnected account was revoked or has expired. IsBuiltIn
-	// reports whether Clouddriver has a built-in account with the name. Both may be nil.
-	ExplainDisconnect func(account string, lastSeen time.Time) error
-	IsBuiltIn         func(account string) bool
+	// Lockouts returns the tokens that can explain why an account is disconnected.
+	Lockouts func() *identity.Lockouts
+	// IsBuiltIn reports whether Clouddriver has a built-in account with the name. It may be nil.
+	IsBuiltIn func(account string) bool
 	// KindSyncStatus returns the kinds of an account that are synced with the cluster, and the kinds that are still
 	// pending. It covers only accounts that this bridge caches.
 	KindSyncStatus func(account string) (live, pending []string)
@@ -75,7 +77,7 @@ type AccountsHandler struct {
 	// Epochs reads the epochs of all accounts from the database.
 	Epochs func(context.Context) (map[string]uint64, error)
 	// Repairs reads the progress of the cache repair after a database restore.
-	Repairs func(context.Context) continuity.Repairs
+	Repairs func(ctx context.Context, accounts []string) continuity.Repairs
 	// CanRollBackCA reports whether a new CA has been activated and the previous CA is not retired yet. It may be nil.
 	CanRollBackCA func() bool
 	// PollProblem returns the problem with an account's polls, which is always empty in SQL mode. It may be nil.
@@ -83,6 +85,15 @@ type AccountsHandler struct {
 	// ActiveFreeze returns the freeze that blocks changes to an account, or nil if there is none.
 	ActiveFreeze func(account string) *adminv1.Freeze
 	Log          *slog.Logger
+}
+
+// WithoutCacheDetails returns a handler that omits the epochs and kinds of accounts. Neither affects an account's
+// health, and reading them takes a scan of all fences and sessions.
+func (l *AccountsHandler) WithoutCacheDetails() *AccountsHandler {
+	handler := *l
+	handler.Epochs = func(context.Context) (map[string]uint64, error) { return map[string]uint64{}, nil }
+	handler.KindSyncStatus = func(string) (live, pending []string) { return nil, nil }
+	return &handler
 }
 
 // ListAccounts returns all accounts, sorted by name. It includes rejected accounts, unassigned dynamic accounts, and
@@ -96,25 +107,25 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 	}
 	epochsCtx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	repairs := l.Repairs(epochsCtx)
+	repairs := l.Repairs(epochsCtx, l.repairableAccounts(all))
 	// If the query fails, list the accounts anyway. An epoch of 0 means unknown.
 	epochs, err := l.Epochs(epochsCtx)
 	if err != nil {
 		l.Log.Debug("failed to read account epochs", "error", err)
 	}
 	list := make([]*adminv1.Account, 0, len(all))
+	lockouts := sync.OnceValue(l.Lockouts)
 	for _, a := range all {
 		account := l.toProto(a)
+		if !a.IsConnected() {
+			markLockedOut(account, a.LastSeen, lockouts())
+		}
 		account.Epoch = epochs[account.Name]
 		list = append(list, account)
 	}
 	l.fillKindsFromPeers(ctx, list, r.Msg.GetKindsOf())
 	l.markPaused(list)
-	for _, a := range l.releasedAccounts() {
-		if !slices.ContainsFunc(list, func(listed *adminv1.Account) bool { return listed.GetName() == a.GetName() }) {
-			list = append(list, a)
-		}
-	}
+	list = l.withReleasedAccounts(list)
 	visibility := admin.VisibilityFromContext(ctx)
 	list = slices.DeleteFunc(l.withRejectedAccounts(ctx, l.withDynamicAccounts(list)),
 		func(a *adminv1.Account) bool { return visibility.Excludes(a.GetName()) })
@@ -134,6 +145,19 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 		}
 	}
 	return connect.NewResponse(&adminv1.ListAccountsResponse{Accounts: list}), nil
+}
+
+// repairableAccounts returns the names of the accounts to which markPendingRepair can apply.
+func (l *AccountsHandler) repairableAccounts(all []accounts.Account) []string {
+	paused := l.Registry.PausedAccounts()
+	names := make([]string, 0, len(all))
+	for _, a := range all {
+		_, isPaused := paused[a.Declaration.GetName()]
+		if a.IsConnected() && !isPaused && a.Facts.GetProblem() == "" {
+			names = append(names, a.Declaration.GetName())
+		}
+	}
+	return names
 }
 
 // markPendingRepair degrades an otherwise healthy account until its cache is repaired after a database restore.
@@ -169,11 +193,11 @@ func (l *AccountsHandler) fillKindsFromPeers(ctx context.Context, list []*adminv
 // dynamic accounts. If a dynamic account has no Problem yet, it sets Problem to the reason from the account's state
 // machine.
 func (l *AccountsHandler) withDynamicAccounts(list []*adminv1.Account) []*adminv1.Account {
-	byName := make(map[string]*adminv1.Account, len(list))
-	for _, a := range list {
-		byName[a.GetName()] = a
-	}
 	rows, _ := l.DynamicAccounts.List()
+	if len(rows) == 0 {
+		return list
+	}
+	byName := indexByName(list)
 	for _, row := range rows {
 		a := byName[row.Name]
 		if a == nil {
@@ -195,11 +219,12 @@ func (l *AccountsHandler) withDynamicAccounts(list []*adminv1.Account) []*adminv
 // withRejectedAccounts adds the rejected accounts to list. If list already has the account and the account has no
 // problem or no agent, the rejection becomes its problem.
 func (l *AccountsHandler) withRejectedAccounts(ctx context.Context, list []*adminv1.Account) []*adminv1.Account {
-	byName := make(map[string]*adminv1.Account, len(list))
-	for _, a := range list {
-		byName[a.GetName()] = a
+	rejections := l.listRejections(ctx)
+	if len(rejections) == 0 {
+		return list
 	}
-	for _, r := range l.listRejections(ctx) {
+	byName := indexByName(list)
+	for _, r := range rejections {
 		a := byName[r.Name]
 		if a == nil {
 			a = &adminv1.Account{Name: r.Name, State: "refused", Agent: r.Agent, Bridges: []string{r.Bridge}}
@@ -225,6 +250,14 @@ func (l *AccountsHandler) withRejectedAccounts(ctx context.Context, list []*admi
 		}
 	}
 	return list
+}
+
+func indexByName(list []*adminv1.Account) map[string]*adminv1.Account {
+	byName := make(map[string]*adminv1.Account, len(list))
+	for _, a := range list {
+		byName[a.GetName()] = a
+	}
+	return byName
 }
 
 // hasOutdatedProblem reports whether an account's problem may be from before its agent was rejected.
@@ -273,7 +306,6 @@ func (l *AccountsHandler) toProto(a accounts.Account) *adminv1.Account {
 	switch {
 	case m.State == "stale":
 		m.Since = m.LastSeen
-		l.markLockedOut(m, a.LastSeen)
 	case !a.ProblemSince.IsZero():
 		m.Since = timestamppb.New(a.ProblemSince)
 	}
@@ -286,11 +318,8 @@ func (l *AccountsHandler) toProto(a accounts.Account) *adminv1.Account {
 }
 
 // markLockedOut sets the problem of a disconnected account whose token was revoked or has expired.
-func (l *AccountsHandler) markLockedOut(a *adminv1.Account, lastSeen time.Time) {
-	if l.ExplainDisconnect == nil {
-		return
-	}
-	if err := l.ExplainDisconnect(a.GetName(), lastSeen); err != nil {
+func markLockedOut(a *adminv1.Account, lastSeen time.Time, lockouts *identity.Lockouts) {
+	if err := lockouts.ExplainDisconnect(a.GetName(), lastSeen); err != nil {
 		a.Problem, a.ProblemCode = err.Error(), string(reasoncode.FromError(err))
 	}
 }
@@ -339,9 +368,13 @@ func (l *AccountsHandler) markPaused(list []*adminv1.Account) {
 	}
 }
 
-// releasedAccounts returns an API message for each account that was handed back to Clouddriver's built-in provider.
-func (l *AccountsHandler) releasedAccounts() (list []*adminv1.Account) {
-	for name, since := range l.Registry.ReleasedAccounts() {
+// withReleasedAccounts adds the missing accounts that were handed back to Clouddriver's built-in provider to list.
+func (l *AccountsHandler) withReleasedAccounts(list []*adminv1.Account) []*adminv1.Account {
+	released := l.Registry.ReleasedAccounts()
+	for _, a := range list {
+		delete(released, a.GetName())
+	}
+	for name, since := range released {
 		list = append(list, &adminv1.Account{Name: name, State: "released", LastSeen: timestamppb.New(since)})
 	}
 	return list

@@ -23,7 +23,7 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 	}
 	target := s.Monitor.Target()
 	target.Database = s.Store
-	if s.addFleet(ctx, target); target.Groups != nil {
+	if s.addFleet(ctx, target, s.Store.Tokens); target.Groups != nil {
 		target.Groups.ManifestsErr = scanErr
 	}
 	if target.AccountsHeader == nil {

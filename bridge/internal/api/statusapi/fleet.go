@@ -14,10 +14,12 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/problem"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/permission"
 	"github.com/fairlead/fairlead/internal/wake"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 const (
@@ -40,7 +42,7 @@ func (s *StatusHandler) Run(ctx context.Context) error {
 // also goes to the monitor, so that the metrics and the probes are never older than the last status.
 func (s *StatusHandler) fleetProblems(ctx context.Context) []problem.Finding {
 	target := &doctor.Target{Now: time.Now()}
-	s.addFleet(ctx, target)
+	s.addFleet(ctx, target, s.loadRejectedTokens)
 	list := doctor.Problems(target)
 	if !admin.VisibilityFromContext(ctx).IsLimited() && ctx.Err() == nil {
 		s.Monitor.SetFleetProblems(list)
@@ -49,20 +51,26 @@ func (s *StatusHandler) fleetProblems(ctx context.Context) []problem.Finding {
 }
 
 // addFleet adds the accounts, groups and tokens that the caller can see to target.
-func (s *StatusHandler) addFleet(ctx context.Context, target *doctor.Target) {
+func (s *StatusHandler) addFleet(ctx context.Context, target *doctor.Target, loadTokens tokenLoader) {
 	ctx, cancel := context.WithTimeout(ctx, fleetCheckTimeout)
 	defer cancel()
 	var reads sync.WaitGroup
 	reads.Go(func() { target.Accounts = s.listAccounts(ctx) })
 	reads.Go(func() { target.Groups = s.checkGroups(ctx) })
 	if !admin.VisibilityFromContext(ctx).IsLimited() {
-		target.Tokens = s.listTokens(ctx)
+		target.Tokens = s.listTokens(ctx, loadTokens)
 	}
 	reads.Wait()
 }
 
-func (s *StatusHandler) listTokens(ctx context.Context) *doctor.TokensStatus {
-	rows, err := s.Store.Tokens(ctx)
+type tokenLoader func(context.Context) ([]store.Token, error)
+
+func (s *StatusHandler) loadRejectedTokens(ctx context.Context) ([]store.Token, error) {
+	return s.Store.TokensRejectedSince(ctx, time.Now().Add(-doctor.RejectionReportPeriod).UnixMilli())
+}
+
+func (s *StatusHandler) listTokens(ctx context.Context, loadTokens tokenLoader) *doctor.TokensStatus {
+	rows, err := loadTokens(ctx)
 	restoredAt, restoreErr := s.Store.LastRestore(ctx)
 	tokens := &doctor.TokensStatus{Shared: s.Trust.Tokens().SharedTokens(), Err: cmp.Or(err, restoreErr)}
 	tokens.Ownership = s.Ownership.Report()
@@ -83,17 +91,24 @@ func (s *StatusHandler) listAccounts(ctx context.Context) *doctor.AccountsStatus
 	}
 	result := &doctor.AccountsStatus{List: list.Msg.GetAccounts(),
 		PollProblems:  s.Polls.ProblemsOf(admin.VisibilityFromContext(ctx).Includes),
-		ByCacheFields: map[cachefields.Mode][]string{}, Permissions: map[string]permission.Set{}}
+		ByCacheFields: map[cachefields.Mode][]string{},
+		Permissions:   make(map[string]permission.Set, len(list.Msg.GetAccounts()))}
 	if selfCheck := s.Plugin.SelfCheck(); selfCheck != nil {
 		result.UsesFiat = selfCheck.FiatEnabled
 	}
+	var previous *linkv1.Account
+	var permissions permission.Set
 	for _, a := range result.List {
 		registered, _ := s.Registry.Get(a.GetName())
 		result.Declarations = append(result.Declarations, registered.Declaration)
 		if !registered.IsConnected() {
 			continue
 		}
-		result.Permissions[a.GetName()] = permission.FromAccount(registered.Declaration)
+		if previous == nil || !permission.HaveSameRoles(previous, registered.Declaration) {
+			previous = registered.Declaration
+			permissions = permission.FromAccount(previous)
+		}
+		result.Permissions[a.GetName()] = permissions
 		if mode, isKnown := registered.CacheFields(); isKnown {
 			result.ByCacheFields[mode] = append(result.ByCacheFields[mode], a.GetName())
 		}

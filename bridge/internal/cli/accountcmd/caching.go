@@ -125,7 +125,7 @@ func forEachAccount(ctx context.Context, client cmdutil.AdminClient, args, state
 			matched := slices.ContainsFunc(args, func(p string) bool {
 				return isPattern(p) && glob.Match(p, a.GetName())
 			})
-			if matched && slices.Contains(states, a.GetState()) && !slices.Contains(names, a.GetName()) {
+			if matched && slices.Contains(states, a.GetState()) && !slices.Contains(args, a.GetName()) {
 				names = append(names, a.GetName())
 			}
 		}

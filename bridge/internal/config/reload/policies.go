@@ -30,6 +30,15 @@ func NewPolicies(cfg *config.Config) *Policies {
 // ForAccount returns the policy for an account.
 func (p *Policies) ForAccount(name string) accounts.Policy { return p.current.Load().forAccount(name) }
 
+// CachePolicy returns ForAccount(name).Cache, or nil if no cache policy matches. In that case, it allocates nothing.
+func (p *Policies) CachePolicy(name string) *linkv1.CachePolicy {
+	settings := &p.current.Load().cache
+	if settings.Policy(name, glob.Match) == nil {
+		return nil
+	}
+	return cachePolicyFor(settings, name).Cache
+}
+
 // Health returns the current health settings of an account. The method value is a readiness.PolicyFunc.
 func (p *Policies) Health(account string) readiness.Policy {
 	return p.current.Load().healthPolicy(account)

@@ -14,9 +14,14 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// groupAccount returns the Clouddriver account of a group, or the problem that hides the group from Clouddriver.
-func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, problem rollout.Problem) {
-	members := MembersOf(r, all)
+// commonAccess is what all members of a group allow.
+type commonAccess struct {
+	permissions map[string]*linkv1.Roles
+	scope       scope
+}
+
+// checkGroup returns the common access to a group's members, or the problem that hides the group from Clouddriver.
+func checkGroup(r *groupspec.Spec, members, all []call.Account) (access commonAccess, problem rollout.Problem) {
 	nameTaken := slices.ContainsFunc(all, func(a call.Account) bool {
 		return accountname.Conflict(a.Declaration.GetName(), r.Name)
 	})
@@ -24,24 +29,30 @@ func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, 
 	allowed, emptyScope := commonScope(members)
 	switch {
 	case nameTaken:
-		return account, rollout.Problem{ReasonCode: reasoncode.NameConflict,
+		return access, rollout.Problem{ReasonCode: reasoncode.NameConflict,
 			Reason: "an account has the same name; rename the group (accounts.groups)"}
 	case len(members) == 0:
-		return account, rollout.Problem{ReasonCode: reasoncode.NoMembers,
+		return access, rollout.Problem{ReasonCode: reasoncode.NoMembers,
 			Reason: "no account matches " + r.DescribeSelector()}
 	case !usable:
-		return account, rollout.Problem{ReasonCode: reasoncode.NoCommonRole,
+		return access, rollout.Problem{ReasonCode: reasoncode.NoCommonRole,
 			Reason: "no role has permission to use all member accounts; give the accounts a common role"}
 	case emptyScope != "":
-		return account, rollout.Problem{ReasonCode: reasoncode.NoCommonScope, Reason: emptyScope}
+		return access, rollout.Problem{ReasonCode: reasoncode.NoCommonScope, Reason: emptyScope}
 	}
+	return commonAccess{permissions: permissions, scope: allowed}, rollout.Problem{}
+}
+
+// groupAccount returns the Clouddriver account of a group that has passed checkGroup.
+func groupAccount(r *groupspec.Spec, members []call.Account, access commonAccess) call.Account {
+	allowed := access.scope
 	return call.Account{
 		Declaration: &linkv1.Account{
 			Name:           r.Name,
 			Environment:    commonSetting(members, (*linkv1.Account).GetEnvironment),
 			AccountType:    commonSetting(members, (*linkv1.Account).GetAccountType),
 			NamingStrategy: commonSetting(members, (*linkv1.Account).GetNamingStrategy),
-			Permissions:    permissions,
+			Permissions:    access.permissions,
 			Namespaces:     allowed.namespaces,
 			OmitNamespaces: allowed.omitNamespaces,
 			Kinds:          allowed.kinds,
@@ -51,7 +62,7 @@ func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, 
 		},
 		ClusterInfo: mergeClusterInfo(members, allowed),
 		IsGroup:     true,
-	}, rollout.Problem{}
+	}
 }
 
 // commonSetting returns the value of a setting if all members agree on it. Otherwise it returns "", which selects
@@ -83,7 +94,10 @@ func permissionProblem(members []call.Account) rollout.Problem {
 // permissions as unrestricted.
 func commonPermissions(members []call.Account) (permissions map[string]*linkv1.Roles, usable bool) {
 	common := permission.Set{Unrestricted: true}
-	for _, m := range members {
+	for i, m := range members {
+		if i > 0 && permission.HaveSameRoles(members[i-1].Declaration, m.Declaration) {
+			continue
+		}
 		common = common.Intersect(permission.FromAccount(m.Declaration))
 	}
 	if common.Unrestricted {
@@ -117,8 +131,21 @@ func mergeClusterInfo(members []call.Account, allowed scope) *linkv1.Facts {
 func mergeCustomResources(members []call.Account,
 	resourcesOf func(call.Account) []*linkv1.CustomResource) (all []*linkv1.CustomResource) {
 	seen := map[string]bool{}
+	// Accounts share their equal resources, so comparing pointers skips nearly all of them.
+	visited := map[*linkv1.CustomResource]bool{}
+	var previous []*linkv1.CustomResource
 	for _, m := range members {
-		for _, r := range resourcesOf(m) {
+		resources := resourcesOf(m)
+		if slices.Equal(resources, previous) {
+			continue
+		}
+		previous = resources
+
+		for _, r := range resources {
+			if visited[r] {
+				continue
+			}
+			visited[r] = true
 			if kind := strings.ToLower(r.GetKubernetesKind()); !seen[kind] {
 				seen[kind] = true
 				all = append(all, r)

@@ -25,7 +25,8 @@ func TestGroupAccount_InheritsUnanimousSettings(t *testing.T) {
 			members = append(members, call.Account{Declaration: &linkv1.Account{Name: "shop",
 				Environment: s.environment, AccountType: s.accountType, NamingStrategy: s.namingStrategy}})
 		}
-		account, problem := groupAccount(&groupspec.Spec{Name: "shops", Accounts: []string{"*"}}, members)
+		spec := &groupspec.Spec{Name: "shops", Accounts: []string{"*"}}
+		account, problem := (&Directory{}).visibleAccount(spec, members)
 		d := account.Declaration
 		got := settings{d.GetEnvironment(), d.GetAccountType(), d.GetNamingStrategy()}
 		if got != c.want || problem.ReasonCode != "" {

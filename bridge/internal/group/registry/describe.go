@@ -64,7 +64,7 @@ func (d *Directory) newState(spec *groupspec.Spec, all []call.Account, complete 
 	members := MembersOf(spec, all)
 	s := State{Name: spec.Name, Members: AccountNames(members)}
 	if complete { // Report no problem before that, because accounts that are still loading may be members.
-		_, s.HiddenProblem = d.visibleAccount(spec, all)
+		_, s.HiddenProblem = d.checkVisible(spec, members, all)
 	}
 	assignment, err := AssignWaves(spec, members)
 	switch {
@@ -88,9 +88,17 @@ func (d *Directory) newState(spec *groupspec.Spec, all []call.Account, complete 
 
 // Problems returns a message for each group that is hidden from Clouddriver.
 func (d *Directory) Problems() (problems []string) {
-	for _, s := range d.States() {
-		if s.HiddenProblem.Reason != "" {
-			problems = append(problems, fmt.Sprintf("group %q: %s", s.Name, s.HiddenProblem.Reason))
+	specs := d.Specs()
+	if len(specs) == 0 {
+		return nil
+	}
+	all, complete := d.Accounts.List()
+	if !complete {
+		return nil // Accounts that are still loading may be members.
+	}
+	for _, spec := range specs {
+		if _, problem := d.checkVisible(&spec, MembersOf(&spec, all), all); problem.Reason != "" {
+			problems = append(problems, fmt.Sprintf("group %q: %s", spec.Name, problem.Reason))
 		}
 	}
 	return problems

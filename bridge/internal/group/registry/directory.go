@@ -34,7 +34,7 @@ var (
 // List implements call.Accounts.
 func (d *Directory) List() ([]call.Account, bool) {
 	all, complete := d.Accounts.List()
-	listed := append(slices.Clone(all), d.groupAccounts(all)...)
+	listed := slices.Concat(all, d.groupAccounts(all))
 	slices.SortFunc(listed, func(a, b call.Account) int {
 		return strings.Compare(a.Declaration.GetName(), b.Declaration.GetName())
 	})
@@ -117,10 +117,15 @@ func (d *Directory) Members(spec *groupspec.Spec) []call.Account {
 
 // MembersOf returns the accounts that a group selects.
 func MembersOf(r *groupspec.Spec, all []call.Account) (members []call.Account) {
+	var indexes []int // Growing a list of accounts would allocate five times its size.
 	for i := range all {
 		if IsMember(r, &all[i]) {
-			members = append(members, all[i])
+			indexes = append(indexes, i)
 		}
+	}
+	members = slices.Grow(members, len(indexes))
+	for _, i := range indexes {
+		members = append(members, all[i])
 	}
 	return members
 }
@@ -130,14 +135,23 @@ func IsMember(r *groupspec.Spec, a *call.Account) bool {
 	return r.Selects(a.Declaration.GetName(), a.Declaration.GetZone(), a.Labels)
 }
 
-// visibleAccount is like groupAccount, but also hides a group whose name belongs to a built-in account.
-func (d *Directory) visibleAccount(r *groupspec.Spec,
-	all []call.Account) (account call.Account, problem rollout.Problem) {
+// visibleAccount returns the Clouddriver account of a group, or the problem that hides the group from Clouddriver.
+func (d *Directory) visibleAccount(r *groupspec.Spec, all []call.Account) (call.Account, rollout.Problem) {
+	members := MembersOf(r, all)
+	access, problem := d.checkVisible(r, members, all)
+	if problem.ReasonCode != "" {
+		return call.Account{}, problem
+	}
+	return groupAccount(r, members, access), rollout.Problem{}
+}
+
+// checkVisible is like checkGroup, but also hides a group whose name belongs to a built-in account.
+func (d *Directory) checkVisible(r *groupspec.Spec, members, all []call.Account) (commonAccess, rollout.Problem) {
 	if d.IsBuiltInName != nil && d.IsBuiltInName(r.Name) {
-		return account, rollout.Problemf(reasoncode.NameConflict,
+		return commonAccess{}, rollout.Problemf(reasoncode.NameConflict,
 			"a built-in account has the same name; rename the group")
 	}
-	return groupAccount(r, all)
+	return checkGroup(r, members, all)
 }
 
 // Resolve returns the spec and the members of the named group. The spec is nil if there is no such group or the
@@ -151,10 +165,11 @@ func (d *Directory) Resolve(name string) (r *groupspec.Spec, members []string, e
 		// Fail instead of returning a partial member list, which would be mistaken for the whole group.
 		return nil, nil, call.NotStarted(fmt.Errorf("group %q: the bridge has not loaded all accounts yet; nothing was changed", name))
 	}
-	if _, problem := d.visibleAccount(r, all); problem.ReasonCode != "" {
+	selected := MembersOf(r, all)
+	if _, problem := d.checkVisible(r, selected, all); problem.ReasonCode != "" {
 		return nil, nil, nil
 	}
-	return r, AccountNames(MembersOf(r, all)), nil
+	return r, AccountNames(selected), nil
 }
 
 // IsGroup reports whether commands for an account go to a group.

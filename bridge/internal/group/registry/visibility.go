@@ -2,6 +2,7 @@ package registry
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -21,10 +22,10 @@ type Visibility interface {
 
 // Visibilities reports for each group whether it is visible to a user who sees the accounts that canView accepts.
 func (d *Directory) Visibilities(canView func(account string) bool) map[string]bool {
-	all, _ := d.Accounts.List()
+	listAccounts := sync.OnceValues(d.Accounts.List)
 	visibilities := map[string]bool{}
 	for _, spec := range d.Specs() {
-		visibilities[spec.Name] = isGroupVisible(&spec, all, canView)
+		visibilities[spec.Name] = isGroupVisible(&spec, listAccounts, canView)
 	}
 	return visibilities
 }
@@ -34,13 +35,12 @@ func (d *Directory) IsVisible(visible Visibility, spec *groupspec.Spec) bool {
 	if !visible.IsLimited() {
 		return true
 	}
-	all, _ := d.Accounts.List()
-	return isGroupVisible(spec, all, visible.Includes)
+	return isGroupVisible(spec, d.Accounts.List, visible.Includes)
 }
 
 // isGroupVisible reports whether the user's patterns cover a group, or the group has members and neither selects nor
 // names a hidden account.
-func isGroupVisible(spec *groupspec.Spec, all []call.Account, canView func(string) bool) bool {
+func isGroupVisible(spec *groupspec.Spec, listAccounts func() ([]call.Account, bool), canView func(string) bool) bool {
 	names := append([]string{spec.Name}, spec.Accounts...)
 	isCovered := len(spec.Accounts) > 0 && !slices.ContainsFunc(names, func(name string) bool { return !canView(name) })
 	if isCovered {
@@ -55,6 +55,7 @@ func isGroupVisible(spec *groupspec.Spec, all []call.Account, canView func(strin
 	for _, override := range spec.Overrides {
 		names = append(names, override.Accounts...)
 	}
+	all, _ := listAccounts()
 	hasMembers := false
 	for i := range all {
 		name, isSelected := all[i].Declaration.GetName(), IsMember(spec, &all[i])
