@@ -221,8 +221,8 @@ func (i *install) dropConnections(ctx context.Context, f faultnet.Faults) error 
 func (i *install) testDatabaseRestore(t *testing.T) {
 	markInvariants(t)
 	ctx := must.Context(t, 2*time.Minute)
-	tables := []string{"fairlead_fence", "fairlead_session", "fairlead_account", "cats_v1_service",
-		"cats_v1_service_rel"}
+	tables := []string{"fairlead_fence", "fairlead_session", "fairlead_account", "fairlead_change",
+		"cats_v1_service", "cats_v1_service_rel"}
 	for _, table := range tables {
 		must.NoError(t, i.exec(ctx, "CREATE TABLE kept_"+table+" AS SELECT * FROM "+table))
 	}

@@ -80,7 +80,7 @@ func (r *Registry) pollAfter(ctx context.Context, requestedAt time.Time) error {
 func (r *Registry) pollLocked(ctx context.Context) error {
 	startedAt := time.Now()
 	r.mu.Lock()
-	writesBefore, memoryVersion, needsDirectory := r.writeSeq, r.accountsGeneration, !r.loaded
+	writesBefore := r.writeSeq
 	r.mu.Unlock()
 	// Read the returns before the accounts, so that an account is not listed again when its return ends.
 	returns, err := r.opts.Store.Returns(ctx)
@@ -91,31 +91,24 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	revisions, err := r.readRevisions(ctx)
-	if err != nil {
-		return err
-	}
-	// Read the releases after the accounts, so that a released account is not mistaken for a removed account.
-	releases, err := r.opts.Store.ReleasedAccounts(ctx)
-	if err != nil {
-		return err
-	}
 	r.mu.Lock()
 	if !r.loaded { // The first list must already omit the unlisted accounts.
 		r.returns = returns
 		defer wake.Notify(r.returnsChanged)
 	}
 	r.mu.Unlock()
-	// Skip the merge if its inputs are unchanged. There can be thousands of accounts, and they rarely change.
-	unchanged := !needsDirectory && r.lastMerge.digest == r.revisionsDigest && r.lastMerge.writeSeq == writesBefore &&
-		r.lastMerge.accountsGeneration == memoryVersion && maps.Equal(r.lastMerge.releasedAtMillis, releases)
-	if !unchanged {
-		if memoryVersion, err = r.mergeFromDatabase(ctx, writesBefore, needsDirectory, revisions,
-			releases); err != nil {
-			return err
-		}
-		r.lastMerge = lastMergeInputs{r.revisionsDigest, writesBefore, memoryVersion, releases}
+
+	var releases map[string]int64
+	unconfirmed := r.unconfirmed.Take()
+	err = r.opts.Store.ApplyChanges(ctx, &r.cursor, func(changes store.Changes) (err error) {
+		releases, err = r.reload(ctx, changes.With(unconfirmed), writesBefore)
+		return err
+	})
+	if err != nil {
+		r.unconfirmed.Add(unconfirmed...)
+		return err
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.setReturns(returns)
@@ -123,105 +116,12 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	if r.writeSeq == writesBefore {
 		r.pausedAt, r.waitingForArmory = millisToTimes(paused), millisToTimes(waiting)
 	}
-	r.lastPollStart = startedAt
-	return nil
-}
-
-// lastMergeInputs records the inputs of the last call to mergeFromDatabase.
-type lastMergeInputs struct {
-	digest string
-	// writeSeq and accountsGeneration are the values of the Registry fields with the same names at that merge.
-	writeSeq, accountsGeneration uint64
-	releasedAtMillis             map[string]int64
-}
-
-// mergeFromDatabase updates the registry from the database and returns the new value of r.accountsGeneration. The
-// caller
-// must hold r.pollMu.
-func (r *Registry) mergeFromDatabase(ctx context.Context, writesBefore uint64, needsDirectory bool,
-	revisions map[string]uint64, releases map[string]int64) (memoryVersion uint64, err error) {
-	var changedNames []string
-	r.mu.Lock()
-	for name, revision := range revisions {
-		if existing := r.accounts[name]; revision != 0 && (existing == nil || existing.revision < revision) {
-			changedNames, needsDirectory = append(changedNames, name), needsDirectory || existing == nil
-		}
-	}
-	r.mu.Unlock()
-	rows, err := r.opts.Store.Accounts(ctx, changedNames)
-	if err != nil {
-		return 0, err
-	}
-	if needsDirectory { // Load the sessions first, or a new account would appear disconnected.
-		if err := r.opts.Directory.Refresh(ctx); err != nil {
-			return 0, err
-		}
-	}
-	r.notifyRemovals(writesBefore, revisions, releases)
-	return r.applyRows(writesBefore, revisions, rows), nil
-}
-
-// readRevisions returns the revisions of all accounts. It reuses the previous result if the digest is unchanged. The
-// caller must hold r.pollMu.
-func (r *Registry) readRevisions(ctx context.Context) (map[string]uint64, error) {
-	digest, err := r.opts.Store.AccountsDigest(ctx)
-	if err != nil || digest == r.revisionsDigest {
-		return r.revisions, err
-	}
-	revisions, err := r.opts.Store.AccountRevisions(ctx)
-	if err == nil {
-		r.revisions, r.revisionsDigest = revisions, digest
-	}
-	return revisions, err
-}
-
-// notifyRemovals calls the removal listener for each account that another bridge is removing. It must run before this
-// registry drops those accounts. It skips accounts that were handed back to Clouddriver by Release, because agents
-// continue to declare them.
-func (r *Registry) notifyRemovals(writesBefore uint64, revisions map[string]uint64, releases map[string]int64) {
-	var leaving []string
-	r.mu.Lock()
-	for name, existing := range r.accounts {
-		revision, exists := revisions[name]
-		if _, released := releases[name]; exists && revision == 0 && !released &&
-			existing.lastWriteSeq <= writesBefore {
-			leaving = append(leaving, name)
-		}
-	}
-	r.mu.Unlock()
-	for _, name := range leaving {
-		r.notifyRemovalListener(name)
-	}
-}
-
-// applyRows merges the rows that a poll read into memory. writesBefore is the value of r.writeSeq when the poll
-// started. Accounts that this bridge wrote after that are newer than the rows, and are preserved.
-func (r *Registry) applyRows(writesBefore uint64, revisions map[string]uint64,
-	rows []store.Account) (memoryVersion uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for name, existing := range r.accounts {
-		if revisions[name] == 0 && existing.lastWriteSeq <= writesBefore {
-			r.deleteEntry(name)
-		}
-	}
-	for _, row := range rows {
-		if existing := r.accounts[row.Name]; row.RemovalInProgress || existing != nil &&
-			existing.revision >= row.Revision {
-			continue
-		}
-		a, err := decodeRow(row)
-		if err != nil {
-			r.opts.Log.Error("failed to decode an account from the database", "account", row.Name, "error", err)
-			continue
-		}
-		r.putEntry(row.Name, a)
-	}
 	if !r.loaded {
 		r.loaded = true
 		r.notifyChangedLocked()
 	}
-	return r.accountsGeneration
+	r.lastPollStart = startedAt
+	return nil
 }
 
 // resumeRemovals completes removals and releases that their bridge left unfinished. If other bridges are running, one
@@ -232,18 +132,18 @@ func (r *Registry) resumeRemovals(ctx context.Context) error {
 	if err := errors.Join(r.opts.Directory.Refresh(ctx), r.poll(ctx)); err != nil {
 		return err
 	}
-	revisions, err := r.opts.Store.AccountRevisions(ctx)
-	if err != nil {
-		return err
-	}
 	r.mu.Lock()
 	previous, onlyBridge := r.unfinishedRemovals, len(r.opts.Directory.OtherBridges()) == 0
 	r.unfinishedRemovals = map[string]bool{}
 	var due []string
-	for name, revision := range revisions {
-		_, released := r.releasedAt[name]
-		if _, hasTombstone := r.tombstones[name]; revision != 0 && !released || r.removalsInProgress[name] ||
-			hasTombstone {
+	leaving := maps.Clone(r.removingRows)
+	for name := range r.releasedAt {
+		if r.accounts[name] != nil {
+			leaving[name] = true
+		}
+	}
+	for name := range leaving {
+		if _, hasTombstone := r.tombstones[name]; hasTombstone || r.removalsInProgress[name] {
 			continue
 		}
 		r.unfinishedRemovals[name] = true

@@ -15,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/dirty"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -159,11 +160,13 @@ type Registry struct {
 	overLimitCounter *prometheus.CounterVec
 	// pollMu serializes polls, because an older result could otherwise overwrite a newer one.
 	pollMu sync.Mutex
-	// revisions maps each account to the revision of its database row, as of the last poll. revisionsDigest is the
-	// database's digest of those revisions. pollMu guards both fields and lastMerge.
-	revisions       map[string]uint64
-	revisionsDigest string
-	lastMerge       lastMergeInputs
+	// pollMu guards cursor.
+	cursor store.ChangeCursor
+	// unconfirmed holds the accounts that have changed in memory since a poll read their rows. The next poll reads them
+	// again, because a slow write or lookup can finish after a poll has applied a later change.
+	unconfirmed dirty.Set
+	// changedNames holds the result of TakeChangedNames.
+	changedNames dirty.Set
 	// lastPollStart is when the last successful poll started. pollMu guards it.
 	lastPollStart time.Time
 
@@ -185,8 +188,8 @@ type Registry struct {
 	// writeSeq increases with every change that this bridge makes, so that a poll can detect changes made after it
 	// started.
 	writeSeq uint64
-	// accountsGeneration increases whenever an in-memory account is added, replaced or dropped.
-	accountsGeneration uint64
+	// removingRows holds the accounts whose rows are marked as being removed, as of the last poll.
+	removingRows map[string]bool
 	// releasedAt holds the time at which each released account was handed back to Clouddriver's built-in provider.
 	releasedAt map[string]time.Time
 	// returns holds the returns by account, as of the last poll.
@@ -227,6 +230,8 @@ func New(opts Options) *Registry {
 		returnsChanged:     wake.New(),
 		cacheTaskSlots:     make(chan struct{}, maxCacheTasks),
 		resourcePool:       newResourcePool(),
+		cursor:             store.ChangeCursor{Kind: store.AccountChanges, Digest: opts.Store.AccountsDigest},
+		removingRows:       map[string]bool{},
 		usageByOwner:       map[string]quotaUsage{},
 		accounts:           map[string]*accountEntry{},
 		changed:            make(chan struct{}),
@@ -375,6 +380,10 @@ func (r *Registry) Changed() <-chan struct{} {
 	return r.changed
 }
 
+// TakeChangedNames returns the accounts that were added, changed, removed, released or resumed since the last call.
+// Only the session service may call it.
+func (r *Registry) TakeChangedNames() []string { return r.changedNames.Take() }
+
 // NotifyChanged closes the channel that Changed returned. Other packages call it when their own state changes which
 // accounts Clouddriver sees.
 func (r *Registry) NotifyChanged() {
@@ -422,7 +431,8 @@ func (r *Registry) putEntry(name string, next *accountEntry) {
 		r.updateUsage(previous, -1)
 	}
 	r.updateUsage(next, 1)
-	r.accountsGeneration++
+	r.unconfirmed.Add(name)
+	r.changedNames.Add(name)
 	r.accounts[name] = next
 	r.setCacheCustomResources(name, next.Declaration)
 	if hasVisibleChange(previous, next) {
@@ -436,7 +446,8 @@ func (r *Registry) deleteEntry(name string) {
 		r.sortedNames = nil
 		r.resourcePool.release(a.customResources)
 		r.updateUsage(a, -1)
-		r.accountsGeneration++
+		r.unconfirmed.Add(name)
+		r.changedNames.Add(name)
 		delete(r.accounts, name)
 		r.setCacheCustomResources(name, nil)
 		r.notifyChangedLocked()

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/shell"
 )
@@ -85,8 +87,10 @@ func (r *Registry) checkNotReleased(name string) string {
 // hold r.mu.
 func (r *Registry) setReleasedAccounts(releases map[string]int64) {
 	next := millisToTimes(releases)
-	same := maps.EqualFunc(r.releasedAt, next, func(_, _ time.Time) bool { return true })
-	if r.releasedAt = next; !same {
+	changed := sets.KeySet(r.releasedAt).SymmetricDifference(sets.KeySet(next))
+	r.releasedAt = next
+	if len(changed) > 0 {
+		r.changedNames.Add(changed.UnsortedList()...)
 		r.notifyChangedLocked()
 	}
 }

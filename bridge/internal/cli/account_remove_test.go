@@ -25,7 +25,7 @@ func TestAccountRemove_HandlesEveryKindOfAccount(t *testing.T) {
 	b, d := useBridge(t, "test")
 	b.ConnectAgent(bridgetest.NewHello("agent-1", "a-live"))
 	for _, name := range []string{"a-gone", "b-gone"} {
-		d.Exec(t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
+		d.ExecAndLog(t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
 VALUES ('`+name+`', '`+name+`', '{"name":"`+name+`"}', '{}', 'agent-2', 1000, FALSE, 1)`)
 	}
 	for _, name := range []string{"a-dynamic", "b-dynamic", "c-dynamic"} {

@@ -17,7 +17,7 @@ func TestAgentList_WarnsIfDatabaseIsUnreadable(t *testing.T) {
 		return strings.Contains(out, "agent-1") && !strings.Contains(out, "warning")
 	}
 	b.WaitFor("the agent is listed", listedWithoutWarning)
-	d.Exec(t, "RENAME TABLE fairlead_agent TO away")
+	d.ExecAndLog(t, "RENAME TABLE fairlead_agent TO away")
 	out, code := runCLI(t, "agent list")
 	if code != 0 || !strings.Contains(out, "agent-1") ||
 		!strings.Contains(out, "warning: cannot read the database") {

@@ -15,7 +15,7 @@ func TestAccount_ReleaseAndResume(t *testing.T) {
 	b.WaitForReady()
 	setEnv(t, "FAIRLEAD_BRIDGE", b.URL)
 	setEnv(t, "FAIRLEAD_ADMIN_TOKEN_FILE", b.Config.Admin.TokenFile)
-	d.Exec(t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision) VALUES ('prod', 'prod', '{"name":"prod"}', '{}', 'agent-1', 1000, FALSE, 1)`)
+	d.ExecAndLog(t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision) VALUES ('prod', 'prod', '{"name":"prod"}', '{}', 'agent-1', 1000, FALSE, 1)`)
 	d.Exec(t, `CREATE TABLE cats_v1_pod LIKE cats_v1_resource_template`)
 	d.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES ('kubernetes.v2:infrastructure:pod:prod:n:p', 'prod/KubernetesCoreCachingAgent[1/1]', '', '{}', 1)`)
 	b.WaitFor("the account is listed", func() bool {

@@ -135,7 +135,7 @@ func TestCLI_ManagesRealBridge(t *testing.T) {
 	expectFailure("token create --accounts a/b", `pattern "a/b"`)
 	expectFailure("token create", `specify --accounts for an enrollment token`)
 
-	d.Exec(t, `INSERT INTO fairlead_account VALUES ('prod', 'prod', '{"name":"prod"}', '{"serverVersion":"v1.34.2","namespaces":["a","b"]}', 'agent-1', 1000, FALSE, 1)`)
+	d.ExecAndLog(t, `INSERT INTO fairlead_account VALUES ('prod', 'prod', '{"name":"prod"}', '{"serverVersion":"v1.34.2","namespaces":["a","b"]}', 'agent-1', 1000, FALSE, 1)`)
 	b.WaitFor("the account is listed", func() bool {
 		out, _, _ := executeCLI(t, "accounts", "list")
 		return strings.Contains(out, "prod")

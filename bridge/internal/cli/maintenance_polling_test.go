@@ -62,7 +62,7 @@ func addCachedAccount(t *testing.T, d *storetest.DB, name string) {
 	d.Exec(t, "CREATE TABLE IF NOT EXISTS cats_v1_pod_rel LIKE cats_v1_rel_template")
 	d.Exec(t, "INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES (?, ?, '', '{}', 1)",
 		"kubernetes.v2:infrastructure:pod:"+name+":shop:web", name+"/KubernetesCoreCachingAgent[1/1]")
-	d.Exec(t, `INSERT INTO fairlead_account VALUES (?, ?, '{}', '{}', 'agent-1', 1000, FALSE, 1)`, name, name)
+	d.ExecAndLog(t, `INSERT INTO fairlead_account VALUES (?, ?, '{}', '{}', 'agent-1', 1000, FALSE, 1)`, name, name)
 }
 
 func waitForAccountInList(t *testing.T, b *bridgetest.Bridge, name string) {

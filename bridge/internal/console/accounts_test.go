@@ -23,7 +23,7 @@ func (f *fixture) addDisconnectedAccounts(n int) {
 				name, 28+i%7, i%12, i%97, time.Now().Add(-time.Duration(i)*time.Minute).UnixMilli(),
 				time.Now().UnixMilli()))
 		}
-		f.db.Exec(f.t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision) VALUES `+
+		f.db.ExecAndLog(f.t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision) VALUES `+
 			strings.Join(rows, ","))
 	}
 }

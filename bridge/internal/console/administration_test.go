@@ -183,7 +183,7 @@ func checkThousandsOfAgents(f *fixture, u administrationUsers) {
 			`('s%d', 'other', 'edge-%04[1]d', 'i%[1]d', '', '', '%s', %d, TRUE, '[]', %d, FALSE)`,
 			i, version, link.Current, time.Now().UnixMilli()))
 	}
-	f.db.Exec(f.t, `INSERT INTO fairlead_agent (session, bridge, agent, instance, zone, place, version, capability,
+	f.db.ExecAndLog(f.t, `INSERT INTO fairlead_agent (session, bridge, agent, instance, zone, place, version, capability,
  dynamic, patterns, since, closing) VALUES `+strings.Join(rows, ", "))
 	u.open("/console/agents")
 	u.expectVisible("main", "3,005 agents (showing the first 100)", "v1.0.0 3 agents 3 outdated", "edge-2999",

@@ -53,7 +53,7 @@ func newFleetFixture(t *testing.T) *fixture {
 
 // addDisconnectedAccount adds an account whose agent has been disconnected for the given duration.
 func (f *fixture) addDisconnectedAccount(account string, since time.Duration) {
-	f.db.Exec(f.t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
+	f.db.ExecAndLog(f.t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
  VALUES (?, ?, ?, '{"serverVersion":"v1.33.1"}', 'fairlead-agent-edge', ?, FALSE, ?)`, account, account,
 		fmt.Sprintf(`{"name":%q}`, account), time.Now().Add(-since).UnixMilli(), time.Now().UnixMilli())
 	f.WaitFor("the bridge has read the account", func() bool {

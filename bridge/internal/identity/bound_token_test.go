@@ -53,7 +53,7 @@ func TestBoundToken_OutlivesItsWindowAndTheCA(t *testing.T) {
 	must.NoError(t, err)
 	request.Certificate = enrolled.Certificates[0]
 
-	d.Exec(t, "UPDATE fairlead_token SET expires = 1")
+	d.ExecAndLog(t, "UPDATE fairlead_token SET expires = 1")
 	s := d.Open(t)
 	must.NoError(t, errorOf(s.PruneTokens(ctx, 1, 10)))
 	key, _ := newKeyring(t)
@@ -82,7 +82,7 @@ func TestBoundToken_ExpiredReplacementKeepsPreviousIdentity(t *testing.T) {
 	first, err := bridge.Enroll(ctx, request)
 	must.NoError(t, err)
 	request.Token, request.Certificate = newJoinRequest(t, tokens).Token, first.Certificates[0]
-	d.Exec(t, "UPDATE fairlead_token SET expires = 1")
+	d.ExecAndLog(t, "UPDATE fairlead_token SET expires = 1")
 	newJoinRequest(t, tokens) // A new token makes the bridge reload all tokens.
 	for _, request.PersistsCertificate = range []bool{true, false} {
 		must.Eventually(t, time.Minute, "the previous identity is renewed", func() bool {

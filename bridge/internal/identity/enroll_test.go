@@ -198,7 +198,7 @@ func testSingleUseToken(t *testing.T, d *storetest.DB) {
 		t.Errorf("another key: %v", err)
 	}
 	// The TTL limits only the first enrollment, so an enrolled agent is still accepted.
-	d.Exec(t, "UPDATE fairlead_token SET expires = 1")
+	d.ExecAndLog(t, "UPDATE fairlead_token SET expires = 1")
 	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: first,
 		PersistsCertificate: true}); err != nil {
 		t.Error(err)

@@ -8,15 +8,12 @@ import (
 	"encoding/hex"
 	"encoding/pem"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -350,7 +347,7 @@ func testTokenLifecycle(t *testing.T, d *storetest.DB) {
 		t.Fatal(err)
 	}
 	// Leave one second of the hour only now, so that authentication does not race the expiry.
-	d.Exec(t, "UPDATE fairlead_token SET expires = expires - ? WHERE id = ?", (time.Hour - time.Second).Milliseconds(),
+	d.ExecAndLog(t, "UPDATE fairlead_token SET expires = expires - ? WHERE id = ?", (time.Hour - time.Second).Milliseconds(),
 		shortID)
 	select {
 	case <-authenticated.Invalidated:
@@ -419,7 +416,7 @@ func testTokensAcrossBridges(t *testing.T, d *storetest.DB) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.Exec(t, "DELETE FROM fairlead_token")
+	d.ExecAndLog(t, "DELETE FROM fairlead_token")
 	select {
 	case <-authenticated.Invalidated:
 	case <-time.After(time.Minute):
@@ -452,47 +449,3 @@ func (s *countingStore) TokenByHash(context.Context, [32]byte) (store.Token, boo
 	s.lookups++
 	return store.Token{}, false, nil
 }
-
-func TestTokenManager_RefreshesOnChangeAndEveryMinute(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := &emptyTokenStore{}
-		tokens := identity.NewTokenManager(s, slog.New(slog.DiscardHandler))
-		ctx, stop := context.WithCancel(t.Context())
-		done := make(chan error, 1)
-		go func() { done <- tokens.Run(ctx) }()
-		time.Sleep(10*time.Minute + time.Second)
-		if n := s.fullReads.Load(); n < 10 || n > 11 {
-			t.Errorf("in ten quiet minutes all tokens were read %d times", n)
-		}
-		before := s.fullReads.Load()
-		s.state.Store(1)
-		time.Sleep(4 * time.Second)
-		if s.fullReads.Load() == before {
-			t.Error("a change was not noticed within seconds")
-		}
-		stop()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-	})
-}
-
-// emptyTokenStore has no tokens and counts full reads. state is the table version that it reports.
-type emptyTokenStore struct {
-	identity.TokenStore
-
-	fullReads, state atomic.Int64
-}
-
-func (s *emptyTokenStore) Tokens(context.Context) ([]store.Token, error) {
-	s.fullReads.Add(1)
-	return nil, nil
-}
-
-func (s *emptyTokenStore) TokensDigest(context.Context) (string, error) {
-	return fmt.Sprint(s.state.Load()), nil
-}
-
-func (*emptyTokenStore) TokenKeys(context.Context) ([]store.TokenKey, error) { return nil, nil }
-
-func (*emptyTokenStore) MarkTokensUsed(context.Context, []string) error { return nil }

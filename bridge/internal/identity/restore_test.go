@@ -98,7 +98,7 @@ func TestRestore_LeavesJoinTokenToOriginalAgent(t *testing.T) {
 		"the original connects first": func(f *restoreFixture) { must.NoError(f.t, errorOf(f.connect(f.original))) },
 		"the original renews first":   func(f *restoreFixture) { must.NoError(f.t, f.enroll(f.original)) },
 		"the original renews after the window": func(f *restoreFixture) {
-			f.db.Exec(f.t, "UPDATE fairlead_token SET expires = 1")
+			f.db.ExecAndLog(f.t, "UPDATE fairlead_token SET expires = 1")
 			must.NoError(f.t, f.enroll(f.original))
 		},
 		"the copy enrolls, then the original connects": func(f *restoreFixture) {

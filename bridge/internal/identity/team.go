@@ -35,12 +35,7 @@ func (t *TokenManager) TeamTokenPatterns(subject string) []string {
 func (t *TokenManager) NewestTeamToken() (createdAt int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, token := range t.byID {
-		if len(token.IssuerPatterns) > 0 {
-			createdAt = max(createdAt, token.CreatedAt)
-		}
-	}
-	return createdAt
+	return t.newestTeamToken
 }
 
 // managesOnlyAsTeam reports whether a team-manager rule grants a pattern that no account-manager rule covers.

@@ -9,11 +9,11 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
 
+	"github.com/fairlead/fairlead/bridge/internal/dirty"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
@@ -44,9 +44,6 @@ var (
 const (
 	// tokenPollInterval bounds how long a bridge takes to see tokens that another bridge has created or revoked.
 	tokenPollInterval = 3 * time.Second
-	// fullRefreshInterval is how often all tokens are reloaded even if no change was detected, in case a row was edited
-	// manually.
-	fullRefreshInterval = time.Minute
 	// Database lookups of uncached tokens are rate limited, so that a client that guesses tokens cannot overload the
 	// database.
 	tokenLookupsPerSecond, tokenLookupBurst = 20, 50
@@ -63,7 +60,9 @@ type TokenStore interface {
 	MarkTokensUsed(ctx context.Context, ids []string) error
 	RedeemToken(ctx context.Context, id string, key [32]byte, agent string) (store.RedeemResult, error)
 	LastRestore(ctx context.Context) (int64, error)
-	TokenKeys(ctx context.Context) ([]store.TokenKey, error)
+	ApplyChanges(ctx context.Context, cursor *store.ChangeCursor, apply func(store.Changes) error) error
+	ChangedTokens(ctx context.Context, changes store.Changes) ([]store.Token, error)
+	ChangedTokenKeys(ctx context.Context, changes store.Changes) ([]store.TokenKey, error)
 	KeysOfToken(ctx context.Context, id string) ([]store.TokenKey, error)
 	RestoreTokenKey(ctx context.Context, key store.TokenKey) error
 }
@@ -73,9 +72,12 @@ type TokenManager struct {
 	store         TokenStore
 	log           *slog.Logger
 	lookupLimiter *rate.Limiter
-	// needsRefresh is set when the cache has changed since the last poll. The digest cannot show that the database has
-	// lost such a change, because a restore brings back the digest too.
-	needsRefresh atomic.Bool
+	// refreshLock is a semaphore that guards cursor.
+	refreshLock chan struct{}
+	cursor      store.ChangeCursor
+	// unconfirmed holds the IDs of the tokens that the next refresh reads even without an entry in the change log. A
+	// slow lookup can finish after a refresh has applied a later change.
+	unconfirmed dirty.Set
 
 	mu              sync.Mutex
 	byHash          map[[32]byte]*cachedToken
@@ -84,6 +86,8 @@ type TokenManager struct {
 	// keysByToken holds the keys of each limited-use token. unrecordedKeys holds those that sessions found missing.
 	keysByToken    map[string][]store.TokenKey
 	unrecordedKeys map[string]store.TokenKey
+	// newestTeamToken is the result of NewestTeamToken.
+	newestTeamToken int64
 }
 
 type cachedToken struct {
@@ -93,11 +97,16 @@ type cachedToken struct {
 	loadedAt    time.Time // When the token was last read from the database.
 	done        chan struct{}
 	invalidated bool
+	// expiryTimer invalidates the token at expiresAt, even while the database is unavailable. It may be nil.
+	expiryTimer *time.Timer
 }
 
 // NewTokenManager returns a TokenManager for a store. Call Run to keep its cache up to date.
 func NewTokenManager(s TokenStore, log *slog.Logger) *TokenManager {
+	digest := func(ctx context.Context) (string, error) { return s.TokensDigest(ctx) }
 	return &TokenManager{
+		refreshLock:     make(chan struct{}, 1),
+		cursor:          store.ChangeCursor{Kind: store.TokenChanges, Digest: digest},
 		store:           s,
 		log:             log,
 		lookupLimiter:   rate.NewLimiter(tokenLookupsPerSecond, tokenLookupBurst),
@@ -121,7 +130,7 @@ func (t *TokenManager) Revoke(ctx context.Context, id string) error {
 	if !found {
 		return fmt.Errorf("token %q: %w", id, ErrTokenNotFound)
 	}
-	defer t.needsRefresh.Store(true)
+	t.unconfirmed.Add(id)
 	return t.refresh(ctx)
 }
 
@@ -208,6 +217,7 @@ func (t *TokenManager) identityByTokenID(ctx context.Context, id string, role Ro
 			return Identity{}, authErrorf(notFoundFormat, id)
 		}
 		cached = t.updateCache([]store.Token{found}, time.Now())
+		t.unconfirmed.Add(found.ID)
 	}
 	if Role(cached.Role) != role {
 		return Identity{}, ErrUnauthenticated
@@ -234,6 +244,7 @@ func (t *TokenManager) findBySecret(ctx context.Context, secret, prefix string) 
 			return cachedToken{}, ErrUnauthenticated
 		}
 		cached = t.updateCache([]store.Token{found}, time.Now())
+		t.unconfirmed.Add(found.ID)
 	}
 	if (cached.Role == "") != (prefix == TokenPrefix) || Role(cached.Role) == rolePlugin {
 		return cachedToken{}, ErrUnauthenticated
@@ -283,8 +294,11 @@ func (t *TokenManager) updateCache(list []store.Token, now time.Time) (last cach
 		if found.ExpiresAt != 0 {
 			k.expiresAt = now.Add(time.Duration(found.RemainingMillis) * time.Millisecond)
 		}
+		if len(found.IssuerPatterns) > 0 {
+			t.newestTeamToken = max(t.newestTeamToken, found.CreatedAt)
+		}
+		t.scheduleInvalidation(k, now)
 	}
-	t.invalidateRevokedAndExpired(now)
 	if count := len(list); count > 0 {
 		last = *t.byHash[list[count-1].Hash]
 	}
@@ -297,13 +311,31 @@ func (k cachedToken) isExpired(now time.Time) bool {
 	return k.MaxUses == 0 && !k.expiresAt.IsZero() && !now.Before(k.expiresAt)
 }
 
-// invalidateRevokedAndExpired closes the done channel of each revoked or expired token, which ends its sessions. The
-// caller holds t.mu.
-func (t *TokenManager) invalidateRevokedAndExpired(now time.Time) {
-	for _, k := range t.byHash {
-		if !k.invalidated && (k.RevokedAt != 0 || k.isExpired(now)) {
-			k.invalidated = true
-			close(k.done)
-		}
+// scheduleInvalidation invalidates a revoked or expired token now, and any other token when it expires. The caller
+// holds t.mu.
+func (t *TokenManager) scheduleInvalidation(k *cachedToken, now time.Time) {
+	if k.expiryTimer != nil {
+		k.expiryTimer.Stop()
+	}
+	if k.RevokedAt != 0 || k.isExpired(now) {
+		t.invalidate(k)
+		return
+	}
+	if willExpire := k.isExpired(k.expiresAt); !willExpire {
+		return
+	}
+
+	k.expiryTimer = time.AfterFunc(k.expiresAt.Sub(now), func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.invalidate(k)
+	})
+}
+
+// invalidate ends the sessions of a token. The caller holds t.mu.
+func (t *TokenManager) invalidate(k *cachedToken) {
+	if !k.invalidated {
+		k.invalidated = true
+		close(k.done)
 	}
 }

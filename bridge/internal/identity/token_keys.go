@@ -119,26 +119,29 @@ func (t *TokenManager) loadKeys(ctx context.Context, id string) ([]store.TokenKe
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(keys) != len(t.keysByToken[id]) {
-		t.needsRefresh.Store(true)
-	}
+	t.unconfirmed.Add(id)
 	t.keysByToken[id] = keys
 	return keys, nil
 }
 
-// refreshKeys reloads the keys of all tokens.
-func (t *TokenManager) refreshKeys(ctx context.Context) error {
-	keys, err := t.store.TokenKeys(ctx)
+// reloadKeys reloads the keys of the changed tokens.
+func (t *TokenManager) reloadKeys(ctx context.Context, changes store.Changes) error {
+	keys, err := t.store.ChangedTokenKeys(ctx, changes)
 	if err != nil {
 		return err
 	}
-	byToken := map[string][]store.TokenKey{}
-	for _, key := range keys {
-		byToken[key.TokenID] = append(byToken[key.TokenID], key)
-	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keysByToken = byToken
+	if changes.All {
+		clear(t.keysByToken)
+	}
+	for _, id := range changes.Keys {
+		delete(t.keysByToken, id)
+	}
+	for _, key := range keys {
+		t.keysByToken[key.TokenID] = append(t.keysByToken[key.TokenID], key)
+	}
 	return nil
 }
 

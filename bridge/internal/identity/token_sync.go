@@ -7,20 +7,42 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// refresh reloads all tokens from the database.
+// refresh reloads the tokens that have changed.
 func (t *TokenManager) refresh(ctx context.Context) error {
+	select {
+	case t.refreshLock <- struct{}{}:
+		defer func() { <-t.refreshLock }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+
+	unconfirmed := t.unconfirmed.Take()
+	err := t.store.ApplyChanges(ctx, &t.cursor, func(changes store.Changes) error {
+		return t.reload(ctx, changes.With(unconfirmed))
+	})
+	if err != nil {
+		t.unconfirmed.Add(unconfirmed...)
+	}
+	return err
+}
+
+func (t *TokenManager) reload(ctx context.Context, changes store.Changes) error {
 	start := time.Now()
-	list, err := t.store.Tokens(ctx)
+	list, err := t.store.ChangedTokens(ctx, changes)
 	if err != nil {
 		return err
 	}
+	// Load the keys first. An agent whose token is cached without its keys would store its key again.
+	keysErr := t.reloadKeys(ctx, changes)
 	t.updateCache(list, time.Now())
-	t.evictDeletedTokens(list, start)
-	return errors.Join(t.repeatLostRevocations(ctx, list), t.refreshKeys(ctx))
+	t.evictDeletedTokens(changes, list, start)
+	return errors.Join(keysErr, t.repeatLostRevocations(ctx, list))
 }
 
 // repeatLostRevocations revokes the tokens in list that this bridge knows as revoked, but a restored database does not.
@@ -38,23 +60,30 @@ func (t *TokenManager) repeatLostRevocations(ctx context.Context, list []store.T
 	return nil
 }
 
-// evictDeletedTokens invalidates and evicts the cached tokens that are missing from list. start is when list was
+// evictDeletedTokens invalidates and evicts the changed tokens that are missing from list. start is when list was
 // requested. Tokens that were cached after start are kept, because they may be newer than list.
-func (t *TokenManager) evictDeletedTokens(list []store.Token, start time.Time) {
-	exists := make(map[[32]byte]bool, len(list))
-	for _, k := range list {
-		exists[k.Hash] = true
-	}
+func (t *TokenManager) evictDeletedTokens(changes store.Changes, list []store.Token, start time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for hash, k := range t.byHash {
-		if exists[hash] || k.loadedAt.After(start) {
+	missing := sets.New[[32]byte]()
+	if changes.All {
+		missing = sets.KeySet(t.byHash)
+	}
+	for _, id := range changes.Keys {
+		if k := t.byID[id]; k != nil {
+			missing.Insert(k.Hash)
+		}
+	}
+	for _, stored := range list {
+		missing.Delete(stored.Hash)
+	}
+
+	for hash := range missing {
+		k := t.byHash[hash]
+		if k == nil || k.loadedAt.After(start) {
 			continue
 		}
-		if !k.invalidated {
-			k.invalidated = true
-			close(k.done)
-		}
+		t.invalidate(k)
 		delete(t.byHash, hash)
 		delete(t.byID, k.ID)
 	}
@@ -62,41 +91,19 @@ func (t *TokenManager) evictDeletedTokens(list []store.Token, start time.Time) {
 
 // Run polls for token changes by other bridges and records token usage, until ctx is canceled.
 func (t *TokenManager) Run(ctx context.Context) error {
-	var last pollState
 	for range wake.NowAndEvery(ctx, tokenPollInterval) {
-		if err := t.poll(ctx, &last); err != nil && ctx.Err() == nil {
+		if err := t.poll(ctx); err != nil && ctx.Err() == nil {
 			t.log.Debug("failed to read tokens", "error", err)
-			// Tokens must expire even while the database is unavailable.
-			t.mu.Lock()
-			t.invalidateRevokedAndExpired(time.Now())
-			t.mu.Unlock()
 		}
 	}
 	return nil
 }
 
-// pollState records the digest of the token table and the time of the last full refresh.
-type pollState struct {
-	digest      string
-	refreshedAt time.Time
-}
-
-func (t *TokenManager) poll(ctx context.Context, last *pollState) error {
-	if t.needsRefresh.Swap(false) {
-		*last = pollState{}
-	}
-	state, err := t.store.TokensDigest(ctx)
-	if err != nil {
+func (t *TokenManager) poll(ctx context.Context) error {
+	if err := t.refresh(ctx); err != nil {
 		return err
 	}
-	if now := time.Now(); state != last.digest || now.Sub(last.refreshedAt) >= fullRefreshInterval {
-		if err := t.refresh(ctx); err != nil {
-			return err
-		}
-		*last = pollState{state, now}
-	}
 	t.mu.Lock()
-	t.invalidateRevokedAndExpired(time.Now())
 	ids := slices.Collect(maps.Keys(t.recentlyUsedIDs))
 	clear(t.recentlyUsedIDs)
 	t.mu.Unlock()

@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -20,14 +19,11 @@ import (
 // coordination. If their plans briefly differ, the only cost is an extra attach.
 
 const (
-	// assignInterval is how often the assigner recomputes which replica caches each account, while any session is on
-	// standby.
+	// assignInterval is how often the assigner recomputes which replica caches the accounts that have changed.
 	assignInterval = 2 * time.Second
 	// fallbackAttachDelay is how long an account that no agent caches waits for the replica that the plan chose. After
 	// that, any standby replica may attach the account.
 	fallbackAttachDelay = 5 * time.Second
-	// processRetention is how long a disconnected process is remembered. If it reconnects later, it counts as new.
-	processRetention = time.Minute
 )
 
 // assigner assigns the caching of accounts to this bridge's standby sessions. Only Service.runAssigner uses it.
@@ -36,21 +32,14 @@ type assigner struct {
 	// uncachedSince maps each account that no connected agent caches to the time at which the assigner first saw it in
 	// that state.
 	uncachedSince map[string]time.Time
-	// sessionsByAccount is a copy of the directory's sessions, taken at directoryGeneration. refreshedAt is when the
-	// copy was last checked against the directory.
-	sessionsByAccount   map[string][]*store.Agent
-	directoryGeneration uint64
-	refreshedAt         time.Time
-	// processFirstSeen records when each process was first seen. processLastSeen records when each disconnected process
-	// was last seen.
-	processFirstSeen, processLastSeen map[string]time.Time
+	graph         *replicas.Graph
 }
 
 // runAssigner repeatedly computes which replica should cache each account, and attaches the accounts whose replica is
 // connected to this bridge. It returns when ctx is canceled.
 func (s *Service) runAssigner(ctx context.Context) {
-	as := &assigner{service: s, uncachedSince: map[string]time.Time{}, processFirstSeen: map[string]time.Time{},
-		processLastSeen: map[string]time.Time{}}
+	as := &assigner{service: s, uncachedSince: map[string]time.Time{}, graph: replicas.NewGraph()}
+	s.cfg.Directory.Watch(&s.pending.assignments)
 	ticker := time.NewTicker(min(s.cfg.CacheCheckInterval, assignInterval))
 	defer ticker.Stop()
 	for {
@@ -68,40 +57,65 @@ func (s *Service) runAssigner(ctx context.Context) {
 	}
 }
 
-// reconcile computes and applies one plan. If accounts are reserved for disconnected agents, it returns the time until
-// the last reservation expires. Otherwise it returns 0.
+// reconcile computes and applies a plan for each changed component that has a standby session on this bridge. If
+// accounts are reserved for disconnected agents, it returns the time until the last reservation expires. Otherwise it
+// returns 0.
 func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Duration) {
-	as.refreshSessions(now)
-	serving := as.sessionsByAccount
-	maps.DeleteFunc(as.uncachedSince, func(account string, _ time.Time) bool { return len(serving[account]) == 0 })
-	standby := as.service.standbySessions()
-	for account := range standby {
-		if as.service.cfg.Accounts.PauseReason(account) != "" {
-			delete(standby, account)
-		}
-	}
-	if len(standby) == 0 {
-		return 0
-	}
-	fences, err := as.service.cfg.Fences.Fences(ctx)
+	components := slices.DeleteFunc(as.updateGraph(now), func(accounts []string) bool {
+		return len(as.standbySessions(accounts)) == 0
+	})
+	accounts := slices.Concat(components...)
+	// The directory's fences would lack the attaches that the previous plan has caused.
+	fences, err := as.service.cfg.Fences.ChangedFences(ctx, store.Changes{Keys: accounts})
 	if err != nil {
+		as.service.pending.assignments.Add(accounts...)
 		return 0 // Nothing is reassigned while the database is unavailable.
 	}
+	for _, component := range components {
+		wait = max(wait, as.reconcileComponent(component, fences, now))
+	}
+	return wait
+}
+
+// updateGraph reads the sessions of the pending accounts, and returns the affected components.
+func (as *assigner) updateGraph(now time.Time) [][]string {
+	changed := map[string][]string{}
+	for _, account := range as.service.pending.assignments.Take() {
+		changed[account] = instanceIDs(as.service.cfg.Directory.Sessions(account))
+		if len(changed[account]) == 0 {
+			delete(as.uncachedSince, account)
+		}
+	}
+	return as.graph.Update(changed, now)
+}
+
+// reconcileComponent is like reconcile for one component. The component stays pending while time alone can change its
+// plan.
+func (as *assigner) reconcileComponent(accounts []string, fences map[string]store.Fence,
+	now time.Time) (wait time.Duration) {
+	isNew := func(instance string) bool {
+		return now.Sub(as.graph.FirstSeen(instance)) < as.service.cfg.TakeoverDelay
+	}
 	var planInput []replicas.Account
-	for account, sessions := range serving {
-		a := replicas.Account{Name: account, ReplicaInstanceIDs: instanceIDs(sessions),
+	for _, account := range accounts {
+		a := replicas.Account{Name: account, ReplicaInstanceIDs: as.graph.Replicas(account),
 			HolderInstanceID: fences[account].HolderInstance}
-		if slices.Contains(a.ReplicaInstanceIDs, a.HolderInstanceID) {
+		isCached := slices.Contains(a.ReplicaInstanceIDs, a.HolderInstanceID)
+		if isCached {
 			delete(as.uncachedSince, account)
 		} else if remaining := as.remainingGracePeriod(a, now); remaining > 0 {
 			wait = max(wait, remaining)
 			a.ReservedForHolder = true
 		}
+		mayRebalanceLater := len(accounts) > 1 && slices.ContainsFunc(a.ReplicaInstanceIDs, isNew)
+		if !isCached || mayRebalanceLater {
+			as.service.pending.assignments.Add(account)
+		}
 		planInput = append(planInput, a)
 	}
-	plan := replicas.Plan(planInput, func(instance string) bool {
-		return now.Sub(as.processFirstSeen[instance]) >= as.service.cfg.TakeoverDelay
-	})
+
+	standby := as.standbySessions(accounts)
+	plan := replicas.Plan(planInput, func(instance string) bool { return !isNew(instance) })
 	for _, m := range plan {
 		for _, sess := range standby[m.Account] {
 			if sess.instanceID() == m.To {
@@ -115,48 +129,8 @@ func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Dur
 			}
 		}
 	}
-	as.assignUnplannedAccounts(standby, serving, fences, now)
+	as.assignUnplannedAccounts(standby, fences, now)
 	return wait
-}
-
-// refreshSessions reloads sessionsByAccount, but only if the directory has changed. There are thousands of accounts,
-// and they often stay unchanged for hours.
-func (as *assigner) refreshSessions(now time.Time) {
-	// Read the generation before the sessions. If the directory changes between the two reads, the next refresh sees a
-	// newer generation and reloads the sessions.
-	generation := as.service.cfg.Directory.Generation()
-	if as.sessionsByAccount == nil || generation != as.directoryGeneration {
-		as.sessionsByAccount, as.directoryGeneration = as.service.cfg.Directory.SessionsByAccount(), generation
-		as.trackProcesses(now)
-	}
-	as.refreshedAt = now
-}
-
-// trackProcesses updates processFirstSeen and processLastSeen from the connected processes.
-func (as *assigner) trackProcesses(now time.Time) {
-	connected := map[string]bool{}
-	for _, sessions := range as.sessionsByAccount {
-		for _, s := range sessions {
-			connected[s.InstanceID] = true
-		}
-	}
-	for instance := range as.processFirstSeen {
-		since, disconnected := as.processLastSeen[instance]
-		switch {
-		case disconnected && now.Sub(since) > processRetention:
-			delete(as.processFirstSeen, instance)
-			delete(as.processLastSeen, instance)
-		case connected[instance]:
-			delete(as.processLastSeen, instance)
-		case !disconnected:
-			as.processLastSeen[instance] = as.refreshedAt
-		}
-	}
-	for instance := range connected {
-		if _, known := as.processFirstSeen[instance]; !known {
-			as.processFirstSeen[instance] = now
-		}
-	}
 }
 
 // remainingGracePeriod returns how much longer an account stays reserved for the disconnected process that last cached
@@ -176,13 +150,13 @@ func (as *assigner) remainingGracePeriod(a replicas.Account, now time.Time) time
 // assignUnplannedAccounts attaches two kinds of accounts that replicas.Plan does not cover:
 //   - An account that no agent caches, if the replica that the plan chose did not attach it in time.
 //   - An account that the standby session's own process cached in an earlier session, which has ended.
-func (as *assigner) assignUnplannedAccounts(standby map[string][]*session, serving map[string][]*store.Agent,
-	fences map[string]store.Fence, now time.Time) {
+func (as *assigner) assignUnplannedAccounts(standby map[string][]*session, fences map[string]store.Fence,
+	now time.Time) {
 	for account, sessions := range standby {
 		since, vacant := as.uncachedSince[account]
 		for _, sess := range sessions {
 			isHolder := fences[account].HolderInstance == sess.instanceID() &&
-				!slices.ContainsFunc(serving[account], func(s *store.Agent) bool {
+				!slices.ContainsFunc(as.service.cfg.Directory.Sessions(account), func(s *store.Agent) bool {
 					return s.InstanceID == sess.instanceID() && s.BridgeName != as.service.cfg.BridgeName
 				})
 			if isHolder || vacant && now.Sub(since) >= as.service.cfg.ReconnectGracePeriod+fallbackAttachDelay {
@@ -209,19 +183,29 @@ func instanceIDs(sessions []*store.Agent) []string {
 	return slices.Compact(list)
 }
 
-// standbySessions returns the standby sessions by account.
-func (s *Service) standbySessions() map[string][]*session {
-	list := map[string][]*session{}
-	for _, sess := range s.allSessions() {
-		sess.mu.Lock()
-		if !sess.draining {
-			for account := range sess.standbyAccounts {
-				list[account] = append(list[account], sess)
+// standbySessions returns the standby sessions of those accounts that can be attached. A paused account stays pending,
+// because nothing reports the end of a pause.
+func (as *assigner) standbySessions(accounts []string) map[string][]*session {
+	standby := map[string][]*session{}
+	for _, account := range accounts {
+		for _, d := range as.service.declarers.find(account) {
+			if !d.session.isOnStandby(account) {
+				continue
 			}
+			if as.service.cfg.Accounts.PauseReason(account) != "" {
+				as.service.pending.assignments.Add(account)
+				continue
+			}
+			standby[account] = append(standby[account], d.session)
 		}
-		sess.mu.Unlock()
 	}
-	return list
+	return standby
+}
+
+func (sess *session) isOnStandby(account string) bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return !sess.draining && sess.standbyAccounts[account]
 }
 
 // releaseFencesTimeout is the timeout for the database write in releaseFences. If the write fails, other replicas wait
@@ -236,5 +220,6 @@ func (sess *session) releaseFences(accounts []string) {
 	if err := sess.service.cfg.Fences.ReleaseFences(ctx, sess.instanceID(), accounts); err != nil {
 		sess.log.Debug("failed to release the accounts of a stopped agent", "error", err)
 	}
+	sess.service.pending.assignments.Add(accounts...)
 	wake.Notify(sess.service.wakeAssigner)
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/catslink"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -24,6 +25,7 @@ const registryDebounceDelay = 100 * time.Millisecond
 func (s *Service) Run(ctx context.Context) error {
 	ticker := time.NewTicker(s.cfg.CacheCheckInterval)
 	defer ticker.Stop()
+	s.cfg.Directory.Watch(&s.pending.fences)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.runAssigner(ctx) })
@@ -41,8 +43,7 @@ func (s *Service) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-			// Batch registry changes. The registry changes constantly while thousands of agents connect, and each
-			// iteration of this loop visits every session.
+			// Batch registry changes. The registry changes constantly while thousands of agents connect.
 			if backoff.Sleep(ctx, registryDebounceDelay) != nil {
 				return nil
 			}
@@ -86,39 +87,47 @@ func (s *Service) RemoveAccount(account string) {
 	}
 }
 
-// fenceCheckInterval is how often checkFences runs. It bounds how long an idle session takes to detect that another
-// session has attached its account.
-const fenceCheckInterval = 10 * time.Second
+// fenceCheckInterval is how often checkFences runs. With the directory's refresh, an idle session takes at most ten
+// seconds to detect that another session has attached its account.
+const fenceCheckInterval = 8 * time.Second
 
 // checkFences reattaches accounts whose fence no longer belongs to their session. Either another bridge has attached
 // the account, or the database was restored to an older state that would admit a stale writer.
 func (s *Service) checkFences(ctx context.Context) {
-	before := map[*session]map[string]uint64{}
-	for _, sess := range s.allSessions() {
-		before[sess] = sess.copyAttachEpochs()
+	type attach struct {
+		session *session
+		fence   store.Fence
 	}
-	fences, err := s.cfg.Fences.Fences(ctx)
+	var suspects []attach
+	var accounts []string
+	for _, account := range s.pending.fences.Take() {
+		for _, d := range s.declarers.find(account) {
+			own := store.Fence{Account: account, HolderInstance: d.session.instanceID(),
+				Epoch: d.session.epoch(account)}
+			if own.Epoch != 0 && own != s.cfg.Directory.Fence(account) {
+				suspects = append(suspects, attach{d.session, own})
+				accounts = append(accounts, account)
+			}
+		}
+	}
+	s.pending.fences.Add(accounts...)
+
+	// The directory's fence may be older than the attach, so the database decides.
+	stored, err := s.cfg.Fences.ChangedFences(ctx, store.Changes{Keys: accounts})
 	if err != nil {
 		return // Ignore the error: the next cache write also checks the fence.
 	}
-	for sess, epochs := range before {
-		instance := sess.instanceID()
-		sess.updateStateMachine(func(now time.Time) {
-			for account, epoch := range epochs {
-				// Skip accounts that were reattached after the fences were read.
-				if fence := fences[account]; sess.attachEpochs[account] == epoch &&
-					(fence.Epoch != epoch || fence.HolderInstance != instance) {
-					sess.stateMachine.Fenced(now, account, epoch)
-				}
+	for _, a := range suspects {
+		account := a.fence.Account
+		if stored[account] == a.fence {
+			continue
+		}
+		a.session.updateStateMachine(func(now time.Time) {
+			if a.session.attachEpochs[account] == a.fence.Epoch { // Otherwise, the account was reattached since.
+				a.session.stateMachine.Fenced(now, account, a.fence.Epoch)
 			}
 		})
 	}
-}
-
-func (sess *session) copyAttachEpochs() map[string]uint64 {
-	sess.mu.Lock()
-	defer sess.mu.Unlock()
-	return maps.Clone(sess.attachEpochs)
 }
 
 func (s *Service) allSessions() []*session {
@@ -137,23 +146,46 @@ func (s *Service) reevaluateStaleSessions() {
 	if !s.cfg.Accounts.IsComplete() {
 		return
 	}
-	released := s.cfg.Accounts.ReleasedAccounts()
-	for _, sess := range s.allSessions() {
-		sess.mu.Lock()
-		stale := slices.ContainsFunc(sess.declarations, sess.servesFormerCluster)
-		for account, wasReleased := range sess.declaredAccounts {
-			_, isReleased := released[account]
-			if isReleased != wasReleased || sess.acceptedAccounts[account] && !s.cfg.Accounts.Has(account) ||
-				s.cfg.Accounts.IsConflictResolved(account, sess.agent.GetInstance()) {
-				stale = true
-				break
+	s.pending.verdicts.Add(s.cfg.Accounts.TakeChangedNames()...)
+	s.reconsiderPending(func(d declarer) bool { return d.session.hasStaleVerdict(d.declaration) })
+}
+
+// reconsiderPending evaluates the accounts of each session again for which isDue selects a pending declaration. An
+// account stays pending until all of its declarations are accepted and current.
+func (s *Service) reconsiderPending(isDue func(declarer) bool) {
+	due := map[*session]bool{}
+	for _, account := range s.pending.verdicts.Take() {
+		for _, d := range s.declarers.find(account) {
+			if d.session.isUnaccepted(account) || d.session.hasStaleVerdict(d.declaration) {
+				s.pending.verdicts.Add(account)
+			}
+			if isDue(d) {
+				due[d.session] = true
 			}
 		}
-		sess.mu.Unlock()
-		if stale {
-			sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Reconsider(now) })
-		}
 	}
+	for sess := range due {
+		sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Reconsider(now) })
+	}
+}
+
+// hasStaleVerdict reports whether one of the cases of reevaluateStaleSessions applies to a declaration.
+func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
+	registry := sess.service.cfg.Accounts
+	account := d.GetName()
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if sess.servesFormerCluster(d) {
+		return true
+	}
+	wasReleased, isDeclared := sess.declaredAccounts[account]
+	if !isDeclared {
+		return false
+	}
+	if sess.acceptedAccounts[account] && !registry.Has(account) {
+		return true
+	}
+	return registry.IsReleased(account) != wasReleased || registry.IsConflictResolved(account, sess.agent.GetInstance())
 }
 
 // servesFormerCluster reports whether the session serves an account that has since moved to another cluster. The caller
@@ -165,22 +197,17 @@ func (sess *session) servesFormerCluster(d *linkv1.Account) bool {
 // retryTeamRejections checks the rejected accounts of teams' agents again. A team's limits depend on groups and on the
 // owners of accounts, which any bridge can change.
 func (s *Service) retryTeamRejections() {
-	for _, sess := range s.allSessions() {
-		if sess.identity.ActsForTeam() && sess.hasUnacceptedAccount() {
-			sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Reconsider(now) })
-		}
-	}
+	s.reconsiderPending(func(d declarer) bool {
+		return d.session.identity.ActsForTeam() && d.session.isUnaccepted(d.declaration.GetName())
+	})
 }
 
-func (sess *session) hasUnacceptedAccount() bool {
+// isUnaccepted reports whether the agent declares an account that is not accepted.
+func (sess *session) isUnaccepted(account string) bool {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	for account := range sess.declaredAccounts {
-		if !sess.acceptedAccounts[account] {
-			return true
-		}
-	}
-	return false
+	_, isDeclared := sess.declaredAccounts[account]
+	return isDeclared && !sess.acceptedAccounts[account]
 }
 
 // ReevaluateAccounts checks the accounts of all sessions against the registry, and notifies the agents which accounts
@@ -210,10 +237,11 @@ func (s *Service) ReevaluateRejectedAccounts() {
 func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, released map[string]time.Time) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	sess.declarations = accounts
+	sess.service.declarers.set(sess, accounts)
 	sess.declaredAccounts = make(map[string]bool, len(accounts))
 	for _, a := range accounts {
 		_, sess.declaredAccounts[a.GetName()] = released[a.GetName()]
+		sess.service.pending.verdicts.Add(a.GetName())
 	}
 }
 

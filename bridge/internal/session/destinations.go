@@ -46,13 +46,7 @@ func (s *Service) listRedirectTargets() (d redirectTargets) {
 
 // peerSessionCounts returns the number of sessions on each other live bridge.
 func (s *Service) peerSessionCounts() map[string]int {
-	sessions := map[string]int{}
-	for _, a := range s.cfg.Directory.Agents() {
-		sessions[a.BridgeName]++
-	}
-	count := map[string]int{}
-	for _, b := range s.cfg.Directory.OtherBridges() {
-		count[b.Name] = sessions[b.Name]
-	}
+	count := s.cfg.Directory.SessionCounts()
+	delete(count, s.cfg.BridgeName)
 	return count
 }

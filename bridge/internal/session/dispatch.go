@@ -91,6 +91,7 @@ const maxPendingEvents = 1000
 func (sess *session) applyEvent(n link.Note) {
 	sess.updateResync(n)
 	sess.updateRepair(n)
+	sess.service.pending.observeEvent(n)
 	sess.service.metrics.observeEvent(n)
 	switch n.What {
 	case link.NoteAccepted:

@@ -23,6 +23,6 @@
 // bridge's name, so a relay needs no database query. If a relay fails, the session ends and the agent reconnects.
 //
 // Agents send heartbeats on whole seconds, and the bridge replies in batches, because wakeups dominate the CPU time of
-// an idle bridge. Fences are read every ten seconds to detect lost attaches (checks.go). After a database restore,
+// an idle bridge. Changed fences reveal lost attaches within ten seconds (checks.go). After a database restore,
 // every account is compared again (restore.go).
 package session

@@ -19,7 +19,10 @@ func TestProblemReport_CoversOnlyAuthorizedAccounts(t *testing.T) {
 		func(c *session.Config) { tracker = c.RejectionTracker })
 	w.run(tracker.Run)
 	w.connect("old", "prod-1", "other")
-	w.waitFor("both accounts are served", func() bool { return len(w.directory.SessionsByAccount()) == 2 })
+	w.waitFor("both accounts are served", func() bool {
+		agents := w.directory.Agents()
+		return len(agents) == 1 && len(agents[0].Accounts) == 2
+	})
 	var err error
 	_, w.token, err = w.tokens.Create(t.Context(), []string{"prod-*"}, 0, "test")
 	must.NoError(t, err)

@@ -115,7 +115,7 @@ func TestUninstall_KeepsRecentlyMovedAccount(t *testing.T) {
 	if err := one.store.PutAgents(t.Context(), next); err != nil {
 		t.Fatal(err)
 	}
-	d.Exec(t, "DELETE FROM fairlead_agent WHERE session = 'next'")
+	d.ExecAndLog(t, "DELETE FROM fairlead_agent WHERE session = 'next'")
 	one.waitFor("the directory has the new agent's session alone", func() bool {
 		return d.CountRows(t, "fairlead_session", "bridge = 'two'") == 1 &&
 			d.CountRows(t, "fairlead_session", "TRUE") == 1

@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -50,22 +51,44 @@ type cacheRepair struct {
 func (sess *session) beginRepair(account string, result store.AttachResult) {
 	if epoch, isAttached := sess.attachEpochs[account]; isAttached && epoch == result.Epoch {
 		sess.repairs[account] = &cacheRepair{epoch: epoch, restore: result.LastRestore, isPending: result.NeedsRepair}
+		if sess.service.repairsCache() {
+			sess.service.pending.repairs.Add(account)
+		}
 	}
+}
+
+func (s *Service) repairsCache() bool { return s.cfg.DatabaseMarks != nil && !s.cfg.IsPolling }
+
+// takeSessionsToRepair returns the sessions with an account that was just attached, or whose repair is unfinished.
+func (s *Service) takeSessionsToRepair() []*session {
+	sessions := map[*session]bool{}
+	for _, account := range s.pending.repairs.Take() {
+		for _, d := range s.declarers.find(account) {
+			sessions[d.session] = true
+		}
+	}
+	return slices.Collect(maps.Keys(sessions))
 }
 
 // runRepairs starts and completes repairs until ctx is canceled.
 func (s *Service) runRepairs(ctx context.Context) {
-	if s.cfg.DatabaseMarks == nil || s.cfg.IsPolling {
+	if !s.repairsCache() {
 		return
 	}
 	startedAt := map[string]time.Time{}
+	var previousRestore int64
 	for range wake.Every(ctx, repairInterval) {
 		restore := s.cfg.DatabaseMarks.LastRestore()
+		sessions := s.takeSessionsToRepair()
+		if restore != previousRestore {
+			sessions = s.allSessions()
+			previousRestore = restore
+		}
 		if restore == 0 {
 			continue
 		}
 		maps.DeleteFunc(startedAt, func(_ string, at time.Time) bool { return time.Since(at) > repairSlotTimeout })
-		for _, sess := range s.allSessions() {
+		for _, sess := range sessions {
 			for account, r := range sess.advanceRepairs(restore, startedAt) {
 				delete(startedAt, account)
 				if err := sess.completeRepair(ctx, account, r); err != nil {
@@ -83,6 +106,9 @@ func (sess *session) advanceRepairs(restore int64, startedAt map[string]time.Tim
 	finished = map[string]*cacheRepair{}
 	sess.updateStateMachine(func(now time.Time) {
 		for account, r := range sess.repairs {
+			if r.restore < restore || r.isPending {
+				sess.service.pending.repairs.Add(account)
+			}
 			switch {
 			case r.restore < restore:
 				if len(startedAt) < maxActiveRepairs {

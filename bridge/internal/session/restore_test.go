@@ -47,7 +47,7 @@ func startCachedAccount(t *testing.T, d *storetest.DB) (*fixture, *fakeAgent) {
 
 func restoreBackupWithoutAccounts(t *testing.T, d *storetest.DB) {
 	t.Helper()
-	d.Exec(t, "DELETE FROM fairlead_fence; DELETE FROM fairlead_account")
+	d.ExecAndLog(t, "DELETE FROM fairlead_fence; DELETE FROM fairlead_account")
 }
 
 // restoreWhileDisconnected ends the agent's session, and returns when the bridge has noticed the restore.

@@ -99,7 +99,7 @@ type FenceStore interface {
 	AttachUnlessHeld(ctx context.Context, b store.AttachRequest) (store.AttachResult, error)
 	CompleteRepair(ctx context.Context, fence store.Fence, restore int64) error
 	ReleaseFences(ctx context.Context, instance string, accounts []string) error
-	Fences(ctx context.Context) (map[string]store.Fence, error)
+	ChangedFences(ctx context.Context, changes store.Changes) (map[string]store.Fence, error)
 }
 
 // Service implements fairlead.agent.v1.AgentService.
@@ -121,6 +121,9 @@ type Service struct {
 	ticker               sessionTicker
 	// wakeAssigner triggers a new assignment of accounts to replicas.
 	wakeAssigner chan struct{}
+	// pending holds the accounts that the periodic loops must visit, and declarers finds their sessions.
+	pending   pendingAccounts
+	declarers declarerIndex
 
 	// openSessionCount is the number of open sessions.
 	openSessionCount atomic.Int64
@@ -365,6 +368,7 @@ func (s *Service) removeSession(sess *session) {
 		maps.DeleteFunc(index, func(_ string, other *session) bool { return other == sess })
 	}
 	s.mu.Unlock()
+	s.declarers.set(sess, nil)
 	sess.giveUpCaching("")
 }
 

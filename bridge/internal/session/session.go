@@ -47,6 +47,8 @@ type session struct {
 	// it has work, because there are many sessions and most are idle.
 	actionWorker, notifierWorker *wake.Worker
 	actionRunner                 *actionRunner
+	// acquiredAccounts includes the accounts that Service.cachingSessions maps to this session. Service.mu guards it.
+	acquiredAccounts []string
 
 	mu           sync.Mutex
 	stateMachine *link.Bridge
@@ -79,8 +81,6 @@ type session struct {
 	// when the registry last evaluated it. A released account is one that a user has handed back to Clouddriver's
 	// built-in provider, so that agents may not serve it.
 	declaredAccounts map[string]bool
-	// declarations is the list that the registry last evaluated.
-	declarations []*linkv1.Account
 	// attachEpochs holds the epoch of each attached account. resyncs holds the running resyncs that Service.Resync has
 	// started, by account.
 	attachEpochs map[string]uint64

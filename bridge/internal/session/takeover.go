@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -22,8 +23,16 @@ func (s *Service) tryAcquireAccount(sess *session, account, instance string) (he
 	if h := s.cachingSessions[account]; h != nil && h != sess && h.instanceID() != instance {
 		return h.agentName()
 	}
-	s.cachingSessions[account] = sess
+	s.setCachingSession(sess, account)
 	return ""
+}
+
+// setCachingSession records that sess caches an account. The caller holds s.mu.
+func (s *Service) setCachingSession(sess *session, account string) {
+	s.cachingSessions[account] = sess
+	if !slices.Contains(sess.acquiredAccounts, account) {
+		sess.acquiredAccounts = append(sess.acquiredAccounts, account)
+	}
 }
 
 // clearCachingSession records that sess no longer caches an account, or any account if account is empty. It reports
@@ -31,12 +40,15 @@ func (s *Service) tryAcquireAccount(sess *session, account, instance string) (he
 func (s *Service) clearCachingSession(sess *session, account string) (held bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for name, h := range s.cachingSessions {
-		if h == sess && (account == "" || account == name) {
+	isCleared := func(name string) bool { return account == "" || account == name }
+	for _, name := range sess.acquiredAccounts {
+		if isCleared(name) && s.cachingSessions[name] == sess {
 			delete(s.cachingSessions, name)
+			s.pending.assignments.Add(name)
 			held = true
 		}
 	}
+	sess.acquiredAccounts = slices.DeleteFunc(sess.acquiredAccounts, isCleared)
 	return held
 }
 
@@ -127,7 +139,7 @@ func (s *Service) cachingSession(account string) *session {
 // stop caching the account.
 func (s *Service) replaceCachingSession(sess, previous *session, account string) {
 	s.mu.Lock()
-	s.cachingSessions[account] = sess
+	s.setCachingSession(sess, account)
 	s.mu.Unlock()
 	if previous != nil && previous != sess {
 		previous.updateStateMachine(func(now time.Time) {

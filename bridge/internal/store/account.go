@@ -72,6 +72,26 @@ func (s *Store) AccountRevisions(ctx context.Context) (map[string]uint64, error)
 	return revisions, rows.Err()
 }
 
+// AccountHeader has the small columns of an Account. LastSeenAt can change without a new revision.
+type AccountHeader struct {
+	Name              string
+	Revision          uint64
+	LastSeenAt        int64
+	RemovalInProgress bool
+}
+
+// ChangedAccounts returns the headers of the changed accounts that exist. The query uses the primary key.
+func (s *Store) ChangedAccounts(ctx context.Context, changes Changes) ([]AccountHeader, error) {
+	list, err := queryChanged(changes, "name", func(condition string, args []any) ([]AccountHeader, error) {
+		return queryList(ctx, s, `SELECT name, revision, last_seen, removing FROM fairlead_account WHERE `+condition, args,
+			func(h *AccountHeader) []any { return []any{&h.Name, &h.Revision, &h.LastSeenAt, &h.RemovalInProgress} })
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot read account revisions: %w", err)
+	}
+	return list, nil
+}
+
 // AccountsDigest returns a checksum that changes whenever the result of AccountRevisions changes. The database computes
 // it, so one row is transferred instead of thousands.
 func (s *Store) AccountsDigest(ctx context.Context) (digest string, err error) {
@@ -183,7 +203,8 @@ func (s *Store) PutAccount(ctx context.Context, name, declaration, agent string,
 
 func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
 	checks AccountPreconditions) (row Account, err error) {
-	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err = s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
+		entry.add(AccountChanges, name)
 		if err := s.checkAdmission(ctx, tx, name, checks.Admission); err != nil {
 			return err
 		}
@@ -220,7 +241,8 @@ func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
 // It reports whether the account exists. The statements use the primary key.
 func (s *Store) UpdateDeclaration(ctx context.Context, name string,
 	update func(Account) (string, error)) (found bool, err error) {
-	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err = s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
+		entry.add(AccountChanges, name)
 		var row Account
 		err := tx.QueryRowContext(ctx,
 			selectAccounts+`WHERE name = ? AND NOT removing FOR UPDATE`, name).Scan(accountFields(&row)...)
@@ -258,7 +280,8 @@ func (s *Store) conflictingName(ctx context.Context, name string) string {
 // PutClusterInfo stores the information that an agent reports about an account's cluster, and returns the account's
 // whole row. For a removed account, it stores nothing and returns the zero value.
 func (s *Store) PutClusterInfo(ctx context.Context, name, clusterInfo string) (row Account, err error) {
-	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err = s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
+		entry.add(AccountChanges, name)
 		if _, err := tx.ExecContext(ctx, `UPDATE fairlead_account SET facts = ?, revision = `+nextRevisionExpression+
 			` WHERE name = ? AND NOT removing`, clusterInfo, name); err != nil {
 			return err
@@ -283,7 +306,7 @@ const markRemovingSQL = `UPDATE fairlead_account SET removing = TRUE, revision =
 // fairlead_account remains until the account's cached rows are deleted. MarkAccountRemoving reports whether the account
 // existed.
 func (s *Store) MarkAccountRemoving(ctx context.Context, name string) (bool, error) {
-	n, err := execRowsAffected(ctx, s.db, markRemovingSQL, name)
+	n, err := s.execLogged(ctx, AccountChanges, []string{name}, markRemovingSQL, name)
 	if err != nil {
 		return false, fmt.Errorf("cannot remove account %q: %w", name, err)
 	}
@@ -293,7 +316,8 @@ func (s *Store) MarkAccountRemoving(ctx context.Context, name string) (bool, err
 // DeleteAccount deletes the row of an account that was marked with MarkAccountRemoving. It does nothing if an agent has
 // declared the account again in the meantime.
 func (s *Store) DeleteAccount(ctx context.Context, name string) error {
-	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_account WHERE name = ? AND removing`, name); err != nil {
+	const deleteSQL = `DELETE FROM fairlead_account WHERE name = ? AND removing`
+	if _, err := s.execLogged(ctx, AccountChanges, []string{name}, deleteSQL, name); err != nil {
 		return fmt.Errorf("cannot remove account %q: %w", name, err)
 	}
 	return nil

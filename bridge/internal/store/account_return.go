@@ -128,13 +128,15 @@ func (s *Store) BeginReturn(ctx context.Context, account string, cause ReturnCau
 // AdvanceReturn moves a return to another phase, and stores r.Outcome. It reports false if r is outdated. The move to
 // PhaseSweeping removes the account in the same transaction.
 func (s *Store) AdvanceReturn(ctx context.Context, r AccountReturn, next ReturnPhase) (advanced bool, err error) {
-	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err = s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
 		n, err := execRowsAffected(ctx, tx, `UPDATE fairlead_return SET phase = ?, outcome = ?, since = `+nowExpression+
 			` WHERE `+sameReturnCondition, append([]any{string(next), string(r.Outcome)}, r.identity()...)...)
 		advanced = n > 0
 		if err != nil || !advanced || next != PhaseSweeping {
 			return err
 		}
+		entry.add(AccountChanges, r.Account)
+		entry.add(FenceChanges, r.Account)
 		return removeReturnedAccount(ctx, tx, r)
 	})
 	if err != nil {
@@ -172,17 +174,6 @@ func (s *Store) DeleteReturn(ctx context.Context, r AccountReturn) (deleted bool
 		return false, fmt.Errorf("cannot end the return of account %q: %w", r.Account, err)
 	}
 	return deleted, nil
-}
-
-// checkNotReturning returns ErrCachingPaused during a return, even if a user has ended the pause.
-func checkNotReturning(ctx context.Context, tx *sql.Tx, account string) error {
-	var isReturning bool
-	err := tx.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM fairlead_return WHERE account = ? AND `+pendingReturnCondition,
-		account).Scan(&isReturning)
-	if isReturning {
-		return ErrCachingPaused
-	}
-	return err
 }
 
 // HasRecentOperation reports whether an account has an operation that is running, or that ended within period. It

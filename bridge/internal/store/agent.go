@@ -37,7 +37,8 @@ type Agent struct {
 	// Accounts are the accounts that the session serves.
 	Accounts []string
 	// BridgeAddress is the address at which other bridges reach the agent's bridge, or empty if there is none.
-	// BridgeDead is true if that bridge's heartbeat has timed out. Only AgentsForAccounts sets these fields.
+	// BridgeDead is true if that bridge's heartbeat has timed out. Of the queries, only AgentsForAccounts sets these
+	// fields.
 	BridgeAddress string
 	BridgeDead    bool
 }
@@ -45,11 +46,23 @@ type Agent struct {
 // ConnectedAgents lists the agents of all bridges with their accounts, sorted by session. It includes the agents of
 // dead bridges.
 func (s *Store) ConnectedAgents(ctx context.Context) ([]Agent, error) {
+	return s.ChangedAgents(ctx, Changes{All: true})
+}
+
+// ChangedAgents is like ConnectedAgents for the changed sessions. The queries use the primary key of fairlead_agent and
+// the index session_idx.
+func (s *Store) ChangedAgents(ctx context.Context, changes Changes) ([]Agent, error) {
+	return queryChanged(changes, "session", func(condition string, args []any) ([]Agent, error) {
+		return s.queryAgents(ctx, condition, args)
+	})
+}
+
+func (s *Store) queryAgents(ctx context.Context, condition string, args []any) ([]Agent, error) {
 	// Read fairlead_session before fairlead_agent. A bridge writes the tables in the opposite order, so the second
 	// query finds the agent of each session from the first.
 	bySession := map[string]*Agent{}
 	err := s.eachRow(ctx, `SELECT account, session, bridge, agent, instance, version, capability, since
- FROM fairlead_session ORDER BY account`, nil, func(rows *sql.Rows) error {
+ FROM fairlead_session WHERE `+condition+` ORDER BY account`, args, func(rows *sql.Rows) error {
 		var a Agent
 		var account string
 		if err := rows.Scan(&account, &a.SessionID, &a.BridgeName, &a.Name, &a.InstanceID, &a.Version, &a.Capability,
@@ -66,7 +79,7 @@ func (s *Store) ConnectedAgents(ctx context.Context) ([]Agent, error) {
 		return nil, fmt.Errorf("cannot list sessions: %w", err)
 	}
 	err = s.eachRow(ctx, `SELECT session, bridge, agent, instance, zone, place, version, capability, patterns,
- since, closing, COALESCE(described, '') FROM fairlead_agent`, nil, func(rows *sql.Rows) error {
+ since, closing, COALESCE(described, '') FROM fairlead_agent WHERE `+condition, args, func(rows *sql.Rows) error {
 		a := Agent{HasAgentRow: true}
 		var patterns string
 		if err := rows.Scan(&a.SessionID, &a.BridgeName, &a.Name, &a.InstanceID, &a.Zone, &a.Placement, &a.Version,
@@ -161,9 +174,33 @@ func (s *Store) AgentsForAccounts(ctx context.Context, accounts []string) ([]Age
 //
 // Other bridges can use an agent as soon as it is recorded, so PutAgents first records any restore that it revealed.
 func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
+	return s.ReplaceAgents(ctx, nil, agents)
+}
+
+// ReplaceAgents is like PutAgents. In the same transaction, it deletes the sessions that have ended, and records when
+// their accounts were last seen.
+func (s *Store) ReplaceAgents(ctx context.Context, endedSessions []string, agents []Agent) error {
 	if err := s.verifyReturnedMarks(ctx); err != nil {
 		return err
 	}
+	return s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
+		for ids := range slices.Chunk(endedSessions, maxStatementRows) {
+			if err := s.endSessions(ctx, tx, entry, inCondition("s.session", len(ids)), toArgs(ids)...); err != nil {
+				return fmt.Errorf("cannot delete agent accounts: %w", err)
+			}
+			if err := s.deleteAgents(ctx, tx, inCondition("a.session", len(ids)), toArgs(ids)...); err != nil {
+				return fmt.Errorf("cannot delete agent sessions: %w", err)
+			}
+		}
+		entry.add(SessionChanges, endedSessions...)
+		for _, a := range agents {
+			entry.add(SessionChanges, a.SessionID)
+		}
+		return s.putAgents(ctx, tx, agents)
+	})
+}
+
+func (s *Store) putAgents(ctx context.Context, tx *sql.Tx, agents []Agent) error {
 	var served [][]any
 	agents = upsertable(s, agents, func(a Agent) []string { return []string{a.SessionID} })
 	for part := range slices.Chunk(agents, maxStatementRows) {
@@ -184,7 +221,7 @@ func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
 					a.Capability})
 			}
 		}
-		if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_agent (session, bridge, agent, instance, zone, place,
+		if _, err := tx.ExecContext(ctx, `INSERT INTO fairlead_agent (session, bridge, agent, instance, zone, place,
  version, capability, dynamic, patterns, described, since, closing) VALUES `+
 			strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?, ?, TRUE, ?, ?, `+nowExpression+`, FALSE)`, len(part))[2:]+
 			` ON DUPLICATE KEY UPDATE bridge = VALUES(bridge), described = VALUES(described)`, args...); err != nil {
@@ -192,7 +229,7 @@ func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
 		}
 	}
 	for part := range slices.Chunk(served, maxStatementRows) {
-		if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_session (account, session, bridge, agent, instance,
+		if _, err := tx.ExecContext(ctx, `INSERT INTO fairlead_session (account, session, bridge, agent, instance,
  version, capability, since) VALUES `+strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?, `+nowExpression+`)`, len(part))[2:]+
 			` ON DUPLICATE KEY UPDATE bridge = VALUES(bridge)`, slices.Concat(part...)...); err != nil {
 			return fmt.Errorf("cannot store agent accounts: %w", err)
@@ -204,9 +241,9 @@ func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
 // DeleteSessionAccounts removes accounts from a session and records when they were last seen.
 func (s *Store) DeleteSessionAccounts(ctx context.Context, session string, accounts []string) error {
 	for part := range slices.Chunk(accounts, maxStatementRows) {
-		err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+		err := s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
 			list := strings.Repeat(",?", len(part))[1:]
-			return s.endSessions(ctx, tx, `s.session = ? AND s.account IN (`+list+`)`,
+			return s.endSessions(ctx, tx, entry, `s.session = ? AND s.account IN (`+list+`)`,
 				append([]any{session}, toArgs(part)...)...)
 		})
 		if err != nil {
@@ -216,26 +253,12 @@ func (s *Store) DeleteSessionAccounts(ctx context.Context, session string, accou
 	return nil
 }
 
-// DeleteAgents deletes the given sessions from fairlead_agent, along with their responses to dynamic account
-// assignments. The caller must first remove their accounts with DeleteSessionAccounts.
-func (s *Store) DeleteAgents(ctx context.Context, sessions []string) error {
-	for part := range slices.Chunk(sessions, maxStatementRows) {
-		for _, table := range []string{"fairlead_answer", "fairlead_agent"} {
-			if _, err := s.db.ExecContext(ctx, `DELETE FROM `+table+` WHERE session IN (`+
-				strings.Repeat(",?", len(part))[1:]+`)`, toArgs(part)...); err != nil {
-				return fmt.Errorf("cannot delete agent sessions: %w", err)
-			}
-		}
-	}
-	return nil
-}
-
 // DisconnectAgent marks an agent's sessions on all bridges for closing, and returns how many it marked.
 func (s *Store) DisconnectAgent(ctx context.Context, agent string) (int64, error) {
-	result, err := s.db.ExecContext(ctx,
+	n, err := s.execLogged(ctx, SessionChanges, []string{allKeys},
 		`UPDATE fairlead_agent SET closing = TRUE WHERE (agent = ? OR instance = ?) AND NOT closing`, agent, agent)
 	if err != nil {
 		return 0, fmt.Errorf("disconnect agent %q: %w", agent, err)
 	}
-	return result.RowsAffected()
+	return int64(n), nil
 }

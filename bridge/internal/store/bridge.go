@@ -16,6 +16,10 @@ const BridgeHeartbeatTimeout = 30 * time.Second
 // fairlead_bridge as b, and pass heartbeatTimeoutMillis() as the argument.
 const bridgeAliveCondition = `CAST(` + nowExpression + ` AS SIGNED) - b.heartbeat < ?`
 
+// olderBridgeCondition is the SQL condition that a bridge without the change log is registered. Such a bridge updates
+// only one of the two columns. A dead bridge counts too, because it could resume and write before its next heartbeat.
+const olderBridgeCondition = `EXISTS (SELECT 1 FROM fairlead_bridge WHERE logged_heartbeat <> heartbeat)`
+
 func heartbeatTimeoutMillis() int64 { return BridgeHeartbeatTimeout.Milliseconds() }
 
 // Bridge is a row of fairlead_bridge. The field names are JSON keys in support bundles.
@@ -37,12 +41,12 @@ func (b Bridge) IsAlive() bool { return b.HeartbeatAgeMillis < heartbeatTimeoutM
 // RegisterBridge records a bridge and its addresses. It ends any sessions that an earlier process of the same name left
 // behind.
 func (s *Store) RegisterBridge(ctx context.Context, b Bridge) error {
-	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
-		if err := s.endSessions(ctx, tx, `s.bridge = ?`, b.Name); err != nil {
+	return s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
+		if err := s.endSessions(ctx, tx, entry, `s.bridge = ?`, b.Name); err != nil {
 			return err
 		}
-		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_bridge (name, version, address, agents, started, heartbeat) VALUES (?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`)
- ON DUPLICATE KEY UPDATE version = VALUES(version), address = VALUES(address), agents = VALUES(agents), started = VALUES(started), heartbeat = VALUES(heartbeat)`, b.Name, b.Version, b.Address, b.AgentAddress)
+		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_bridge (name, version, address, agents, started, heartbeat, logged_heartbeat) VALUES (?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`, `+nowExpression+`)
+ ON DUPLICATE KEY UPDATE version = VALUES(version), address = VALUES(address), agents = VALUES(agents), started = VALUES(started), heartbeat = VALUES(heartbeat), logged_heartbeat = VALUES(heartbeat)`, b.Name, b.Version, b.Address, b.AgentAddress)
 		return err
 	})
 }
@@ -50,23 +54,20 @@ func (s *Store) RegisterBridge(ctx context.Context, b Bridge) error {
 // RecordBridgeHeartbeat records that the bridge is alive. It updates only the bridge's own row, so it never waits for
 // another bridge's lock.
 func (s *Store) RecordBridgeHeartbeat(ctx context.Context, b Bridge) error {
-	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_bridge (name, version, address, agents, started, heartbeat) VALUES (?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`)
- ON DUPLICATE KEY UPDATE heartbeat = VALUES(heartbeat)`, b.Name, b.Version, b.Address, b.AgentAddress)
+	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_bridge (name, version, address, agents, started, heartbeat, logged_heartbeat) VALUES (?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`, `+nowExpression+`)
+ ON DUPLICATE KEY UPDATE heartbeat = VALUES(heartbeat), logged_heartbeat = VALUES(heartbeat)`, b.Name, b.Version, b.Address, b.AgentAddress)
 	return err
 }
 
 // UnregisterBridge deletes a bridge with its sessions and agents. If the deleted bridge is in fact still running, it
 // recreates these rows.
 func (s *Store) UnregisterBridge(ctx context.Context, name string) error {
-	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
-		if err := s.endSessions(ctx, tx, `s.bridge = ?`, name); err != nil {
+	return s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
+		entry.add(SessionChanges, allKeys)
+		if err := s.endSessions(ctx, tx, entry, `s.bridge = ?`, name); err != nil {
 			return err
 		}
-		if _, err := tx.ExecContext(ctx, s.pick(
-			`DELETE a, w FROM fairlead_agent a LEFT JOIN fairlead_answer w ON w.session = a.session WHERE a.bridge = ?`,
-			`WITH a AS (DELETE FROM fairlead_agent WHERE bridge = ? RETURNING session)
- DELETE FROM fairlead_answer WHERE session IN (SELECT session FROM a)`),
-			name); err != nil {
+		if err := s.deleteAgents(ctx, tx, `a.bridge = ?`, name); err != nil {
 			return err
 		}
 		_, err := tx.ExecContext(ctx, `DELETE FROM fairlead_bridge WHERE name = ?`, name)
@@ -85,18 +86,4 @@ func (s *Store) Bridges(ctx context.Context) ([]Bridge, error) {
 		return []any{&b.Name, &b.Version, &b.Address, &b.AgentAddress, &b.StartedAt,
 			&b.HeartbeatAgeMillis}
 	})
-}
-
-// endSessions deletes the rows of fairlead_session that match condition, which refers to that table as s. It sets the
-// last-seen time of each affected account to the last heartbeat of the session's bridge. That heartbeat is recent
-// unless the bridge is dead.
-func (s *Store) endSessions(ctx context.Context, tx *sql.Tx, condition string, args ...any) error {
-	if _, err := tx.ExecContext(ctx, s.pick(`UPDATE fairlead_account a JOIN fairlead_session s ON s.account = a.name JOIN fairlead_bridge b ON b.name = s.bridge
- SET a.last_seen = GREATEST(a.last_seen, b.heartbeat), a.revision = GREATEST(a.revision + 1, `+nowExpression+`) WHERE `,
-		`UPDATE fairlead_account a SET last_seen = GREATEST(a.last_seen, b.heartbeat), revision = `+nextRevisionExpression+`
- FROM fairlead_session s JOIN fairlead_bridge b ON b.name = s.bridge WHERE s.account = a.name AND `)+condition, args...); err != nil {
-		return err
-	}
-	_, err := tx.ExecContext(ctx, s.pick("DELETE s", "DELETE")+` FROM fairlead_session s WHERE `+condition, args...)
-	return err
 }

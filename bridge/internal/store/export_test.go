@@ -151,3 +151,13 @@ func (s *Store) RowsScanned(ctx context.Context) (total int, err error) {
 
 // VerifyCA verifies a chain as sslMode=VERIFY_CA does.
 var VerifyCA = verifyCA
+
+// Age makes a cursor act as if it had kept polling for the given time, and had then paused.
+func (c *ChangeCursor) Age(polling, pause time.Duration) {
+	c.comparedAt = c.comparedAt.Add(-polling)
+	c.incompleteUntil = c.incompleteUntil.Add(-polling)
+	c.polledAt = time.Now().Add(-pause)
+}
+
+// RereadEntries returns how many entries of the change log the next poll reads again.
+func (c *ChangeCursor) RereadEntries() int { return len(c.position.seen) }

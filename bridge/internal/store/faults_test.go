@@ -94,6 +94,10 @@ func faultCases() []faultCase {
 		{"a session ends", serve, func(ctx context.Context, s *store.Store) error {
 			return s.DeleteSessionAccounts(ctx, "s", []string{"a"})
 		}, sessionsQuery},
+		{"an agent reconnects", serve, func(ctx context.Context, s *store.Store) error {
+			next := store.Agent{SessionID: "next", BridgeName: "b", Accounts: []string{"a"}}
+			return s.ReplaceAgents(ctx, []string{"s"}, []store.Agent{next})
+		}, sessionsQuery},
 		{"a key redeems the last use of a token", func(ctx context.Context, s *store.Store) error {
 			return s.PutToken(ctx, store.Token{ID: "t", AccountPatterns: []string{"*"}, MaxUses: 1}, 0)
 		}, func(ctx context.Context, s *store.Store) error {

@@ -72,26 +72,17 @@ func (s *Store) AttachUnlessHeld(ctx context.Context, req AttachRequest) (Attach
 }
 
 func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) (result AttachResult, err error) {
-	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err = s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
 		result = AttachResult{}
-		// Create the row with an upsert that changes nothing. INSERT IGNORE would take a shared lock on an existing
-		// row, and two attaches would deadlock.
-		if _, err := tx.ExecContext(ctx,
-			`INSERT INTO fairlead_fence (account, epoch, holder) VALUES (?, 0, '') ON DUPLICATE KEY UPDATE holder = holder`, req.Account); err != nil {
+		fence, err := lockOrCreateFence(ctx, tx, req.Account)
+		if err != nil {
 			return err
 		}
-		var stored uint64
-		var holder string
-		var wasPolling bool
-		var repaired int64
-		if err := tx.QueryRowContext(ctx,
-			`SELECT epoch, holder, polling, repaired FROM fairlead_fence WHERE account = ? FOR UPDATE`,
-			req.Account).Scan(&stored, &holder, &wasPolling, &repaired); err != nil {
+		lastRestore, err := checkAttachable(ctx, tx, req.Account, req.Instance)
+		if err != nil {
 			return err
 		}
-		if err := checkAttachable(ctx, tx, req.Account, req.Instance); err != nil {
-			return err
-		}
+		stored, holder, repaired := fence.epoch, fence.holder, fence.repaired
 		heldByOther := holder != "" && (holder != req.Instance || req.IsReattach && stored > req.ResumeEpoch)
 		if unlessHeld && heldByOther && (req.TakeoverEpoch == 0 || stored != req.TakeoverEpoch) {
 			if result.HolderBridge, err = findHolderBridge(ctx, tx, req.Account, holder, req.Bridge); err != nil ||
@@ -102,22 +93,21 @@ func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) 
 		if err := s.checkNewAccountAllowed(ctx, tx, max(stored, req.ResumeEpoch)); err != nil {
 			return err
 		}
-		if err := tx.QueryRowContext(ctx, lastRestoreQuery).Scan(&result.LastRestore); err != nil {
-			return err
-		}
+		result.LastRestore = lastRestore
 		if req.IsPolling || max(stored, req.ResumeEpoch) == 0 { // A polled or new account has no rows to repair.
 			repaired = result.LastRestore
 		}
 		result.NeedsRepair = repaired < result.LastRestore
 		result.Resumed = req.Instance != "" && holder == req.Instance && req.ResumeEpoch > 0 &&
-			stored == req.ResumeEpoch && wasPolling == req.IsPolling && !result.NeedsRepair
+			stored == req.ResumeEpoch && fence.isPolling == req.IsPolling && !result.NeedsRepair
 		result.Epoch = max(stored, req.ResumeEpoch) + 1
 		// Revisions cover an epoch only if Clouddriver does not write the account's rows itself.
 		var trackedEpoch uint64
 		if req.Instance != "" && !req.IsPolling {
 			trackedEpoch = result.Epoch
 		}
-		_, err := tx.ExecContext(ctx,
+		entry.add(FenceChanges, req.Account)
+		_, err = tx.ExecContext(ctx,
 			`UPDATE fairlead_fence SET epoch = ?, tracked_epoch = ?, holder = ?, polling = ?, repaired = ?
  WHERE account = ?`, result.Epoch, trackedEpoch, req.Instance, req.IsPolling, repaired, req.Account)
 		return err
@@ -126,6 +116,35 @@ func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) 
 		return AttachResult{}, fmt.Errorf("cannot attach account %q: %w", req.Account, err)
 	}
 	return result, nil
+}
+
+// fenceRow has the columns of fairlead_fence that an attach depends on.
+type fenceRow struct {
+	epoch     uint64
+	holder    string
+	isPolling bool
+	repaired  int64
+}
+
+// lockOrCreateFence returns an account's fence, and locks it until the transaction ends. It uses the primary key.
+func lockOrCreateFence(ctx context.Context, tx *sql.Tx, account string) (row fenceRow, err error) {
+	lock := func() error {
+		return tx.QueryRowContext(ctx,
+			`SELECT epoch, holder, polling, repaired FROM fairlead_fence WHERE account = ? FOR UPDATE`,
+			account).Scan(&row.epoch, &row.holder, &row.isPolling, &row.repaired)
+	}
+	if err := lock(); !errors.Is(err, sql.ErrNoRows) {
+		return row, err
+	}
+
+	// Create the row with an upsert that changes nothing. INSERT IGNORE would take a shared lock on an existing row,
+	// and two attaches would deadlock.
+	if _, err := tx.ExecContext(ctx, `INSERT INTO fairlead_fence (account, epoch, holder) VALUES (?, 0, '')
+ ON DUPLICATE KEY UPDATE holder = holder`, account); err != nil {
+		return row, err
+	}
+	err = lock()
+	return row, err
 }
 
 // ReleaseFences clears the fence holder of the given accounts, so that the agent process instance can no longer write
@@ -137,7 +156,8 @@ func (s *Store) ReleaseFences(ctx context.Context, instance string, accounts []s
 		if s.isPostgres() { // Lock the fences in the same order as lockFences.
 			list = `SELECT account FROM fairlead_fence WHERE account IN (` + list + `) ORDER BY account FOR UPDATE`
 		}
-		if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_fence SET holder = '' WHERE holder = ? AND account IN (`+list+`)`,
+		if _, err := s.execLogged(ctx, FenceChanges, part,
+			`UPDATE fairlead_fence SET holder = '' WHERE holder = ? AND account IN (`+list+`)`,
 			append([]any{instance}, toArgs(part)...)...); err != nil {
 			return fmt.Errorf("cannot release the accounts of agent instance %q: %w", instance, err)
 		}
@@ -157,54 +177,70 @@ func findHolderBridge(ctx context.Context, tx *sql.Tx, account, holder, self str
 	return bridge, err
 }
 
-// checkAttachable returns an error if the account is paused, is being removed, or was handed back to Clouddriver's
-// built-in provider. An empty instance is always allowed, because such an attach only blocks the current writer.
-func checkAttachable(ctx context.Context, tx *sql.Tx, account, instance string) error {
+// attachableQuery uses the primary keys. A return pauses caching even if a user has ended the pause. The removal is
+// checked because other bridges learn of it with a delay, and could write rows that the removal would never delete.
+const attachableQuery = `SELECT EXISTS (SELECT 1 FROM fairlead_release WHERE account = ?),
+ EXISTS (SELECT 1 FROM fairlead_pause WHERE account = ?)
+ OR EXISTS (SELECT 1 FROM fairlead_return WHERE account = ? AND ` + pendingReturnCondition + `),
+ EXISTS (SELECT 1 FROM fairlead_account WHERE name = ? AND removing), (` + lastRestoreQuery + `)`
+
+// checkAttachable returns the last restore, or an error if the account is paused, is being removed, or was handed back
+// to Clouddriver's built-in provider. An empty instance is always allowed, because such an attach only blocks the
+// current writer.
+func checkAttachable(ctx context.Context, tx *sql.Tx, account, instance string) (lastRestore int64, err error) {
 	if instance == "" {
-		return nil
+		err = tx.QueryRowContext(ctx, lastRestoreQuery).Scan(&lastRestore)
+		return lastRestore, err
 	}
-	if err := checkNotReleased(ctx, tx, account); err != nil {
-		return err
+
+	var isReleased, isPaused, isRemoving bool
+	err = tx.QueryRowContext(ctx, attachableQuery, account, account, account, account).
+		Scan(&isReleased, &isPaused, &isRemoving, &lastRestore)
+	switch {
+	case isReleased:
+		return 0, ErrAccountReleased
+	case isPaused:
+		return 0, ErrCachingPaused
+	case isRemoving:
+		return 0, ErrAccountRemoving
 	}
-	if err := checkNotReturning(ctx, tx, account); err != nil {
-		return err
-	}
-	var paused int
-	if err := tx.QueryRowContext(ctx, `SELECT COUNT(*) FROM fairlead_pause WHERE account = ?`,
-		account).Scan(&paused); err != nil {
-		return err
-	}
-	if paused > 0 {
-		return ErrCachingPaused
-	}
-	return checkNotRemoving(ctx, tx, account)
+	return lastRestore, err
 }
 
 // ErrAccountRemoving means that an account is being removed and its cached rows are being deleted. The account can be
 // attached again only after an agent declares it again.
 var ErrAccountRemoving = errors.New("the account is being removed")
 
-// checkNotRemoving returns ErrAccountRemoving if the account is being removed. Other bridges learn of a removal with a
-// delay. Without this check, their sessions could write rows that the removal would never delete.
-func checkNotRemoving(ctx context.Context, tx *sql.Tx, account string) error {
-	var removing int
-	if err := tx.QueryRowContext(ctx, `SELECT COUNT(*) FROM fairlead_account WHERE name = ? AND removing`,
-		account).Scan(&removing); err != nil {
-		return err
-	}
-	if removing > 0 {
-		return ErrAccountRemoving
-	}
-	return nil
-}
-
 // Fences returns the fences of all accounts.
 func (s *Store) Fences(ctx context.Context) (map[string]Fence, error) {
-	rows, err := s.db.QueryContext(ctx, `SELECT account, epoch, holder FROM fairlead_fence`)
+	return s.ChangedFences(ctx, Changes{All: true})
+}
+
+// ChangedFences returns the changed fences that exist, by account. The query uses the primary key.
+func (s *Store) ChangedFences(ctx context.Context, changes Changes) (map[string]Fence, error) {
+	list, err := queryChanged(changes, "account", func(condition string, args []any) ([]Fence, error) {
+		return queryList(ctx, s, `SELECT account, epoch, holder FROM fairlead_fence WHERE `+condition, args,
+			func(f *Fence) []any { return []any{&f.Account, &f.Epoch, &f.HolderInstance} })
+	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot read account fences: %w", err)
 	}
-	return collectFences(rows)
+
+	byAccount := make(map[string]Fence, len(list))
+	for _, f := range list {
+		byAccount[f.Account] = f
+	}
+	return byAccount, nil
+}
+
+// FencesDigest returns a checksum of the result of Fences. The query scans the table.
+func (s *Store) FencesDigest(ctx context.Context) (digest string, err error) {
+	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', COUNT(*), SUM(CRC32(CONCAT_WS(' ', account, epoch, holder))))
+ FROM fairlead_fence`).Scan(&digest)
+	if err != nil {
+		return "", fmt.Errorf("cannot read account fences: %w", err)
+	}
+	return digest, nil
 }
 
 // AccountEpochs returns the current fence epoch of each account.

@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"database/sql"
+	"slices"
+	"strings"
 )
 
 // eachRow runs a query and calls visit for each row.
@@ -63,4 +65,26 @@ func scanMap[V any](rows *sql.Rows) (map[string]V, error) {
 		values[key] = value
 	}
 	return values, rows.Err()
+}
+
+// inCondition returns the SQL condition that a column has one of n values. n must be positive.
+func inCondition(column string, n int) string {
+	return column + ` IN (` + strings.Repeat(",?", n)[1:] + `)`
+}
+
+// queryChanged returns the rows that changes selects by a key column. It calls query with the SQL condition of each
+// batch of keys, and not at all if nothing has changed.
+func queryChanged[T any](changes Changes, column string,
+	query func(condition string, args []any) ([]T, error)) (list []T, err error) {
+	if changes.All {
+		return query(`TRUE`, nil)
+	}
+	for keys := range slices.Chunk(changes.Keys, maxStatementRows) {
+		found, err := query(inCondition(column, len(keys)), toArgs(keys))
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, found...)
+	}
+	return list, nil
 }

@@ -156,7 +156,7 @@ func testSessions(t *testing.T, d *storetest.DB) {
 	if err := s.DeleteSessionAccounts(ctx, "s1", []string{"a"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.DeleteAgents(ctx, []string{"s1"}); err != nil {
+	if err := s.ReplaceAgents(ctx, []string{"s1"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	checkAgent := func(want store.Agent) {

@@ -47,7 +47,7 @@ func (s *Store) PutToken(ctx context.Context, t Token, ttl int64) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_token (id, hash, patterns, description, uses, role, created, expires, last_used, revoked)
+	_, err = s.execLogged(ctx, TokenChanges, []string{t.ID}, `INSERT INTO fairlead_token (id, hash, patterns, description, uses, role, created, expires, last_used, revoked)
  VALUES (?, ?, ?, ?, ?, ?, `+nowExpression+`, IF(? = 0, 0, `+nowExpression+` + ?), 0, 0)`, t.ID, t.Hash[:], string(patterns), t.Description, t.MaxUses, t.Role, ttl, ttl)
 	if err != nil {
 		return fmt.Errorf("cannot store token: %w", err)
@@ -95,7 +95,8 @@ const (
 // consumes no further use.
 func (s *Store) RedeemToken(ctx context.Context, id string, key [32]byte, agent string) (result RedeemResult,
 	err error) {
-	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err = s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
+		entry.add(TokenChanges, id)
 		result, err = s.redeemToken(ctx, tx, id, key, agent)
 		return err
 	})
@@ -149,7 +150,18 @@ func recordRejection(ctx context.Context, tx *sql.Tx, id, agent string) error {
 
 // Tokens lists all tokens, oldest first.
 func (s *Store) Tokens(ctx context.Context) ([]Token, error) {
-	rows, err := s.db.QueryContext(ctx, `SELECT `+tokenColumns+` FROM fairlead_token t ORDER BY created, id`)
+	return s.queryTokens(ctx, `ORDER BY created, id`, nil)
+}
+
+// ChangedTokens returns the changed tokens that exist. The query uses the primary key.
+func (s *Store) ChangedTokens(ctx context.Context, changes Changes) ([]Token, error) {
+	return queryChanged(changes, "id", func(condition string, args []any) ([]Token, error) {
+		return s.queryTokens(ctx, `WHERE `+condition, args)
+	})
+}
+
+func (s *Store) queryTokens(ctx context.Context, clause string, args []any) ([]Token, error) {
+	rows, err := s.db.QueryContext(ctx, `SELECT `+tokenColumns+` FROM fairlead_token t `+clause, args...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list tokens: %w", err)
 	}
@@ -189,12 +201,12 @@ func (s *Store) PruneTokens(ctx context.Context, age int64, limit int) (deleted 
 		toArgs(ids)...); err != nil {
 		return 0, fmt.Errorf("cannot delete old token uses: %w", err)
 	}
-	result, err := s.db.ExecContext(ctx, statement{text: `DELETE FROM {table} WHERE id IN ({list})`}.render("fairlead_token",
-		"?", len(ids)), toArgs(ids)...)
+	n, err := s.execLogged(ctx, TokenChanges, ids, `DELETE FROM fairlead_token WHERE `+inCondition("id", len(ids)),
+		toArgs(ids)...)
 	if err != nil {
 		return 0, fmt.Errorf("cannot delete old tokens: %w", err)
 	}
-	return result.RowsAffected()
+	return int64(n), nil
 }
 
 func scanToken(row interface{ Scan(...any) error }) (Token, error) {
@@ -222,15 +234,15 @@ func scanToken(row interface{ Scan(...any) error }) (Token, error) {
 
 // RevokeToken revokes a token. found is false if the token does not exist.
 func (s *Store) RevokeToken(ctx context.Context, id string) (found bool, err error) {
-	result, err := s.db.ExecContext(ctx, `UPDATE fairlead_token SET revoked = `+nowExpression+` WHERE id = ? AND revoked = 0`, id)
+	n, err := s.execLogged(ctx, TokenChanges, []string{id},
+		`UPDATE fairlead_token SET revoked = `+nowExpression+` WHERE id = ? AND revoked = 0`, id)
 	if err != nil {
 		return false, fmt.Errorf("cannot revoke token %s: %w", id, err)
 	}
-	if n, err := result.RowsAffected(); err != nil || n > 0 {
-		return n > 0, err
+	if n > 0 {
+		return true, nil
 	}
 	// A token that was already revoked counts as found.
-	var n int
 	err = s.db.QueryRowContext(ctx, `SELECT COUNT(*) FROM fairlead_token WHERE id = ?`, id).Scan(&n)
 	return n > 0, err
 }

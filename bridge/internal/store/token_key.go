@@ -23,9 +23,11 @@ type TokenKey struct {
 	IsUnverified bool
 }
 
-// TokenKeys returns the keys of all tokens.
-func (s *Store) TokenKeys(ctx context.Context) ([]TokenKey, error) {
-	return queryTokenKeys(ctx, s.db, `TRUE`)
+// ChangedTokenKeys returns the keys of the changed tokens. The query uses the primary key.
+func (s *Store) ChangedTokenKeys(ctx context.Context, changes Changes) ([]TokenKey, error) {
+	return queryChanged(changes, "token", func(condition string, args []any) ([]TokenKey, error) {
+		return queryTokenKeys(ctx, s.db, condition, args...)
+	})
 }
 
 // KeysOfToken returns the keys of one token. The query uses the primary key.
@@ -36,7 +38,8 @@ func (s *Store) KeysOfToken(ctx context.Context, id string) ([]TokenKey, error) 
 // RestoreTokenKey records an enrollment that a certificate proves, even if the token has expired or has no uses left.
 // If the key is already recorded, it only adds a missing agent name.
 func (s *Store) RestoreTokenKey(ctx context.Context, key TokenKey) error {
-	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err := s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
+		entry.add(TokenChanges, key.TokenID)
 		// Wait for a concurrent RedeemToken, which counts the keys.
 		tokens, err := collectStrings(tx.QueryContext(ctx, `SELECT id FROM fairlead_token WHERE id = ? FOR UPDATE`,
 			key.TokenID))

@@ -33,10 +33,18 @@ func (fakeTokenStore) TokenByHash(_ context.Context, hash [32]byte) (store.Token
 
 func (fakeTokenStore) RevokeToken(context.Context, string) (bool, error) { return true, nil }
 
-// Tokens returns no tokens. A missing row also counts as a revocation.
-func (fakeTokenStore) Tokens(context.Context) ([]store.Token, error) { return nil, nil }
+func (fakeTokenStore) ApplyChanges(_ context.Context, _ *store.ChangeCursor, apply func(store.Changes) error) error {
+	return apply(store.Changes{All: true})
+}
 
-func (fakeTokenStore) TokenKeys(context.Context) ([]store.TokenKey, error) { return nil, nil }
+// ChangedTokens returns no tokens. A missing row also counts as a revocation.
+func (fakeTokenStore) ChangedTokens(context.Context, store.Changes) ([]store.Token, error) {
+	return nil, nil
+}
+
+func (fakeTokenStore) ChangedTokenKeys(context.Context, store.Changes) ([]store.TokenKey, error) {
+	return nil, nil
+}
 
 // blockingRunner closes itself when Run starts, and then blocks until the context is done.
 type blockingRunner chan struct{}

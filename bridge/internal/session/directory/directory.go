@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/encoding/protojson"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/fairlead/fairlead/bridge/internal/dirty"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/truncate"
-	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/busy"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -45,10 +46,12 @@ type Directory struct {
 	// tableLock is a semaphore that serializes Refresh and writeRows. If they overlapped, the call that started first
 	// could finish last and overwrite newer state.
 	tableLock chan struct{}
-	// storedAgents holds the agents that were last read from the tables, and storedDigest is their digest. tableLock
-	// guards both.
-	storedAgents []store.Agent
-	storedDigest string
+	// tableLock guards the cursors.
+	sessionCursor, fenceCursor store.ChangeCursor
+	// unwrittenSessions holds the IDs of this bridge's sessions whose rows may be outdated.
+	unwrittenSessions dirty.Set
+	// deferrableWrites limits the writes that only markChangedDeferrable has requested.
+	deferrableWrites *rate.Limiter
 
 	mu sync.Mutex
 	// localSessions holds this bridge's sessions by ID, and localByAccount indexes them by account.
@@ -56,18 +59,20 @@ type Directory struct {
 	localByAccount map[string]map[string]*localSession
 	// localRows is the last known stored state of this bridge's sessions, by session ID.
 	localRows map[string]storedSession
-	// otherBridges holds the other running bridges. remoteSessions holds the sessions on those bridges, and
-	// remoteByAccount indexes the sessions by account.
+	// otherBridges holds the other running bridges. remoteSessions holds the sessions of all other bridges by ID.
+	// remoteCounts and remoteByAccount cover only the running bridges. The slices and the agents in these maps
+	// are replaced, never modified.
 	otherBridges    []store.Bridge
-	remoteSessions  []store.Agent
+	remoteSessions  map[string]*store.Agent
+	remoteCounts    map[string]int
 	remoteByAccount map[string][]*store.Agent
-	// cachedAgents caches the result of Agents. Every change resets it to nil.
-	cachedAgents []store.Agent
-	// generation increases whenever the sessions or their accounts change. syncedGeneration is the last generation at
-	// which this bridge's rows in the database matched its sessions.
-	generation, syncedGeneration uint64
-	refreshedAt                  time.Time
-	pollingSince                 time.Time
+	// fences holds the fences by account, as of the last refresh.
+	fences   map[string]store.Fence
+	watchers []*dirty.Set
+	// generation increases whenever the sessions or their accounts change.
+	generation   uint64
+	refreshedAt  time.Time
+	pollingSince time.Time
 	// lastServedAt records when each account was last served. The entry is not updated while another bridge serves the
 	// account; LastServedAt returns refreshedAt in that case.
 	lastServedAt map[string]time.Time
@@ -88,23 +93,29 @@ type localSession struct {
 // fairlead_session.
 type storedSession struct {
 	hasAgentRow bool
-	accounts    sets.Set[string]
+	accounts    []string
 }
 
 // New returns an empty Directory. Run populates it.
 func New(opts Options) *Directory {
 	return &Directory{
-		opts:            opts,
-		localBridge:     store.Bridge{Name: opts.BridgeName, Version: opts.Version, AgentAddress: opts.AgentsAddress},
-		databaseErrors:  newFailureCounter(opts.Metrics),
-		loopMetric:      newLoopMetric(opts.Metrics),
-		wakeWriter:      make(chan struct{}, 1),
-		tableLock:       make(chan struct{}, 1),
-		localSessions:   map[string]*localSession{},
-		localByAccount:  map[string]map[string]*localSession{},
-		localRows:       map[string]storedSession{},
-		remoteByAccount: map[string][]*store.Agent{},
-		lastServedAt:    map[string]time.Time{},
+		opts:             opts,
+		localBridge:      store.Bridge{Name: opts.BridgeName, Version: opts.Version, AgentAddress: opts.AgentsAddress},
+		databaseErrors:   newFailureCounter(opts.Metrics),
+		loopMetric:       newLoopMetric(opts.Metrics),
+		wakeWriter:       make(chan struct{}, 1),
+		tableLock:        make(chan struct{}, 1),
+		localSessions:    map[string]*localSession{},
+		localByAccount:   map[string]map[string]*localSession{},
+		localRows:        map[string]storedSession{},
+		remoteByAccount:  map[string][]*store.Agent{},
+		sessionCursor:    store.ChangeCursor{Kind: store.SessionChanges, Digest: opts.Store.ConnectedAgentsDigest},
+		fenceCursor:      store.ChangeCursor{Kind: store.FenceChanges, Digest: opts.Store.FencesDigest},
+		deferrableWrites: rate.NewLimiter(rate.Every(deferrableWriteInterval), deferrableWriteBurst),
+		remoteSessions:   map[string]*store.Agent{},
+		remoteCounts:     map[string]int{},
+		fences:           map[string]store.Fence{},
+		lastServedAt:     map[string]time.Time{},
 	}
 }
 
@@ -149,7 +160,7 @@ func (d *Directory) AddSession(id string, agent *linkv1.Agent, identity Identity
 		DescriptionJSON: description,
 		HasAgentRow:     true,
 	}, description: description, writtenDescription: description}
-	d.markChanged()
+	d.markChangedDeferrable(id) // The accounts usually follow immediately.
 }
 
 // encodeDescription returns an agent's description as JSON, or "" if it is too large. The other columns of the agent's
@@ -174,7 +185,7 @@ func (d *Directory) SetTrustedPins(id string, pins []string) {
 	agent.TrustedPins = pins
 	if description := encodeDescription(agent); description != s.description {
 		s.description = description
-		d.markChanged()
+		d.markChanged(id)
 	}
 }
 
@@ -191,7 +202,8 @@ func (d *Directory) AddSessionAccount(id, account string) {
 		d.localByAccount[account] = map[string]*localSession{}
 	}
 	d.localByAccount[account][id] = s
-	d.markChanged()
+	d.notifyWatchers(account)
+	d.markChanged(id)
 }
 
 // RemoveSessionAccount records that a session no longer serves an account.
@@ -200,7 +212,7 @@ func (d *Directory) RemoveSessionAccount(id, account string) {
 	defer d.mu.Unlock()
 	if s := d.localSessions[id]; s != nil && s.accounts.Has(account) {
 		d.removeSessionAccountLocked(s, account)
-		d.markChanged()
+		d.markChanged(id)
 	}
 }
 
@@ -211,6 +223,7 @@ func (d *Directory) removeSessionAccountLocked(s *localSession, account string) 
 		delete(d.localByAccount, account)
 	}
 	d.lastServedAt[account] = time.Now()
+	d.notifyWatchers(account)
 }
 
 // RemoveSession records that a session has ended.
@@ -225,21 +238,30 @@ func (d *Directory) RemoveSession(id string) {
 		d.removeSessionAccountLocked(s, account)
 	}
 	delete(d.localSessions, id)
-	d.markChanged()
+	d.markChangedDeferrable(id)
 }
 
-// Generation returns a counter that increases whenever the result of Agents or SessionsByAccount may have changed.
+// Generation returns a counter that increases whenever the result of Agents may have changed.
 func (d *Directory) Generation() uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.generation
 }
 
-// markChanged invalidates the cached agent list and wakes the writer. The caller holds d.mu.
-func (d *Directory) markChanged() {
-	d.cachedAgents = nil
-	d.generation++
-	wake.Notify(d.wakeWriter)
+// Watch makes the directory add an account to changed whenever the account's sessions or fence change.
+func (d *Directory) Watch(changed *dirty.Set) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.watchers = append(d.watchers, changed)
+	changed.Add(slices.Collect(maps.Keys(d.localByAccount))...)
+	changed.Add(slices.Collect(maps.Keys(d.remoteByAccount))...)
+}
+
+// notifyWatchers reports a changed account. The caller holds d.mu.
+func (d *Directory) notifyWatchers(account string) {
+	for _, changed := range d.watchers {
+		changed.Add(account)
+	}
 }
 
 // OtherBridges returns the other bridges that were alive at the last refresh.
@@ -256,21 +278,41 @@ func (d *Directory) RefreshedAt() time.Time {
 	return d.refreshedAt
 }
 
-// Agents returns the connected agents of all bridges with their accounts, sorted by session ID.
+// Agents returns the connected agents of all bridges with their accounts, sorted by session ID. It copies the whole
+// fleet, so it must not be called for each change.
 func (d *Directory) Agents() []store.Agent {
+	agents := d.unsortedAgents()
+	slices.SortFunc(agents, func(a, b store.Agent) int { return strings.Compare(a.SessionID, b.SessionID) })
+	return agents
+}
+
+func (d *Directory) unsortedAgents() []store.Agent {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.cachedAgents == nil {
-		d.cachedAgents = slices.Clone(d.remoteSessions)
-		for _, s := range d.localSessions {
-			a := s.agent
-			a.DescriptionJSON = s.description
-			a.Accounts = slices.Sorted(maps.Keys(s.accounts))
-			d.cachedAgents = append(d.cachedAgents, a)
+	agents := make([]store.Agent, 0, len(d.remoteSessions)+len(d.localSessions))
+	for _, a := range d.remoteSessions {
+		if !a.BridgeDead {
+			agents = append(agents, *a)
 		}
-		slices.SortFunc(d.cachedAgents, func(a, b store.Agent) int { return strings.Compare(a.SessionID, b.SessionID) })
 	}
-	return slices.Clone(d.cachedAgents)
+	for _, s := range d.localSessions {
+		a := s.agent
+		a.DescriptionJSON = s.description
+		a.Accounts = slices.Sorted(maps.Keys(s.accounts))
+		agents = append(agents, a)
+	}
+	return agents
+}
+
+// SessionCounts returns the number of sessions of each running bridge, including this bridge.
+func (d *Directory) SessionCounts() map[string]int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	counts := map[string]int{d.opts.BridgeName: len(d.localSessions)}
+	for _, b := range d.otherBridges {
+		counts[b.Name] = d.remoteCounts[b.Name]
+	}
+	return counts
 }
 
 // LocalSessions returns this bridge's sessions that serve an account. Their Accounts fields are empty.
@@ -297,15 +339,11 @@ func (d *Directory) RemoteSessions(account string) []*store.Agent {
 	return d.remoteByAccount[account]
 }
 
-// SessionsByAccount returns the local and remote sessions of every served account.
-func (d *Directory) SessionsByAccount() map[string][]*store.Agent {
+// Sessions returns the local and remote sessions that serve an account.
+func (d *Directory) Sessions(account string) []*store.Agent {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	all := maps.Clone(d.remoteByAccount)
-	for account := range d.localByAccount {
-		all[account] = slices.Concat(all[account], d.localSessionsLocked(account))
-	}
-	return all
+	return append(d.localSessionsLocked(account), d.remoteByAccount[account]...)
 }
 
 // LastServedAt returns when this bridge last saw the account being served, or the zero time if it never did.

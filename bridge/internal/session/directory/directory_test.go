@@ -2,6 +2,7 @@ package directory
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/fairlead/fairlead/bridge/internal/dirty"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
@@ -53,11 +55,11 @@ func TestDirectory_ReconcilesTablesWithSessions(t *testing.T) {
 	want := []string{"s1", "s1 a", "s1 b"}
 	rowsMatch := func() bool { return slices.Equal(storedRows(t, d), want) }
 	must.Eventually(t, 30*time.Second, "both tables have the session", rowsMatch)
-	d.Exec(t, "DELETE FROM fairlead_agent")
+	d.ExecAndLog(t, "DELETE FROM fairlead_agent")
 	must.Eventually(t, 30*time.Second, "an agent that a restore has lost is back", rowsMatch)
-	d.Exec(t, "DELETE FROM fairlead_session WHERE account = 'b'")
+	d.ExecAndLog(t, "DELETE FROM fairlead_session WHERE account = 'b'")
 	must.Eventually(t, 30*time.Second, "an account that a restore has lost is back", rowsMatch)
-	d.Exec(t, `INSERT INTO fairlead_session (account, session, bridge, agent, instance, since) VALUES ('a', 'old', 'one', '', '', 1), ('z', 's1', 'one', '', '', 1)`)
+	d.ExecAndLog(t, `INSERT INTO fairlead_session (account, session, bridge, agent, instance, since) VALUES ('a', 'old', 'one', '', '', 1), ('z', 's1', 'one', '', '', 1)`)
 	must.Eventually(t, 30*time.Second, "what a restore has brought back is gone", rowsMatch)
 	dir.RemoveSessionAccount("s1", "a")
 	want = []string{"s1", "s1 b"}
@@ -82,7 +84,7 @@ func TestDirectory_SeesSessionsOnOtherBridges(t *testing.T) {
 	for _, dir := range []*Directory{one, two} {
 		agents := dir.Agents()
 		if len(agents) != 1 || !slices.Equal(agents[0].Accounts, []string{"a"}) ||
-			len(dir.SessionsByAccount()["a"]) != 1 || AgentDescription(agents[0]).GetGroup() != "replicas" {
+			len(dir.Sessions("a")) != 1 || AgentDescription(agents[0]).GetGroup() != "replicas" {
 			t.Errorf("%+v", agents)
 		}
 	}
@@ -141,5 +143,48 @@ func TestDirectory_ResetsPollingSinceAfterOutage(t *testing.T) {
 	d.refreshedAt = d.refreshedAt.Add(-time.Minute)
 	if after := refresh(); !after.After(first) {
 		t.Errorf("the time was not reset after an outage: %s, %s", first, after)
+	}
+}
+
+func TestDirectory_ReconnectAffectsOnlyItsAccount(t *testing.T) {
+	t.Parallel()
+	d := storetest.Migrated(t)
+	proxy := d.NewFaultProxy(t)
+	s, ctx := proxy.DB.Open(t), t.Context()
+	must.NoError(t, s.RegisterBridge(ctx, store.Bridge{Name: "one"}))
+	one := New(Options{Store: s, BridgeName: "one"})
+	two := New(Options{Store: d.Open(t), BridgeName: "two"})
+	connect := func(session, account string) {
+		one.AddSession(session, &linkv1.Agent{}, identity.Identity{}, nil)
+		one.AddSessionAccount(session, account)
+		_, err := s.AttachUnlessHeld(ctx, store.AttachRequest{Account: account, Instance: account})
+		must.NoError(t, err)
+		must.NoError(t, one.writeRows(ctx))
+	}
+	for i := range 3 {
+		connect(fmt.Sprint("session-", i), fmt.Sprint("account-", i))
+	}
+	must.NoError(t, two.Refresh(ctx))
+	var changed dirty.Set
+	two.Watch(&changed)
+	changed.Take()
+
+	proxy.InjectFault(0, storetest.Fault{})
+	one.RemoveSession("session-1")
+	connect("next", "account-1")
+	const maxStatements = 15
+	if got := proxy.Statements(); len(got) > maxStatements {
+		t.Errorf("got %d statements, want at most %d: %q", len(got), maxStatements, got)
+	}
+
+	must.NoError(t, two.Refresh(ctx))
+	if got := changed.Take(); !slices.Equal(got, []string{"account-1"}) {
+		t.Errorf("got the changed accounts %q", got)
+	}
+	if got := two.Sessions("account-1"); len(got) != 1 || got[0].SessionID != "next" {
+		t.Errorf("got the sessions %+v", got)
+	}
+	if epoch, count := two.Fence("account-1").Epoch, two.SessionCounts()["one"]; epoch != 2 || count != 3 {
+		t.Errorf("got epoch %d and %d sessions, want 2 and 3", epoch, count)
 	}
 }

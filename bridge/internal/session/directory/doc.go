@@ -8,9 +8,9 @@
 // Invariants:
 //   - Local sessions are always current. Remote sessions are as of the last refresh.
 //   - A bridge and its agents count as disconnected after store.BridgeHeartbeatTimeout without a heartbeat.
-//   - The tables are written only by reconciliation: each refresh compares this bridge's rows with its sessions, and
-//     the differences are written. This recreates rows after a database restore, and deletes those of an earlier
-//     process.
+//   - The tables are written only by reconciliation: whenever one of this bridge's sessions or its rows change, the
+//     differences are written. This recreates rows after a database restore, and deletes those of an earlier process.
+//   - A refresh reads only the sessions and fences that the change log names (store.ApplyChanges).
 //   - The directory depends only on the database, and runs no callbacks under its lock.
 //
 // No other package tracks which agents are connected. The directory writes both fairlead_agent and fairlead_session,

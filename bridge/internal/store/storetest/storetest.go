@@ -188,6 +188,14 @@ func (d *DB) Exec(t testing.TB, query string, args ...any) {
 	}
 }
 
+// ExecAndLog is like Exec, but also makes running bridges compare their state with the database.
+func (d *DB) ExecAndLog(t testing.TB, query string, args ...any) {
+	t.Helper()
+	d.Exec(t, query, args...)
+	now := time.Now()
+	d.Exec(t, `INSERT INTO fairlead_change (nonce, created, changed) VALUES (?, ?, '*')`, now.UnixNano(), now.UnixMilli())
+}
+
 // QueryStrings returns the result of a single-column query.
 func (d *DB) QueryStrings(t testing.TB, query string, args ...any) []string {
 	t.Helper()
