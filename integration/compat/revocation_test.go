@@ -26,7 +26,7 @@ func TestMixedBridges_SeeEachOthersRevocations(t *testing.T) {
 		must.NoError(t, env.Restart(must.Context(t, commandTimeout), "bridge", 1, false))
 	}
 	expectRevocation := func(from, to int, afterRevocation func()) {
-		created := admin(from).createToken(t, "--role viewer --name ada")
+		created := admin(from).createToken(t, "--role viewer")
 		viewer := admin(to)
 		viewer.tokenFile = created.File
 		viewer.run(t, "", "account list")

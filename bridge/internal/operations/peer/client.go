@@ -45,8 +45,8 @@ type Directory interface {
 	// sessions on other bridges that last served an account.
 	OtherBridges() []store.Bridge
 	RemoteSessions(account string) []*store.Agent
-	// Agents returns the cached sessions of all bridges. RefreshedAt returns when the cached data was read.
-	Agents() []store.Agent
+	// SessionCounts counts the cached sessions by bridge. RefreshedAt returns when the cached data was read.
+	SessionCounts() map[string]int
 	RefreshedAt() time.Time
 }
 

@@ -58,16 +58,14 @@ func (c *Client) RunProbes(ctx context.Context) error {
 func (c *Client) probeAll(ctx context.Context, now time.Time) {
 	// Read the time first, so that a concurrent refresh can only make a heartbeat appear older.
 	refreshedAt := c.opts.Directory.RefreshedAt()
-	bridges, hasAgents := c.opts.Directory.OtherBridges(), map[string]bool{}
-	for _, agent := range c.opts.Directory.Agents() {
-		hasAgents[agent.BridgeName] = true
-	}
+	bridges := c.opts.Directory.OtherBridges()
+	sessionCounts := c.opts.Directory.SessionCounts()
 	results := make([]probeResult, len(bridges))
 	var wg sync.WaitGroup
 	for i, b := range bridges {
 		if b.Address != "" {
 			wg.Go(func() { results[i] = c.probe(ctx, b) })
-		} else if hasAgents[b.Name] {
+		} else if sessionCounts[b.Name] > 0 {
 			results[i] = probeResult{code: reasoncode.Missing, cause: "it has agents, but no peer address"}
 		}
 	}
@@ -79,7 +77,7 @@ func (c *Client) probeAll(ctx context.Context, now time.Time) {
 	defer c.mu.Unlock()
 	peers := make(map[string]peerState, len(bridges))
 	for i, b := range bridges {
-		state := peerState{probeResult: results[i], bridge: b, hasAgents: hasAgents[b.Name]}
+		state := peerState{probeResult: results[i], bridge: b, hasAgents: sessionCounts[b.Name] > 0}
 		state.trackFailure(c.peers[b.Name], now, refreshedAt)
 		peers[b.Name] = state
 	}

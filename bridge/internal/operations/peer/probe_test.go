@@ -33,7 +33,14 @@ type fakeDirectory struct {
 
 func (d *fakeDirectory) RefreshedAt() time.Time       { return d.now }
 func (d *fakeDirectory) OtherBridges() []store.Bridge { return d.bridges }
-func (d *fakeDirectory) Agents() []store.Agent        { return d.agents }
+
+func (d *fakeDirectory) SessionCounts() map[string]int {
+	counts := map[string]int{}
+	for _, a := range d.agents {
+		counts[a.BridgeName]++
+	}
+	return counts
+}
 
 // prober is the bridge "here".
 type prober struct {
