@@ -1,6 +1,7 @@
 package fakekube
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -32,6 +33,8 @@ type kind struct {
 	watchCount int
 	// served is false after the kind has been removed.
 	served bool
+	// observer is the function that was passed to Cluster.Observe, or nil.
+	observer func(plural, namespace, name string)
 }
 
 func newKind(resource Resource, version int64) *kind {
@@ -72,6 +75,10 @@ func (k *kind) recordChange(c change) {
 	}
 	k.history = append(k.history, c)
 	k.notifyWatches()
+	if k.observer != nil {
+		o := cmp.Or(c.after, c.before)
+		k.observer(k.resource.Plural, o.namespace, o.name)
+	}
 }
 
 func (k *kind) notifyWatches() {

@@ -37,6 +37,15 @@ func (c *Cluster) Store(group, plural string) *Store {
 	return &Store{cluster: c, kind: c.kinds[i]}
 }
 
+// Observe calls observer after each change to an object of the current kinds. The cluster is locked during the call.
+func (c *Cluster) Observe(observer func(plural, namespace, name string)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, k := range c.kinds {
+		k.observer = observer
+	}
+}
+
 func (o *object) toStoredObject() StoredObject {
 	return StoredObject{Namespace: o.namespace, Name: o.name, UID: o.uid, Version: o.version, JSON: o.appendTo(nil)}
 }

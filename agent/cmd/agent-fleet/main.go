@@ -3,10 +3,12 @@
 //
 //	agent-fleet FILE...           run one agent for each configuration file
 //	agent-fleet simulated -help   run agents with simulated clusters whose Deployments can be updated
+//	agent-fleet stubs -help       run real sessions for the clusters of the parent process
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -21,16 +23,25 @@ import (
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	runCommand, arguments := run, os.Args[1:]
-	if len(arguments) > 0 && arguments[0] == "simulated" {
-		runCommand, arguments = runSimulatedAgents, arguments[1:]
-	}
-	err := runCommand(ctx, arguments)
+	err := runCommand(ctx, os.Args[1:])
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "agent-fleet:", err)
 		os.Exit(1)
 	}
+}
+
+func runCommand(ctx context.Context, arguments []string) error {
+	if len(arguments) == 0 {
+		return errors.New(`expected configuration files, "simulated" or "stubs"`)
+	}
+	switch arguments[0] {
+	case "simulated":
+		return runSimulatedAgents(ctx, arguments[1:])
+	case "stubs":
+		return runStubAgents(ctx, arguments[1:])
+	}
+	return run(ctx, arguments)
 }
 
 func run(ctx context.Context, files []string) error {

@@ -21,6 +21,8 @@ const deploymentType cats.Type = "deployment"
 // simulatedCluster is a cluster that has only Deployments, without ReplicaSets or pods. It can read, watch, dry-run and
 // update them. An updated Deployment becomes available after a delay, and both changes reach the cache.
 type simulatedCluster struct {
+	serverlessCluster
+
 	name       string
 	revisions  *revisionCache
 	readyDelay time.Duration
@@ -210,21 +212,3 @@ func (e simulatedExecutor) Run(ctx context.Context, op *linkv1.Operation, output
 
 // SetCachePolicy implements session.Cluster.
 func (*simulatedCluster) SetCachePolicy(*linkv1.CachePolicy) {}
-
-// Status implements session.Cluster.
-func (*simulatedCluster) Status() cluster.Status { return cluster.Status{} }
-
-// SetStandby implements session.Cluster.
-func (*simulatedCluster) SetStandby(bool) {}
-
-// SetOtherReplicaCaches implements session.Cluster.
-func (*simulatedCluster) SetOtherReplicaCaches(bool) {}
-
-// Relist implements session.Cluster. A simulated cluster has no API server to list from.
-func (*simulatedCluster) Relist(context.Context, cats.Type) []*linkv1.ListFailure { return nil }
-
-// ListDuration implements session.Cluster.
-func (*simulatedCluster) ListDuration() (time.Duration, bool) { return 0, false }
-
-// CatchUp implements session.Cluster.
-func (*simulatedCluster) CatchUp(context.Context, cats.Type, time.Time) error { return nil }
