@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/integration/benchmarks/deploy"
 	"github.com/fairlead/fairlead/integration/benchmarks/failover"
 	"github.com/fairlead/fairlead/integration/benchmarks/fleet"
+	"github.com/fairlead/fairlead/integration/benchmarks/hub"
 	"github.com/fairlead/fairlead/integration/benchmarks/operations"
 	"github.com/fairlead/fairlead/integration/benchmarks/pipelines"
 	"github.com/fairlead/fairlead/integration/benchmarks/release"
@@ -36,6 +37,7 @@ var benchmarks = []struct {
 	{"rollouts", "100 concurrent rollouts, each to 100 of 1,000 simulated clusters", rollouts.Run},
 	{"search", "the console's search and application pages with 500,000 cached resources", search.Run},
 	{"fleet", "2,000 clusters with a million resources, through Clouddriver, Gate, Fiat and Orca", fleet.Run},
+	{"hub", "four bridges and their database with 10,000 agents", hub.Run},
 	{"failover", "three bridges and hundreds of agents when parts of them go away", failover.Run},
 }
 

@@ -1,0 +1,106 @@
+// Package hub measures the bridges and their database with thousands of agents. The bridges, the database and the
+// sessions are real. The clusters behind the sessions are stubs (package stubs), and there is no Spinnaker.
+//
+// A failed phase does not stop the run, but fails it, as does a missed goal. README.md describes the method.
+package hub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/fairlead/fairlead/integration/benchmarks/internal/setup"
+	"github.com/fairlead/fairlead/integration/internal/measurement"
+)
+
+// bench is the state of a run. Only one phase runs at a time.
+type bench struct {
+	measurement.Report
+	options
+
+	cleanups setup.Cleanups
+	// fleet is the installation of -agents and -bridges. It is nil until a phase needs it.
+	fleet *installation
+}
+
+// Run runs the benchmark with the given command-line arguments and prints the results.
+func Run(ctx context.Context, arguments []string) (err error) {
+	b := &bench{}
+	if b.options, err = parseOptions(arguments); err != nil {
+		return err
+	}
+	for _, command := range b.phases {
+		if _, err := b.findPhase(command); err != nil {
+			return err
+		}
+	}
+	defer func() { err = errors.Join(err, b.cleanups.Run()) }()
+	if err := b.createDir(); err != nil {
+		return err
+	}
+
+	var errs []error
+	for _, command := range b.phases {
+		errs = append(errs, b.runCommand(ctx, command))
+	}
+	if b.keepPeriod > 0 {
+		b.serveCommands(ctx, os.Stdin)
+	}
+	return errors.Join(errs...)
+}
+
+func (b *bench) createDir() (err error) {
+	if b.dir == "" {
+		if b.dir, err = os.MkdirTemp("", "fairlead-bench-hub-"); err != nil {
+			return err
+		}
+		b.cleanups.Add(func() error { return os.RemoveAll(b.dir) })
+	}
+	if b.dir, err = filepath.Abs(b.dir); err != nil {
+		return err
+	}
+	return os.MkdirAll(b.dir, 0o755)
+}
+
+// ensureFleet starts the main installation, unless it is running.
+func (b *bench) ensureFleet(ctx context.Context) (err error) {
+	if b.fleet != nil {
+		return nil
+	}
+	fleet, err := b.startInstallation(ctx, b.bridges, agentOptions())
+	if err != nil {
+		return err
+	}
+	if err := fleet.grow(ctx, b.agents, b.resources); err != nil {
+		return errors.Join(err, fleet.stop())
+	}
+	b.fleet = fleet
+	b.cleanups.Add(fleet.stop)
+	return nil
+}
+
+// record prints a measurement without a goal.
+func (b *bench) record(description string, value float64, unit string) {
+	b.Record(measurement.Measurement{Description: description, Value: value, Unit: unit})
+}
+
+// recordAtMost prints a measurement whose goal is an upper limit.
+func (b *bench) recordAtMost(description string, value, limit float64, unit string) {
+	b.Record(measurement.Measurement{
+		Description: description, Value: value, Unit: unit,
+		Target: fmt.Sprintf("≤ %g", limit), Met: measurement.AtMost(value, limit),
+	})
+}
+
+// missedGoals returns an error for each measurement that missed its goal.
+func missedGoals(lines []measurement.Measurement) (err error) {
+	for _, line := range lines {
+		if line.Met != nil && !*line.Met {
+			err = errors.Join(err, fmt.Errorf("missed goal: %s is %.4g, wanted %s", line.Description, line.Value,
+				line.Target))
+		}
+	}
+	return err
+}
