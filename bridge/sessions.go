@@ -68,9 +68,18 @@ func (b *Bridge) newSessions() *session.Service {
 		AgentMetrics:            b.agentMetrics,
 		MetricsInterval:         b.cfg.Metrics.Agents,
 		CacheCheckInterval:      b.cfg.Cache.CheckInterval,
+		AuditThreshold:          auditThreshold(b.cfg.Cache.HasCustomCheckInterval()),
 		Metrics:                 b.metricsRegistry,
 		Log:                     b.log,
 	})
+}
+
+// auditThreshold returns session.Config.AuditThreshold. An interval that a user has set applies at any size.
+func auditThreshold(hasCustomCheckInterval bool) int {
+	if hasCustomCheckInterval {
+		return 0
+	}
+	return session.DefaultAuditThreshold
 }
 
 // maxSessionAge converts the configured maximum age to the convention of package link. In the configuration, 0 means no

@@ -167,6 +167,8 @@ type ReadDigest struct {
 	Seq     uint64
 	Group   *linkv1.Group
 	First   bool
+	// Verify is true if the digest must be computed from the rows' contents (Bridge.RequestVerification).
+	Verify bool
 }
 
 // ReadEntries asks the host program to read all entries of a row group and to respond with Bridge.EntriesDone.
@@ -214,6 +216,9 @@ type Note struct {
 	Reason  string
 	// Agreed is true if the row group was in sync in an earlier session. It is set only if What is NoteRemembered.
 	Agreed bool
+	// IsUnexpected is true if a difference suggests that another program changed the rows. Only Bridge sets it, and
+	// only if What is NoteDiffers.
+	IsUnexpected bool
 }
 
 // NoteKind is the type of event that a Note reports. Both Agent and Bridge emit each kind, unless stated otherwise.

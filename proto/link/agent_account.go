@@ -210,7 +210,8 @@ func (acc *agentAccount) prepareChange(a *Agent, key itemKey) bool {
 				acc.dependsOnAllKinds(g) || acc.partlySyncedTypes[g.key.typ] || acc.partlySyncedTypes[g.key.relType]
 		}
 		// The row group was created after its types were listed, so every one of its items passes through the outbox.
-		// Treat it as in sync until its first periodic check.
+		// Treat it as in sync until its first periodic check, from which the bridge learns that it exists.
+		g.needsRecheck = true
 		g.markInSync(a)
 	}
 	return true
@@ -240,11 +241,14 @@ func (acc *agentAccount) checkLogicalTypesDeadline(a *Agent) {
 // incomplete type cannot be compared, so resending is the only way to restore rows that were deleted from the database.
 func (acc *agentAccount) resendIncompleteLogicalTypes(a *Agent) {
 	for _, g := range acc.groupList {
-		if g.stage != stageNotCompared && g.stage != stageDigestPending || a.now.Before(g.nextCheckAt) ||
-			!acc.dependsOnAllKinds(g) || acc.isGroupComplete(g) {
+		if g.stage != stageNotCompared && g.stage != stageDigestPending {
 			continue
 		}
-		g.nextCheckAt = g.computeNextCheckTime(a)
+		isDue := g.reliesOnAudits || !a.now.Before(g.nextCheckAt)
+		if !isDue || !acc.dependsOnAllKinds(g) || acc.isGroupComplete(g) {
+			continue
+		}
+		g.scheduleCheck(a)
 		for after := ""; ; {
 			page := acc.records.Page(g.protoGroup, after, a.cfg.PageEntries)
 			for _, e := range page {
@@ -430,6 +434,7 @@ func (acc *agentAccount) markAttached(a *Agent, epoch uint64, continues bool) {
 	for _, g := range acc.groupList {
 		acc.clearRequestedItems(g)
 		g.resetAfterAttach(a.now, continues)
+		g.resumeAudits(a)
 		if g.stage == stageNotCompared {
 			g.nextCheckAt = time.Time{}
 		}
@@ -483,6 +488,9 @@ func (acc *agentAccount) tick(a *Agent) {
 	acc.checkLogicalTypesDeadline(a)
 	anyDue := false
 	for _, g := range acc.groupList {
+		if g.reliesOnAudits && acc.phase != phaseAttached {
+			continue // See resumeAudits.
+		}
 		if (g.stage == stageInSync || g.stage == stageBackoff) && !a.now.Before(g.nextCheckAt) {
 			g.markDigestPending()
 			anyDue = true

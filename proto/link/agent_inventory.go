@@ -204,6 +204,7 @@ func (acc *agentAccount) markRejected(a *Agent, g *groupSyncState, key string, h
 	if len(g.rejectedItems) < maxRejectedItems {
 		g.rejectedItems[key] = hash
 	}
+	g.requestRecheck(a)
 	a.emit(Note{What: NoteRejected, Account: acc.name, Epoch: acc.epoch, Group: g.protoGroup, Key: key, Reason: reason})
 }
 

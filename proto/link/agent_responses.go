@@ -33,6 +33,10 @@ func (a *Agent) ReceivedInventory(now time.Time, frame *linkv1.InventoryDown) {
 		if acc := a.attachedAccount(f.Want.GetAccount(), f.Want.GetEpoch()); acc != nil {
 			acc.handleItemRequest(a, f.Want)
 		}
+	case *linkv1.InventoryDown_Audit:
+		if acc := a.attachedAccount(f.Audit.GetAccount(), f.Audit.GetEpoch()); acc != nil {
+			acc.handleAudit(a, f.Audit)
+		}
 	case *linkv1.InventoryDown_Rejected:
 		if acc := a.attachedAccount(f.Rejected.GetAccount(), f.Rejected.GetEpoch()); acc != nil {
 			acc.handleRejected(a, f.Rejected)
@@ -97,6 +101,7 @@ func (acc *agentAccount) handleDigestResult(a *Agent, v *linkv1.Verdict) {
 	note := Note{Account: acc.name, Epoch: acc.epoch, Group: g.protoGroup}
 	switch {
 	case v.GetEqual():
+		a.session.auditInterval = fromMilliseconds(uint64(v.GetAuditIntervalMs()))
 		g.markInSync(a)
 		g.caughtUp = true // Equal digests prove that the database has no rows that are newer than the agent's index.
 		a.scheduleSend(acc)
@@ -121,7 +126,9 @@ func (acc *agentAccount) handleStoredGroups(a *Agent, s *linkv1.Survey) {
 	for _, surveyed := range s.GetGroups() {
 		if key := rowGroupKeyOf(surveyed); acc.groups[key] != nil || key.typ != "" &&
 			len(acc.groupList) < maxRowGroupsPerAccount {
-			acc.ensureGroup(key).mayHaveStoredRows = true
+			g := acc.ensureGroup(key)
+			g.mayHaveStoredRows = true
+			g.requestRecheck(a) // Clouddriver's polling is not fenced, and may still be writing.
 		}
 	}
 	acc.storedGroupsKnown = true

@@ -14,6 +14,7 @@ type agentSession struct {
 	liveness        livenessTracker
 	welcome         *linkv1.Welcome
 	inventoryCredit int
+	auditInterval   time.Duration
 	helloPending    bool
 	// declarationPending is true if the accounts changed since they were last declared. clusterInfoPending is true if
 	// any account may have unsent cluster information. syncStatusPending is true if any account may have unsent
@@ -153,6 +154,7 @@ func (a *Agent) receiveWelcome(w *linkv1.Welcome) {
 		return
 	}
 	s.welcome = w
+	s.auditInterval = fromMilliseconds(uint64(w.GetAuditIntervalMs()))
 	s.inventoryCredit = clampInt(w.GetInventoryCredit())
 	s.liveness.reset(a.now, fromMilliseconds(uint64(w.GetHeartbeatIntervalMs())),
 		fromMilliseconds(uint64(w.GetSilenceMs())))

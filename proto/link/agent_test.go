@@ -75,7 +75,8 @@ func TestAgent_UsesDefaultIntervalForMonitoredTypes(t *testing.T) {
 		a.Connected(startTime)
 		a.ReceivedSession(startTime, welcomeFrame(&linkv1.Welcome{OverseenTypes: c.overseen}))
 		g := &groupSyncState{key: rowGroupKey{typ: appType}}
-		if next := g.computeNextCheckTime(a).Sub(a.now); next < c.least || next > c.most {
+		g.markInSync(a)
+		if next := g.nextCheckAt.Sub(a.now); next < c.least || next > c.most {
 			t.Errorf("with monitored types %q, the next check is after %s", c.overseen, next)
 		}
 	}

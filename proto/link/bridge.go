@@ -58,6 +58,11 @@ type BridgeConfig struct {
 	// CheckInterval is how often agents compare an in-sync row group again. If it is zero, agents use their own
 	// setting.
 	CheckInterval time.Duration
+	// AuditInterval returns how often the host program calls Bridge.Audit for each attached account, or zero (the
+	// default) if it does not. Agents without the capability Audits use a nonzero result instead of CheckInterval.
+	AuditInterval func() time.Duration
+	// HasListFailures reports whether an account is known to have a kind that cannot be listed. It may be nil.
+	HasListFailures func(account string) bool
 	// Overseen lists the types whose rows the host program monitors for outside changes. It calls RequestComparison
 	// when it finds such a change. Agents therefore ignore AgentConfig.CheckIntervals for these types.
 	Overseen []string
@@ -88,6 +93,12 @@ func (c *BridgeConfig) validateAndDefault() error {
 	if c.Share == nil {
 		window := c.Window
 		c.Share = func() int { return window }
+	}
+	if c.AuditInterval == nil {
+		c.AuditInterval = func() time.Duration { return 0 }
+	}
+	if c.HasListFailures == nil {
+		c.HasListFailures = func(string) bool { return false }
 	}
 	setDefault(&c.MaximumBody, 1<<20)
 	setDefault(&c.Pipeline, 8)

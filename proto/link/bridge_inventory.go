@@ -78,7 +78,9 @@ func (b *Bridge) processSteps(acc *bridgeAccount) {
 				Seq:     seq,
 				Group:   s.Digest.GetGroup(),
 				First:   !acc.comparisons[key].inSync,
+				Verify:  acc.comparisons[key].needsVerification,
 			})
+			acc.comparisons[key].needsVerification = false
 		case *linkv1.InventoryUp_Page:
 			b.handlePage(acc, next, s.Page)
 		}

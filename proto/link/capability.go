@@ -10,7 +10,7 @@ import "github.com/fairlead/fairlead/internal/limits"
 //	3 2026-12 agents generate tokens for dynamic accounts on EKS, GKE and AKS
 //	4 2026-12 agents dry-run operations (Rehearsal)
 //	5 2026-12 agents list resources again for a resync (Relist), and delete with preconditions
-//	6 2027-01 agents check an account before a handover (HandoverCheck), and accept defaultNamespace
+//	6 2027-01 agents check an account before a handover (HandoverCheck), and accept defaultNamespace and Audit
 type Capability uint32
 
 const (
@@ -26,6 +26,8 @@ const (
 	DeletePreconditions Capability = 5
 	// HandoverChecks is the level that an agent needs to respond to a HandoverCheck.
 	HandoverChecks Capability = 6
+	// Audits is the level that an agent needs to compare the digests of an Audit frame with its records.
+	Audits Capability = 6
 	// Oldest is the lowest peer capability that this build supports. It is the level of the first release, 0.1.0.
 	Oldest Capability = 2
 )

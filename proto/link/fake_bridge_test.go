@@ -198,8 +198,33 @@ func (b *bridgeNode) tick() {
 	for _, c := range append([]*connection(nil), b.sessions...) {
 		c.core.Busy(b.clock(), b.ops.Busy(c.id))
 		c.core.Tick(b.clock())
+		c.auditIfDue()
 		c.runActions()
 	}
+	b.lastTickAt = b.clock()
 	b.ops.Tick(b.clock())
 	b.deliverEvents()
+}
+
+// auditIfDue audits the session's accounts when the clock passes a multiple of the audit interval.
+func (c *connection) auditIfDue() {
+	b := c.bridge
+	interval := c.core.cfg.AuditInterval()
+	if interval == 0 || !c.core.SupportsAudits() || b.w.db.unavailable {
+		return
+	}
+	if b.clock().Truncate(interval).After(b.lastTickAt) {
+		c.audit()
+	}
+}
+
+func (c *connection) audit() {
+	for _, acc := range c.core.accountList {
+		var stored []*linkv1.Digest
+		for _, g := range c.core.GroupsInSync(acc.name) {
+			r := c.bridge.w.db.readDigest(ReadDigest{Account: acc.name, Group: g})
+			stored = append(stored, &linkv1.Digest{Group: g, Count: r.Count, Xor: r.Xor})
+		}
+		c.core.Audit(c.bridge.clock(), acc.name, stored)
+	}
 }

@@ -114,6 +114,7 @@ type bridgeNode struct {
 	stalled   map[string]bool
 	// lastResult describes the result of the last request, for scripts.
 	lastResult string
+	lastTickAt time.Time
 }
 
 type databaseRequest struct {

@@ -69,6 +69,9 @@ type groupSyncState struct {
 	// resyncFailed is true if the bridge stopped resyncing the row group after repeated failures, and the group has not
 	// been in sync since.
 	resyncFailed bool
+	// reliesOnAudits is true if nextCheckAt is only the deadline for the bridge's next audit. needsRecheck is true if
+	// the row group must be compared once more after it is in sync, before it may rely on audits.
+	reliesOnAudits, needsRecheck bool
 	// catchUpTargetTime is the last time at which another process may have written the type's rows. caughtUp is true if
 	// the type's records are at least that recent. While it is false, no resync may delete rows of the type.
 	// catchUpPending is true while a CatchUp action is in progress.
@@ -113,6 +116,7 @@ func (g *groupSyncState) markDigestSent(seq uint64) {
 // markOutOfSync queues the row group for a resync. An account sends the pages of one group at a time.
 func (g *groupSyncState) markOutOfSync(acc *agentAccount) {
 	g.stage = stageOutOfSync
+	g.needsRecheck = true
 	acc.resyncQueue = append(acc.resyncQueue, g)
 }
 
@@ -132,7 +136,12 @@ func (g *groupSyncState) markLastPageSent(acc *agentAccount, seq uint64) {
 // markInSync marks the row group as in sync and schedules its next periodic comparison.
 func (g *groupSyncState) markInSync(a *Agent) {
 	g.stage, g.resyncBackoff, g.resyncFailed = stageInSync, 0, false
-	g.nextCheckAt = g.computeNextCheckTime(a)
+	if g.canRelyOnAudits(a) {
+		g.awaitAudit(a)
+		return
+	}
+	g.needsRecheck = false
+	g.scheduleCheck(a)
 }
 
 // markInBackoff schedules the next check with exponential backoff, after repeated resyncs failed.
@@ -142,14 +151,20 @@ func (g *groupSyncState) markInBackoff(a *Agent) {
 	g.nextCheckAt = a.now.Add(jitter(a, g.resyncBackoff))
 }
 
-// computeNextCheckTime returns the time of the next periodic check for a row group that was just compared or resent.
-func (g *groupSyncState) computeNextCheckTime(a *Agent) time.Time {
+// scheduleCheck schedules the agent's own next check of the row group, which audits do not postpone.
+func (g *groupSyncState) scheduleCheck(a *Agent) {
 	interval := a.checkInterval()
-	if typeInterval, ok := a.cfg.CheckIntervals[g.key.typ]; ok && g.key.relType == "" &&
-		!a.isMonitoredByBridge(g.key.typ) {
-		interval = min(interval, typeInterval)
+	if g.hasOwnInterval(a) {
+		interval = min(interval, a.cfg.CheckIntervals[g.key.typ])
 	}
-	return a.now.Add(jitter(a, interval))
+	g.reliesOnAudits = false
+	g.nextCheckAt = a.now.Add(jitter(a, interval))
+}
+
+// hasOwnInterval reports whether AgentConfig.CheckIntervals applies to the row group.
+func (g *groupSyncState) hasOwnInterval(a *Agent) bool {
+	_, isListed := a.cfg.CheckIntervals[g.key.typ]
+	return isListed && g.key.relType == "" && !a.isMonitoredByBridge(g.key.typ)
 }
 
 // isMonitoredByBridge reports whether the bridge monitors the rows of a type for outside changes

@@ -14,24 +14,26 @@ const (
 	maxResyncs          = 6
 )
 
-// groupComparison is the bridge's comparison state for one row group during one attach.
+// groupComparison is the bridge's comparison state for one row group during one attach. A bridge holds hundreds of
+// thousands, so the small fields are adjacent.
 type groupComparison struct {
+	lastActivityAt        time.Time
+	digestSeq             uint64
+	lastMismatchedDigests *[4]uint64
 	// hasResyncSlot is true if the row group counts against the limit on concurrent resyncs (BridgeConfig.Resyncs).
 	// Only then may the agent send a snapshot. The slot is released if nothing arrives for ResyncWait after
 	// lastActivityAt.
-	hasResyncSlot  bool
-	lastActivityAt time.Time
+	hasResyncSlot bool
 	// awaitingResyncSlot is true while the row group waits because too many resyncs are running. The bridge starts the
 	// resync by responding to the digest with sequence number digestSeq.
 	awaitingResyncSlot bool
-	digestSeq          uint64
 	// resyncedSinceDigest is true if a snapshot was completed since the last digest. totalFailureCount counts the
-	// digests
-	// that still differed after a snapshot. identicalFailureCount counts how many of them in a row had the values in
-	// lastMismatchedDigests.
+	// digests that still differed after a snapshot. identicalFailureCount counts how many of them in a row had the
+	// values in lastMismatchedDigests.
 	resyncedSinceDigest                      bool
-	lastMismatchedDigests                    [4]uint64
-	identicalFailureCount, totalFailureCount int
+	identicalFailureCount, totalFailureCount uint8
+	// needsVerification is true from Bridge.RequestVerification until the next ReadDigest.
+	needsVerification bool
 	// inSync is true if the row group was already reported as in sync. It ensures that the in-sync event (NoteAgreed)
 	// is emitted only once.
 	inSync bool
@@ -99,8 +101,8 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 			note.What = NoteAgreed
 		}
 		*c = groupComparison{inSync: true, comparisonRequested: c.comparisonRequested,
-			lastComparedDigest: &Rows{r.Count,
-				r.Xor}}
+			needsVerification: c.needsVerification, lastComparedDigest: &Rows{r.Count, r.Xor}}
+		verdict.AuditIntervalMs = b.auditIntervalMillis()
 		// Omit the row group to keep this frequent frame small. Seq identifies it.
 		verdict.Equal, verdict.Group = true, nil
 	case c.recordMismatch(result):
@@ -109,6 +111,7 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 		*c = groupComparison{lastComparedDigest: &Rows{r.Count, r.Xor}}
 		verdict.GiveUp, note.What = true, NoteGaveUp
 	default:
+		note.IsUnexpected = c.isDifferenceUnexpected(d.GetCount(), r.Count)
 		note.What, c.inSync = NoteDiffers, false
 		b.emit(note)
 		c.digestSeq = r.Seq
@@ -239,12 +242,12 @@ func (b *Bridge) finishRequestedComparison(acc *bridgeAccount, c *groupCompariso
 func (c *groupComparison) recordMismatch(result [4]uint64) bool {
 	if c.resyncedSinceDigest {
 		c.totalFailureCount++
-		if c.identicalFailureCount > 0 && c.lastMismatchedDigests == result {
+		if c.identicalFailureCount > 0 && *c.lastMismatchedDigests == result {
 			c.identicalFailureCount++
 		} else {
 			c.identicalFailureCount = 1
 		}
-		c.lastMismatchedDigests = result
+		c.lastMismatchedDigests = &result
 	}
 	c.resyncedSinceDigest = false
 	return c.identicalFailureCount >= maxIdenticalResyncs || c.totalFailureCount >= maxResyncs

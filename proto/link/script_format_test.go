@@ -277,6 +277,8 @@ func inventoryDownText(f *linkv1.InventoryDown) string {
 			keys = append(keys, strings.TrimPrefix(k, "ns/"))
 		}
 		return fmt.Sprintf("want %s [%s]", groupText(f.Want.GetGroup()), strings.Join(keys, " "))
+	case *linkv1.InventoryDown_Audit:
+		return "audit"
 	case *linkv1.InventoryDown_Rejected:
 		return "rejected " + strings.TrimPrefix(f.Rejected.GetKey(), "ns/")
 	}

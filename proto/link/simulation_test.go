@@ -147,6 +147,9 @@ func (s *simulation) randomBridgeConfig(r *rand.Rand) func(*BridgeConfig) {
 			}
 		}
 		c.Window, c.Pipeline, c.Resyncs, c.Backlog = window, pipeline, resyncs, backlog
+		if backlog%2 == 0 {
+			c.AuditInterval = func() time.Duration { return 2 * time.Minute }
+		}
 		if pipeline > 2 {
 			// Otherwise only the database enforces the limit.
 			c.MaximumBody = s.db.maxBodyBytes

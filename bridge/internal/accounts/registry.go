@@ -366,6 +366,13 @@ func (r *Registry) Has(name string) bool {
 	return r.accounts[name] != nil
 }
 
+// Count returns the number of accounts.
+func (r *Registry) Count() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.accounts)
+}
+
 // IsComplete reports whether the accounts have been loaded from the database.
 func (r *Registry) IsComplete() bool {
 	r.mu.Lock()

@@ -30,6 +30,22 @@ func (Discard) Digests(context.Context, []string, cats.Type) (map[string]store.D
 	return map[string]store.Digest{}, nil
 }
 
+// AuditDigests returns no digests.
+func (Discard) AuditDigests(context.Context, map[string][]*linkv1.Group) (map[string][]*linkv1.Digest, error) {
+	return map[string][]*linkv1.Digest{}, nil
+}
+
+// PopulatedGroups returns no row groups.
+func (Discard) PopulatedGroups(context.Context) (map[cats.Group]bool, error) {
+	return map[cats.Group]bool{}, nil
+}
+
+// TakeRelocatedTypes returns no types.
+func (Discard) TakeRelocatedTypes() map[cats.Type]bool { return nil }
+
+// FindEditedGroups finds nothing.
+func (Discard) FindEditedGroups(context.Context, string) ([]*linkv1.Group, error) { return nil, nil }
+
 // Entries returns no entries.
 func (Discard) Entries(context.Context, string, *linkv1.Group) ([]*linkv1.Entry, error) {
 	return nil, nil

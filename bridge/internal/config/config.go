@@ -151,6 +151,8 @@ type Cache struct {
 	MaximumApplications, MaximumLinks int
 	Workers                           int
 	CheckInterval                     time.Duration
+	// IsCheckIntervalSet is true if CheckInterval comes from the file or the environment.
+	IsCheckIntervalSet bool
 	// VerifyRowsPerSecond limits how many full rows cache checks read per second.
 	VerifyRowsPerSecond int
 	// Policies control what is cached. The first policy that matches an account applies.
@@ -250,6 +252,12 @@ func readConfigFile(file string, lookupEnv func(string) (string, bool)) ([]byte,
 	return content, nil
 }
 
+// HasCustomCheckInterval reports whether a user, or a program that embeds the bridge, has chosen CheckInterval.
+func (c *Cache) HasCustomCheckInterval() bool {
+	defaultInterval, _ := time.ParseDuration(findKey("cache.checkInterval").Default)
+	return c.IsCheckIntervalSet || c.CheckInterval != defaultInterval
+}
+
 // Absent reports whether a configuration file is specified but currently does not exist.
 func (c *Config) Absent() bool {
 	if c.File == "" {
@@ -300,6 +308,7 @@ func parseWithEnv(file string, content []byte, lookupEnv func(string) (string, b
 			}
 		}
 	}
+	_, c.Cache.IsCheckIntervalSet = sources["cache.checkInterval"]
 	for _, field := range []*string{&c.Log.Level, &c.Log.Format, &c.Operations.Mode} {
 		*field = strings.ToLower(*field)
 	}

@@ -30,6 +30,26 @@ func parseWithEnv(content string, environment map[string]string) (*config.Config
 	})
 }
 
+func TestParse_RecognizesExplicitCheckInterval(t *testing.T) {
+	for name, test := range map[string]struct {
+		file        string
+		environment map[string]string
+		want        bool
+	}{
+		"unset":       {},
+		"file":        {file: "cache: {checkInterval: 5m}", want: true},
+		"environment": {environment: map[string]string{"FAIRLEAD_CACHE_CHECK_INTERVAL": "5m"}, want: true},
+	} {
+		c, err := parseWithEnv(minimalConfig+test.file, test.environment)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Cache.HasCustomCheckInterval(); got != test.want {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
+		}
+	}
+}
+
 func TestParse_AppliesDefaultsAndFileValues(t *testing.T) {
 	c, err := parseWithEnv(minimalConfig, nil)
 	if err != nil {

@@ -230,6 +230,7 @@ var keys = []Key{
 		func(c *Config) any { return &c.Cache.Workers }},
 	{"cache.checkInterval", "5m",
 		"How often each account's cached kinds are compared with the cluster (±50%). " +
+			"If this is not set, an installation with more than 50 accounts [compares hourly](caching.md#large-installations). " +
 			"The `applications` rows are checked for external changes every 10 seconds.",
 		func(c *Config) any { return &c.Cache.CheckInterval }},
 	{"cache.verifyRowsPerSecond", "1000",

@@ -14,6 +14,10 @@ type Cache interface {
 	Submit(ctx context.Context, write cache.Write, done func(cache.Result)) error
 	Digest(ctx context.Context, account string, g *linkv1.Group, mode cache.VerifyMode) (count, xor uint64, err error)
 	Digests(ctx context.Context, accounts []string, t cats.Type) (map[string]store.Digest, error)
+	AuditDigests(ctx context.Context, groups map[string][]*linkv1.Group) (map[string][]*linkv1.Digest, error)
+	PopulatedGroups(ctx context.Context) (map[cats.Group]bool, error)
+	TakeRelocatedTypes() map[cats.Type]bool
+	FindEditedGroups(ctx context.Context, account string) ([]*linkv1.Group, error)
 	Entries(ctx context.Context, account string, g *linkv1.Group) ([]*linkv1.Entry, error)
 	StoredGroups(ctx context.Context, account string) ([]*linkv1.Group, error)
 	Sweep(ctx context.Context, fence store.Fence, g *linkv1.Group, keys []string) (deleted int, err error)

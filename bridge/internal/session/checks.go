@@ -29,6 +29,7 @@ func (s *Service) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.runAssigner(ctx) })
+	wg.Go(func() { s.runAudits(ctx) })
 	wg.Go(func() { s.runRepairs(ctx) })
 	wg.Go(func() { s.runBalancer(ctx) })
 	wg.Go(func() {
@@ -249,6 +250,9 @@ func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, released
 // this bridge. Such rows can appear after the attach, because an old Clouddriver may keep polling for a while. If a row
 // group is not known to be in sync, it is compared with the cluster first.
 func (s *Service) schedulePolledRowCleanup(ctx context.Context) {
+	if !s.isOrphanScanDue(time.Now()) {
+		return
+	}
 	s.mu.Lock()
 	holders := maps.Clone(s.cachingSessions)
 	s.mu.Unlock()

@@ -127,6 +127,9 @@ func (sess *session) applyEvent(n link.Note) {
 		}
 		return
 	case link.NoteDiffers:
+		if n.IsUnexpected {
+			sess.service.auditEvidence.recordDifference(n.Account, catslink.GroupFromProto(n.Group))
+		}
 		wasInSync := sess.rowGroupsInSync[n.Account][catslink.GroupFromProto(n.Group)]
 		sess.setRowGroupInSync(n.Account, n.Group, false)
 		if !wasInSync {

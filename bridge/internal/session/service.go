@@ -61,6 +61,8 @@ type Config struct {
 	// CacheCheckInterval is how often the cache is compared with the cluster. It is also how often the bridge looks for
 	// rows that Clouddriver wrote while it polled the cluster itself. The default is 5 minutes.
 	CacheCheckInterval time.Duration
+	// AuditThreshold is the number of accounts above which audits replace those checks. Zero means never.
+	AuditThreshold int
 	// ApplicationCheckInterval is how often the bridge checks whether Clouddriver has changed the application rows. The
 	// default is 10 seconds.
 	ApplicationCheckInterval time.Duration
@@ -124,6 +126,9 @@ type Service struct {
 	// pending holds the accounts that the periodic loops must visit, and declarers finds their sessions.
 	pending   pendingAccounts
 	declarers declarerIndex
+
+	// auditEvidence holds the signs that another program changes the cache tables.
+	auditEvidence auditEvidence
 
 	// openSessionCount is the number of open sessions.
 	openSessionCount atomic.Int64

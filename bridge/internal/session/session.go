@@ -149,6 +149,8 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 		Rand:            mathrand.New(mathrand.NewPCG(mathrand.Uint64(), mathrand.Uint64())),
 		LinkID:          linkID,
 		CheckInterval:   s.cfg.CacheCheckInterval,
+		AuditInterval:   s.auditInterval,
+		HasListFailures: s.hasListFailures,
 		Overseen:        []string{string(cats.Applications)},
 		MetricsInterval: s.cfg.MetricsInterval,
 		Heartbeat:       s.cfg.HeartbeatInterval,

@@ -37,7 +37,7 @@ func resyncCommand(o *cmdutil.Options) *cobra.Command {
 comparison includes manifests. The command waits until all differences are repaired. It fails if a
 kind cannot be listed, or if a difference remains.
 
-Agents and bridges also check the cache automatically every few minutes. Resync is not available in
+Agents and bridges also check the cache automatically at regular intervals. Resync is not available in
 polling mode.`,
 		Example: `  fairlead account resync prod-eu
   fairlead account resync prod-eu --kind pod`,

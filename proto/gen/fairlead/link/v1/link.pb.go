@@ -283,7 +283,7 @@ func (x Outcome_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Outcome_State.Descriptor instead.
 func (Outcome_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64, 0}
 }
 
 type Cause_Type int32
@@ -368,7 +368,7 @@ func (x Cause_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Cause_Type.Descriptor instead.
 func (Cause_Type) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65, 0}
 }
 
 type Failure_Cause int32
@@ -427,7 +427,7 @@ func (x Failure_Cause) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failure_Cause.Descriptor instead.
 func (Failure_Cause) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67, 0}
 }
 
 // SessionUp is a frame from the agent on the session stream. The first frame is Hello, preceded by a Proof if the
@@ -2529,8 +2529,10 @@ type Welcome struct {
 	OverseenTypes []string `protobuf:"bytes,14,rep,name=overseen_types,json=overseenTypes,proto3" json:"overseen_types,omitempty"`
 	// The bridge responds to a ProblemReport.
 	AcceptsProblemReports bool `protobuf:"varint,15,opt,name=accepts_problem_reports,json=acceptsProblemReports,proto3" json:"accepts_problem_reports,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// The interval at which the bridge sends an Audit for each attached account. 0 means never. Capability 6.
+	AuditIntervalMs uint32 `protobuf:"varint,16,opt,name=audit_interval_ms,json=auditIntervalMs,proto3" json:"audit_interval_ms,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Welcome) Reset() {
@@ -2666,6 +2668,13 @@ func (x *Welcome) GetAcceptsProblemReports() bool {
 		return x.AcceptsProblemReports
 	}
 	return false
+}
+
+func (x *Welcome) GetAuditIntervalMs() uint32 {
+	if x != nil {
+		return x.AuditIntervalMs
+	}
+	return 0
 }
 
 // AccountVerdict is the response to each declared or removed account.
@@ -4755,6 +4764,7 @@ type InventoryDown struct {
 	//	*InventoryDown_Verdict
 	//	*InventoryDown_Want
 	//	*InventoryDown_Rejected
+	//	*InventoryDown_Audit
 	Frame         isInventoryDown_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4842,6 +4852,15 @@ func (x *InventoryDown) GetRejected() *Rejected {
 	return nil
 }
 
+func (x *InventoryDown) GetAudit() *Audit {
+	if x != nil {
+		if x, ok := x.Frame.(*InventoryDown_Audit); ok {
+			return x.Audit
+		}
+	}
+	return nil
+}
+
 type isInventoryDown_Frame interface {
 	isInventoryDown_Frame()
 }
@@ -4866,6 +4885,10 @@ type InventoryDown_Rejected struct {
 	Rejected *Rejected `protobuf:"bytes,5,opt,name=rejected,proto3,oneof"`
 }
 
+type InventoryDown_Audit struct {
+	Audit *Audit `protobuf:"bytes,6,opt,name=audit,proto3,oneof"`
+}
+
 func (*InventoryDown_Ack) isInventoryDown_Frame() {}
 
 func (*InventoryDown_Credit) isInventoryDown_Frame() {}
@@ -4875,6 +4898,8 @@ func (*InventoryDown_Verdict) isInventoryDown_Frame() {}
 func (*InventoryDown_Want) isInventoryDown_Frame() {}
 
 func (*InventoryDown_Rejected) isInventoryDown_Frame() {}
+
+func (*InventoryDown_Audit) isInventoryDown_Frame() {}
 
 // Ack confirms that all steps up to seq are committed.
 type Ack struct {
@@ -4993,9 +5018,11 @@ type Verdict struct {
 	Group *Group `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
 	Equal bool   `protobuf:"varint,5,opt,name=equal,proto3" json:"equal,omitempty"`
 	// The group still differs after too many comparisons. The agent reports this and waits before it retries.
-	GiveUp        bool `protobuf:"varint,6,opt,name=give_up,json=giveUp,proto3" json:"give_up,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	GiveUp bool `protobuf:"varint,6,opt,name=give_up,json=giveUp,proto3" json:"give_up,omitempty"`
+	// Replaces Welcome.audit_interval_ms if equal is true, because a fleet can grow during a session.
+	AuditIntervalMs uint32 `protobuf:"varint,7,opt,name=audit_interval_ms,json=auditIntervalMs,proto3" json:"audit_interval_ms,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Verdict) Reset() {
@@ -5070,6 +5097,75 @@ func (x *Verdict) GetGiveUp() bool {
 	return false
 }
 
+func (x *Verdict) GetAuditIntervalMs() uint32 {
+	if x != nil {
+		return x.AuditIntervalMs
+	}
+	return 0
+}
+
+// Audit has the digests of groups as the bridge has read them, in no order with the account's steps. The agent sends a
+// Digest for each group whose records differ, and postpones its own check of the other listed groups. Capability 6.
+type Audit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Account       string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Stored        []*Digest              `protobuf:"bytes,3,rep,name=stored,proto3" json:"stored,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Audit) Reset() {
+	*x = Audit{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Audit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Audit) ProtoMessage() {}
+
+func (x *Audit) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Audit.ProtoReflect.Descriptor instead.
+func (*Audit) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *Audit) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *Audit) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Audit) GetStored() []*Digest {
+	if x != nil {
+		return x.Stored
+	}
+	return nil
+}
+
 // Want lists the snapshot items that are missing or different in the cache. The agent sends their current state.
 type Want struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5083,7 +5179,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5095,7 +5191,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5108,7 +5204,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Want) GetAccount() string {
@@ -5153,7 +5249,7 @@ type Rejected struct {
 
 func (x *Rejected) Reset() {
 	*x = Rejected{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5165,7 +5261,7 @@ func (x *Rejected) String() string {
 func (*Rejected) ProtoMessage() {}
 
 func (x *Rejected) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5178,7 +5274,7 @@ func (x *Rejected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejected.ProtoReflect.Descriptor instead.
 func (*Rejected) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Rejected) GetAccount() string {
@@ -5236,7 +5332,7 @@ type OperationDown struct {
 
 func (x *OperationDown) Reset() {
 	*x = OperationDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5248,7 +5344,7 @@ func (x *OperationDown) String() string {
 func (*OperationDown) ProtoMessage() {}
 
 func (x *OperationDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5261,7 +5357,7 @@ func (x *OperationDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationDown.ProtoReflect.Descriptor instead.
 func (*OperationDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *OperationDown) GetId() string {
@@ -5371,7 +5467,7 @@ type Start struct {
 
 func (x *Start) Reset() {
 	*x = Start{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5383,7 +5479,7 @@ func (x *Start) String() string {
 func (*Start) ProtoMessage() {}
 
 func (x *Start) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5396,7 +5492,7 @@ func (x *Start) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Start.ProtoReflect.Descriptor instead.
 func (*Start) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Start) GetAccount() string {
@@ -5450,7 +5546,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5462,7 +5558,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5475,7 +5571,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Cancel) GetReason() string {
@@ -5493,7 +5589,7 @@ type Received struct {
 
 func (x *Received) Reset() {
 	*x = Received{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5505,7 +5601,7 @@ func (x *Received) String() string {
 func (*Received) ProtoMessage() {}
 
 func (x *Received) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5518,7 +5614,7 @@ func (x *Received) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Received.ProtoReflect.Descriptor instead.
 func (*Received) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
 }
 
 // OperationUp is a frame from the agent about one operation.
@@ -5536,7 +5632,7 @@ type OperationUp struct {
 
 func (x *OperationUp) Reset() {
 	*x = OperationUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5548,7 +5644,7 @@ func (x *OperationUp) String() string {
 func (*OperationUp) ProtoMessage() {}
 
 func (x *OperationUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5561,7 +5657,7 @@ func (x *OperationUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationUp.ProtoReflect.Descriptor instead.
 func (*OperationUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *OperationUp) GetId() string {
@@ -5623,7 +5719,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5635,7 +5731,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5648,7 +5744,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Output) GetOffset() uint64 {
@@ -5704,7 +5800,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5716,7 +5812,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5729,7 +5825,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Outcome) GetState() Outcome_State {
@@ -5851,7 +5947,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5863,7 +5959,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5876,7 +5972,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Cause) GetType() Cause_Type {
@@ -5957,7 +6053,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5969,7 +6065,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5982,7 +6078,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Effect) GetResource() string {
@@ -6035,7 +6131,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6047,7 +6143,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6060,7 +6156,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Failure) GetCause() Failure_Cause {
@@ -6143,7 +6239,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6155,7 +6251,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6168,7 +6264,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Operation) GetOperation() isOperation_Operation {
@@ -6440,7 +6536,7 @@ type Rehearsal struct {
 
 func (x *Rehearsal) Reset() {
 	*x = Rehearsal{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6452,7 +6548,7 @@ func (x *Rehearsal) String() string {
 func (*Rehearsal) ProtoMessage() {}
 
 func (x *Rehearsal) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6465,7 +6561,7 @@ func (x *Rehearsal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rehearsal.ProtoReflect.Descriptor instead.
 func (*Rehearsal) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Rehearsal) GetOperation() *Operation {
@@ -6488,7 +6584,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6500,7 +6596,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6513,7 +6609,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Caller) GetUser() string {
@@ -6557,7 +6653,7 @@ type Get struct {
 
 func (x *Get) Reset() {
 	*x = Get{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6569,7 +6665,7 @@ func (x *Get) String() string {
 func (*Get) ProtoMessage() {}
 
 func (x *Get) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6582,7 +6678,7 @@ func (x *Get) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Get.ProtoReflect.Descriptor instead.
 func (*Get) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Get) GetKind() string {
@@ -6672,7 +6768,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6684,7 +6780,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6697,7 +6793,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *List) GetKinds() []string {
@@ -6775,7 +6871,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6787,7 +6883,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6800,7 +6896,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Apply) GetManifests() []byte {
@@ -6866,7 +6962,7 @@ type Create struct {
 
 func (x *Create) Reset() {
 	*x = Create{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6878,7 +6974,7 @@ func (x *Create) String() string {
 func (*Create) ProtoMessage() {}
 
 func (x *Create) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6891,7 +6987,7 @@ func (x *Create) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Create.ProtoReflect.Descriptor instead.
 func (*Create) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Create) GetManifests() []byte {
@@ -6942,7 +7038,7 @@ type Replace struct {
 
 func (x *Replace) Reset() {
 	*x = Replace{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6954,7 +7050,7 @@ func (x *Replace) String() string {
 func (*Replace) ProtoMessage() {}
 
 func (x *Replace) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6967,7 +7063,7 @@ func (x *Replace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replace.ProtoReflect.Descriptor instead.
 func (*Replace) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{74}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Replace) GetManifests() []byte {
@@ -7023,7 +7119,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7035,7 +7131,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7048,7 +7144,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{75}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Delete) GetKind() string {
@@ -7148,7 +7244,7 @@ type Logs struct {
 
 func (x *Logs) Reset() {
 	*x = Logs{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7160,7 +7256,7 @@ func (x *Logs) String() string {
 func (*Logs) ProtoMessage() {}
 
 func (x *Logs) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7173,7 +7269,7 @@ func (x *Logs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Logs.ProtoReflect.Descriptor instead.
 func (*Logs) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{76}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Logs) GetKind() string {
@@ -7269,7 +7365,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7281,7 +7377,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7294,7 +7390,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{77}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Scale) GetKind() string {
@@ -7357,7 +7453,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7369,7 +7465,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7382,7 +7478,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{78}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Patch) GetKind() string {
@@ -7448,7 +7544,7 @@ type RolloutHistory struct {
 
 func (x *RolloutHistory) Reset() {
 	*x = RolloutHistory{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7460,7 +7556,7 @@ func (x *RolloutHistory) String() string {
 func (*RolloutHistory) ProtoMessage() {}
 
 func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7473,7 +7569,7 @@ func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutHistory.ProtoReflect.Descriptor instead.
 func (*RolloutHistory) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{79}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RolloutHistory) GetKind() string {
@@ -7518,7 +7614,7 @@ type RolloutUndo struct {
 
 func (x *RolloutUndo) Reset() {
 	*x = RolloutUndo{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7530,7 +7626,7 @@ func (x *RolloutUndo) String() string {
 func (*RolloutUndo) ProtoMessage() {}
 
 func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7543,7 +7639,7 @@ func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutUndo.ProtoReflect.Descriptor instead.
 func (*RolloutUndo) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{80}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RolloutUndo) GetKind() string {
@@ -7586,7 +7682,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7598,7 +7694,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7611,7 +7707,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{81}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Rollout) GetKind() string {
@@ -7649,7 +7745,7 @@ type Top struct {
 
 func (x *Top) Reset() {
 	*x = Top{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7661,7 +7757,7 @@ func (x *Top) String() string {
 func (*Top) ProtoMessage() {}
 
 func (x *Top) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7674,7 +7770,7 @@ func (x *Top) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Top.ProtoReflect.Descriptor instead.
 func (*Top) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{82}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Top) GetNamespace() string {
@@ -7888,7 +7984,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"!\n" +
 	"\aGoodbye\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\tR\x06reason\"\xe0\x04\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\"\x8c\x05\n" +
 	"\aWelcome\x12\x1e\n" +
 	"\n" +
 	"capability\x18\x01 \x01(\rR\n" +
@@ -7909,7 +8005,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x13metrics_interval_ms\x18\f \x01(\rR\x11metricsIntervalMs\x12.\n" +
 	"\x13maximum_frame_bytes\x18\r \x01(\rR\x11maximumFrameBytes\x12%\n" +
 	"\x0eoverseen_types\x18\x0e \x03(\tR\roverseenTypes\x126\n" +
-	"\x17accepts_problem_reports\x18\x0f \x01(\bR\x15acceptsProblemReports\"\xec\x01\n" +
+	"\x17accepts_problem_reports\x18\x0f \x01(\bR\x15acceptsProblemReports\x12*\n" +
+	"\x11audit_interval_ms\x18\x10 \x01(\rR\x0fauditIntervalMs\"\xec\x01\n" +
 	"\x0eAccountVerdict\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\bR\baccepted\x12\x16\n" +
@@ -8077,27 +8174,33 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\aentries\x18\x04 \x03(\v2\x17.fairlead.link.v1.EntryR\aentries\"-\n" +
 	"\x05Entry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\x06R\x04hash\"\x96\x02\n" +
+	"\x04hash\x18\x02 \x01(\x06R\x04hash\"\xc7\x02\n" +
 	"\rInventoryDown\x12)\n" +
 	"\x03ack\x18\x01 \x01(\v2\x15.fairlead.link.v1.AckH\x00R\x03ack\x122\n" +
 	"\x06credit\x18\x02 \x01(\v2\x18.fairlead.link.v1.CreditH\x00R\x06credit\x125\n" +
 	"\averdict\x18\x03 \x01(\v2\x19.fairlead.link.v1.VerdictH\x00R\averdict\x12,\n" +
 	"\x04want\x18\x04 \x01(\v2\x16.fairlead.link.v1.WantH\x00R\x04want\x128\n" +
-	"\brejected\x18\x05 \x01(\v2\x1a.fairlead.link.v1.RejectedH\x00R\brejectedB\a\n" +
+	"\brejected\x18\x05 \x01(\v2\x1a.fairlead.link.v1.RejectedH\x00R\brejected\x12/\n" +
+	"\x05audit\x18\x06 \x01(\v2\x17.fairlead.link.v1.AuditH\x00R\x05auditB\a\n" +
 	"\x05frame\"G\n" +
 	"\x03Ack\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x10\n" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\"\x1e\n" +
 	"\x06Credit\x12\x14\n" +
-	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\"\xa9\x01\n" +
+	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\"\xd5\x01\n" +
 	"\aVerdict\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x10\n" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12-\n" +
 	"\x05group\x18\x04 \x01(\v2\x17.fairlead.link.v1.GroupR\x05group\x12\x14\n" +
 	"\x05equal\x18\x05 \x01(\bR\x05equal\x12\x17\n" +
-	"\agive_up\x18\x06 \x01(\bR\x06giveUp\"y\n" +
+	"\agive_up\x18\x06 \x01(\bR\x06giveUp\x12*\n" +
+	"\x11audit_interval_ms\x18\a \x01(\rR\x0fauditIntervalMs\"i\n" +
+	"\x05Audit\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x120\n" +
+	"\x06stored\x18\x03 \x03(\v2\x18.fairlead.link.v1.DigestR\x06stored\"y\n" +
 	"\x04Want\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12-\n" +
@@ -8355,7 +8458,7 @@ func file_fairlead_link_v1_link_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_link_v1_link_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
+var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 87)
 var file_fairlead_link_v1_link_proto_goTypes = []any{
 	(Problem_Type)(0),           // 0: fairlead.link.v1.Problem.Type
 	(DryRunResult_State)(0),     // 1: fairlead.link.v1.DryRunResult.State
@@ -8418,37 +8521,38 @@ var file_fairlead_link_v1_link_proto_goTypes = []any{
 	(*Ack)(nil),                 // 58: fairlead.link.v1.Ack
 	(*Credit)(nil),              // 59: fairlead.link.v1.Credit
 	(*Verdict)(nil),             // 60: fairlead.link.v1.Verdict
-	(*Want)(nil),                // 61: fairlead.link.v1.Want
-	(*Rejected)(nil),            // 62: fairlead.link.v1.Rejected
-	(*OperationDown)(nil),       // 63: fairlead.link.v1.OperationDown
-	(*Start)(nil),               // 64: fairlead.link.v1.Start
-	(*Cancel)(nil),              // 65: fairlead.link.v1.Cancel
-	(*Received)(nil),            // 66: fairlead.link.v1.Received
-	(*OperationUp)(nil),         // 67: fairlead.link.v1.OperationUp
-	(*Output)(nil),              // 68: fairlead.link.v1.Output
-	(*Outcome)(nil),             // 69: fairlead.link.v1.Outcome
-	(*Cause)(nil),               // 70: fairlead.link.v1.Cause
-	(*Effect)(nil),              // 71: fairlead.link.v1.Effect
-	(*Failure)(nil),             // 72: fairlead.link.v1.Failure
-	(*Operation)(nil),           // 73: fairlead.link.v1.Operation
-	(*Rehearsal)(nil),           // 74: fairlead.link.v1.Rehearsal
-	(*Caller)(nil),              // 75: fairlead.link.v1.Caller
-	(*Get)(nil),                 // 76: fairlead.link.v1.Get
-	(*List)(nil),                // 77: fairlead.link.v1.List
-	(*Apply)(nil),               // 78: fairlead.link.v1.Apply
-	(*Create)(nil),              // 79: fairlead.link.v1.Create
-	(*Replace)(nil),             // 80: fairlead.link.v1.Replace
-	(*Delete)(nil),              // 81: fairlead.link.v1.Delete
-	(*Logs)(nil),                // 82: fairlead.link.v1.Logs
-	(*Scale)(nil),               // 83: fairlead.link.v1.Scale
-	(*Patch)(nil),               // 84: fairlead.link.v1.Patch
-	(*RolloutHistory)(nil),      // 85: fairlead.link.v1.RolloutHistory
-	(*RolloutUndo)(nil),         // 86: fairlead.link.v1.RolloutUndo
-	(*Rollout)(nil),             // 87: fairlead.link.v1.Rollout
-	(*Top)(nil),                 // 88: fairlead.link.v1.Top
-	nil,                         // 89: fairlead.link.v1.Account.PermissionsEntry
-	nil,                         // 90: fairlead.link.v1.Account.LabelsEntry
-	nil,                         // 91: fairlead.link.v1.ServedElsewhere.AccountsEntry
+	(*Audit)(nil),               // 61: fairlead.link.v1.Audit
+	(*Want)(nil),                // 62: fairlead.link.v1.Want
+	(*Rejected)(nil),            // 63: fairlead.link.v1.Rejected
+	(*OperationDown)(nil),       // 64: fairlead.link.v1.OperationDown
+	(*Start)(nil),               // 65: fairlead.link.v1.Start
+	(*Cancel)(nil),              // 66: fairlead.link.v1.Cancel
+	(*Received)(nil),            // 67: fairlead.link.v1.Received
+	(*OperationUp)(nil),         // 68: fairlead.link.v1.OperationUp
+	(*Output)(nil),              // 69: fairlead.link.v1.Output
+	(*Outcome)(nil),             // 70: fairlead.link.v1.Outcome
+	(*Cause)(nil),               // 71: fairlead.link.v1.Cause
+	(*Effect)(nil),              // 72: fairlead.link.v1.Effect
+	(*Failure)(nil),             // 73: fairlead.link.v1.Failure
+	(*Operation)(nil),           // 74: fairlead.link.v1.Operation
+	(*Rehearsal)(nil),           // 75: fairlead.link.v1.Rehearsal
+	(*Caller)(nil),              // 76: fairlead.link.v1.Caller
+	(*Get)(nil),                 // 77: fairlead.link.v1.Get
+	(*List)(nil),                // 78: fairlead.link.v1.List
+	(*Apply)(nil),               // 79: fairlead.link.v1.Apply
+	(*Create)(nil),              // 80: fairlead.link.v1.Create
+	(*Replace)(nil),             // 81: fairlead.link.v1.Replace
+	(*Delete)(nil),              // 82: fairlead.link.v1.Delete
+	(*Logs)(nil),                // 83: fairlead.link.v1.Logs
+	(*Scale)(nil),               // 84: fairlead.link.v1.Scale
+	(*Patch)(nil),               // 85: fairlead.link.v1.Patch
+	(*RolloutHistory)(nil),      // 86: fairlead.link.v1.RolloutHistory
+	(*RolloutUndo)(nil),         // 87: fairlead.link.v1.RolloutUndo
+	(*Rollout)(nil),             // 88: fairlead.link.v1.Rollout
+	(*Top)(nil),                 // 89: fairlead.link.v1.Top
+	nil,                         // 90: fairlead.link.v1.Account.PermissionsEntry
+	nil,                         // 91: fairlead.link.v1.Account.LabelsEntry
+	nil,                         // 92: fairlead.link.v1.ServedElsewhere.AccountsEntry
 }
 var file_fairlead_link_v1_link_proto_depIdxs = []int32{
 	10,  // 0: fairlead.link.v1.SessionUp.hello:type_name -> fairlead.link.v1.Hello
@@ -8481,10 +8585,10 @@ var file_fairlead_link_v1_link_proto_depIdxs = []int32{
 	13,  // 27: fairlead.link.v1.Hello.accounts:type_name -> fairlead.link.v1.Account
 	12,  // 28: fairlead.link.v1.Hello.resumes:type_name -> fairlead.link.v1.Resume
 	16,  // 29: fairlead.link.v1.Account.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	89,  // 30: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
+	90,  // 30: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
 	17,  // 31: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
 	14,  // 32: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
-	90,  // 33: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
+	91,  // 33: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
 	13,  // 34: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
 	16,  // 35: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
 	20,  // 36: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
@@ -8493,7 +8597,7 @@ var file_fairlead_link_v1_link_proto_depIdxs = []int32{
 	11,  // 39: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
 	25,  // 40: fairlead.link.v1.ProblemReport.problems:type_name -> fairlead.link.v1.Problem
 	0,   // 41: fairlead.link.v1.Problem.type:type_name -> fairlead.link.v1.Problem.Type
-	91,  // 42: fairlead.link.v1.ServedElsewhere.accounts:type_name -> fairlead.link.v1.ServedElsewhere.AccountsEntry
+	92,  // 42: fairlead.link.v1.ServedElsewhere.accounts:type_name -> fairlead.link.v1.ServedElsewhere.AccountsEntry
 	31,  // 43: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
 	30,  // 44: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
 	17,  // 45: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
@@ -8525,47 +8629,49 @@ var file_fairlead_link_v1_link_proto_depIdxs = []int32{
 	58,  // 71: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
 	59,  // 72: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
 	60,  // 73: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
-	61,  // 74: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
-	62,  // 75: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
-	53,  // 76: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
-	53,  // 77: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
-	53,  // 78: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
-	64,  // 79: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
-	65,  // 80: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
-	66,  // 81: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
-	73,  // 82: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
-	68,  // 83: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
-	69,  // 84: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
-	3,   // 85: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
-	72,  // 86: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
-	71,  // 87: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
-	70,  // 88: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
-	4,   // 89: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
-	5,   // 90: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
-	76,  // 91: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
-	77,  // 92: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
-	78,  // 93: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
-	79,  // 94: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
-	80,  // 95: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
-	81,  // 96: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
-	82,  // 97: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
-	83,  // 98: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
-	84,  // 99: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
-	85,  // 100: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
-	86,  // 101: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
-	87,  // 102: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
-	87,  // 103: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
-	87,  // 104: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
-	88,  // 105: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
-	74,  // 106: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
-	75,  // 107: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
-	73,  // 108: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
-	15,  // 109: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
-	110, // [110:110] is the sub-list for method output_type
-	110, // [110:110] is the sub-list for method input_type
-	110, // [110:110] is the sub-list for extension type_name
-	110, // [110:110] is the sub-list for extension extendee
-	0,   // [0:110] is the sub-list for field type_name
+	62,  // 74: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
+	63,  // 75: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
+	61,  // 76: fairlead.link.v1.InventoryDown.audit:type_name -> fairlead.link.v1.Audit
+	53,  // 77: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
+	54,  // 78: fairlead.link.v1.Audit.stored:type_name -> fairlead.link.v1.Digest
+	53,  // 79: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
+	53,  // 80: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
+	65,  // 81: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
+	66,  // 82: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
+	67,  // 83: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
+	74,  // 84: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
+	69,  // 85: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
+	70,  // 86: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
+	3,   // 87: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
+	73,  // 88: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
+	72,  // 89: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
+	71,  // 90: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
+	4,   // 91: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
+	5,   // 92: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
+	77,  // 93: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
+	78,  // 94: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
+	79,  // 95: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
+	80,  // 96: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
+	81,  // 97: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
+	82,  // 98: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
+	83,  // 99: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
+	84,  // 100: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
+	85,  // 101: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
+	86,  // 102: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
+	87,  // 103: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
+	88,  // 104: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
+	88,  // 105: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
+	88,  // 106: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
+	89,  // 107: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
+	75,  // 108: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
+	76,  // 109: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
+	74,  // 110: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
+	15,  // 111: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
+	112, // [112:112] is the sub-list for method output_type
+	112, // [112:112] is the sub-list for method input_type
+	112, // [112:112] is the sub-list for extension type_name
+	112, // [112:112] is the sub-list for extension extendee
+	0,   // [0:112] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_link_v1_link_proto_init() }
@@ -8620,19 +8726,20 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*InventoryDown_Verdict)(nil),
 		(*InventoryDown_Want)(nil),
 		(*InventoryDown_Rejected)(nil),
+		(*InventoryDown_Audit)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[57].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[58].OneofWrappers = []any{
 		(*OperationDown_Start)(nil),
 		(*OperationDown_Cancel)(nil),
 		(*OperationDown_Received)(nil),
 		(*OperationDown_OutputCredit)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[61].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[62].OneofWrappers = []any{
 		(*OperationUp_Output)(nil),
 		(*OperationUp_Outcome)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[63].OneofWrappers = []any{}
-	file_fairlead_link_v1_link_proto_msgTypes[67].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[64].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[68].OneofWrappers = []any{
 		(*Operation_Get)(nil),
 		(*Operation_List)(nil),
 		(*Operation_Apply)(nil),
@@ -8650,15 +8757,15 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*Operation_Top)(nil),
 		(*Operation_Rehearsal)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[76].OneofWrappers = []any{}
 	file_fairlead_link_v1_link_proto_msgTypes[77].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[78].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_link_v1_link_proto_rawDesc), len(file_fairlead_link_v1_link_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   86,
+			NumMessages:   87,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
