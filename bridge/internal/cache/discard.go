@@ -60,7 +60,7 @@ func (Discard) Sweep(context.Context, store.Fence, *linkv1.Group, []string) (del
 }
 
 // FindOrphanedRows finds nothing.
-func (Discard) FindOrphanedRows(context.Context, func(account string) bool) (map[string][]*linkv1.Group, error) {
+func (Discard) FindOrphanedRows(context.Context, []string) (map[string][]*linkv1.Group, error) {
 	return map[string][]*linkv1.Group{}, nil
 }
 

@@ -43,7 +43,7 @@ func testShortenedAgentNames(t *testing.T, _ *storetest.Server, d *storetest.DB)
 		t.Errorf("cached accounts: %q, %v", cached, err)
 	}
 
-	orphaned, err := b.writer.FindOrphanedRows(t.Context(), func(name string) bool { return name == account })
+	orphaned, err := b.writer.FindOrphanedRows(t.Context(), []string{account})
 	if err != nil || len(orphaned) != 1 || len(orphaned[account]) != 2 {
 		t.Fatalf("orphaned rows: %v, %v; want the applications and clusters of one account", orphaned, err)
 	}

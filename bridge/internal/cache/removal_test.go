@@ -38,7 +38,7 @@ func testSweepLeftovers(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		"kubernetes.v2:logical:applications:web": "a/KubernetesCoreCachingAgent[2/3]"} {
 		b.Exec(t, `INSERT INTO cats_v1_applications (id, agent, body_hash, body, last_updated) VALUES (?, ?, '', '{}', 1)`, id, agent)
 	}
-	found, err := b.writer.FindOrphanedRows(t.Context(), func(account string) bool { return account == "a" })
+	found, err := b.writer.FindOrphanedRows(t.Context(), []string{"a"})
 	if groups := found["a"]; err != nil || len(groups) != 3 || groups[0].GetType() != "applications" ||
 		groups[1].GetType() != "pod" || groups[2].GetType() != "replicaSet" || groups[2].GetRelType() != "pod" {
 		t.Errorf("found %v, %v", found, err)
@@ -245,7 +245,7 @@ func testStreamingLeftovers(t *testing.T, _ *storetest.Server, d *storetest.DB) 
 	}
 	insertStreamedRows("a")
 	insertStreamedRows("b")
-	found, err := b.writer.FindOrphanedRows(t.Context(), func(account string) bool { return account == "a" })
+	found, err := b.writer.FindOrphanedRows(t.Context(), []string{"a"})
 	if err != nil {
 		t.Fatal(err)
 	}

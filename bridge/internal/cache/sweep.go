@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -109,61 +108,74 @@ func (w *Writer) deleteUntilEmpty(ctx context.Context, fence store.Fence, find f
 	}
 }
 
-// FindOrphanedRows returns, for each account that include selects, the row groups that have rows or links under an
-// outdated caching agent name. It queries only the distinct names in each table, so its cost does not depend on the
-// number of rows.
-func (w *Writer) FindOrphanedRows(ctx context.Context, include func(account string) bool) (map[string][]*linkv1.Group,
-	error) {
-	rows, links, err := w.opts.Store.CacheTables(ctx)
+// FindOrphanedRows returns, for each of the accounts, the row groups that have rows or links under an outdated caching
+// agent name. Its cost does not depend on the number of current rows.
+func (w *Writer) FindOrphanedRows(ctx context.Context, accounts []string) (map[string][]*linkv1.Group, error) {
+	rowTables, _, err := w.opts.Store.CacheTables(ctx)
 	if err != nil {
 		return nil, err
 	}
-	found := map[string]map[string]*linkv1.Group{}
-	for _, table := range slices.Concat(rows, links) {
-		rowTable, isLinks := strings.CutSuffix(table, linkTableSuffix)
-		isLinks = isLinks && slices.Contains(links, table)
-		agents, err := w.opts.Store.CachingAgents(ctx, table, isLinks)
+
+	accounts = slices.Sorted(slices.Values(accounts))
+	found := map[string][]*linkv1.Group{}
+	for _, table := range rowTables {
+		t, err := w.tableType(ctx, table)
 		if err != nil {
 			return nil, err
 		}
-		t, typeLoaded := cats.Type(""), false
-		for _, agent := range agents {
-			rel, ownerTable := "", table
-			if isLinks {
-				rel, _, _ = strings.Cut(agent, ":")
-			} else if strings.EqualFold(table, w.rowTable(cats.Applications)) {
-				ownerTable = w.rowTable(cats.Clusters)
-			}
-			account, err := w.opts.Store.AccountOfCachingAgent(ctx, ownerTable, agent, isLinks)
-			if err != nil {
+		if t == "" {
+			continue
+		}
+		for _, isLinks := range []bool{false, true} {
+			if err := w.findOrphansOfType(ctx, t, isLinks, accounts, found); err != nil {
 				return nil, err
 			}
-			if account == "" || !include(account) {
-				continue
-			}
-			if !typeLoaded {
-				typeLoaded = true
-				if t, err = w.tableType(ctx, rowTable); err != nil {
-					return nil, err
-				}
-			}
-			if t == "" || !isLinks && agent == w.agentName(account, t) || isLinks &&
-				agent == w.relAgentName(account, cats.Type(rel)) {
-				continue
-			}
-			if found[account] == nil {
-				found[account] = map[string]*linkv1.Group{}
-			}
-			found[account][table+" "+rel] = &linkv1.Group{Type: string(t), RelType: rel}
 		}
 	}
-	groups := make(map[string][]*linkv1.Group, len(found))
-	for account, byTable := range found {
-		for _, key := range slices.Sorted(maps.Keys(byTable)) {
-			groups[account] = append(groups[account], byTable[key])
+	return found, nil
+}
+
+// findOrphansOfType adds the row groups of one table to found. The accounts must be sorted.
+func (w *Writer) findOrphansOfType(ctx context.Context, t cats.Type, isLinks bool, accounts []string,
+	found map[string][]*linkv1.Group) error {
+	table := w.dialect.TableName(w.opts.TableNamespace, t, isLinks)
+	ownerTable := table
+	if t == cats.Applications && !isLinks {
+		ownerTable = w.rowTable(cats.Clusters)
+	}
+	currentAgent := func(account, relType string) string {
+		if isLinks {
+			return w.relAgentName(account, cats.Type(relType))
+		}
+		return w.agentName(account, t)
+	}
+	agents, err := w.opts.Store.OrphanCandidates(ctx, table, isLinks, accounts, currentAgent)
+	if err != nil {
+		return err
+	}
+
+	for _, agent := range agents {
+		account, err := w.opts.Store.AccountOfCachingAgent(ctx, ownerTable, agent, isLinks)
+		if err != nil {
+			return err
+		}
+		relType := ""
+		if isLinks {
+			relType, _, _ = strings.Cut(agent, ":")
+		}
+		_, isSelected := slices.BinarySearch(accounts, account)
+		if !isSelected || agent == currentAgent(account, relType) {
+			continue
+		}
+
+		isListed := slices.ContainsFunc(found[account], func(g *linkv1.Group) bool {
+			return g.GetType() == string(t) && g.GetRelType() == relType
+		})
+		if !isListed {
+			found[account] = append(found[account], &linkv1.Group{Type: string(t), RelType: relType})
 		}
 	}
-	return groups, nil
+	return nil
 }
 
 const linkTableSuffix = "_rel"

@@ -50,7 +50,7 @@ func (s *Service) roundInterval() time.Duration { return s.cfg.CacheCheckInterva
 func (s *Service) roundAt(t time.Time) int64 { return t.UnixNano() / int64(s.roundInterval()) }
 
 // isOrphanScanDue reports whether the check at now looks for rows of Clouddriver's polling. That scan reads an index
-// entry for every row group of the fleet, so it runs once in an audit interval unless such rows were found recently.
+// entry for every row group, so it runs once in an audit interval unless such rows were found recently.
 func (s *Service) isOrphanScanDue(now time.Time) bool {
 	if !s.isAuditing() || s.auditEvidence.hasOrphansSince(now.Add(-s.auditInterval())) {
 		return true

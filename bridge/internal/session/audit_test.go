@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/catslink"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -94,6 +95,45 @@ func TestAudit_ReadsEachTableOnce(t *testing.T) {
 	f.waitForRepair("after the audit")
 	if got := f.counter.digests.Load() - digestsBefore; got != 2*int64(len(f.agents)) {
 		t.Errorf("the agents sent %d digests, want one before and one after each repair", got)
+	}
+}
+
+func TestAudit_TableScansDoNotReadCurrentRows(t *testing.T) {
+	t.Parallel()
+	d := storetest.Migrated(t)
+	d.RequireMySQL(t, "handler counters")
+	writer := cache.New(cache.Options{Store: d.Open(t)})
+	const linksPerAccount = 50
+	var accounts, links []string
+	for i := range 40 {
+		accounts = append(accounts, fmt.Sprint("a", i))
+		for range linksPerAccount {
+			links = append(links,
+				fmt.Sprintf("('%d', 'x', 'y', 'service:a%d/KubernetesCoreCachingAgent[1/1]', 'service', 1)", len(links), i))
+		}
+	}
+	insertPolledRow(t, d, "a0", "KubernetesCoreCachingAgent[1/2]", "pod", "orphan")
+	d.Exec(t, "CREATE TABLE cats_v1_pod_rel LIKE cats_v1_rel_template")
+	d.Exec(t, "INSERT INTO cats_v1_pod_rel (uuid, id, rel_id, rel_agent, rel_type, last_updated) VALUES "+
+		strings.Join(links, ","))
+	countIndexReads := func() (count int) {
+		var name string
+		row := d.SQL.QueryRowContext(t.Context(), "SHOW GLOBAL STATUS LIKE 'Handler_read_next'")
+		must.NoError(t, row.Scan(&name, &count))
+		return count
+	}
+	before := countIndexReads()
+
+	orphans, err := writer.FindOrphanedRows(t.Context(), accounts)
+	must.NoError(t, err)
+	populated, err := writer.PopulatedGroups(t.Context())
+	must.NoError(t, err)
+
+	if len(orphans) != 1 || len(populated) != 2 {
+		t.Errorf("got orphans %v and row groups %v", orphans, populated)
+	}
+	if reads := countIndexReads() - before; reads >= len(links)/2 {
+		t.Errorf("the scans read %d index entries of %d links", reads, len(links))
 	}
 }
 

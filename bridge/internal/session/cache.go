@@ -21,7 +21,7 @@ type Cache interface {
 	Entries(ctx context.Context, account string, g *linkv1.Group) ([]*linkv1.Entry, error)
 	StoredGroups(ctx context.Context, account string) ([]*linkv1.Group, error)
 	Sweep(ctx context.Context, fence store.Fence, g *linkv1.Group, keys []string) (deleted int, err error)
-	FindOrphanedRows(ctx context.Context, include func(account string) bool) (map[string][]*linkv1.Group, error)
+	FindOrphanedRows(ctx context.Context, accounts []string) (map[string][]*linkv1.Group, error)
 	DeleteOrphanedRows(ctx context.Context, fence store.Fence, g *linkv1.Group) (deleted int, err error)
 	LinkPolledRows(ctx context.Context, fence store.Fence) error
 	FilterCachedTypes(account string, types []string) []string

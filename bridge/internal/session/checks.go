@@ -256,7 +256,7 @@ func (s *Service) schedulePolledRowCleanup(ctx context.Context) {
 	s.mu.Lock()
 	holders := maps.Clone(s.cachingSessions)
 	s.mu.Unlock()
-	found, err := s.cfg.Cache.FindOrphanedRows(ctx, func(account string) bool { return holders[account] != nil })
+	found, err := s.cfg.Cache.FindOrphanedRows(ctx, slices.Collect(maps.Keys(holders)))
 	if err != nil {
 		if ctx.Err() == nil {
 			s.cfg.Log.Warn("failed to check for rows left by Clouddriver's polling; will retry", "error", err.Error())

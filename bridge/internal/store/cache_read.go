@@ -263,7 +263,7 @@ func collectLinks(table, account string, rows *sql.Rows, err error) ([]Link, err
 
 // LinkTargetTypes lists the target types of the links in a table.
 func (s *Store) LinkTargetTypes(ctx context.Context, table string) ([]string, error) {
-	list, err := collectStrings(s.db.QueryContext(ctx, linkTypesStmt.in(s.dialect).render(table, "", 0)))
+	list, err := s.queryLinkTargetTypes(ctx, table)
 	if IsNoTable(err) {
 		return nil, nil
 	}
@@ -271,6 +271,21 @@ func (s *Store) LinkTargetTypes(ctx context.Context, table string) ([]string, er
 		return nil, fmt.Errorf("cannot list types linked from %s: %w", table, err)
 	}
 	return list, nil
+}
+
+func (s *Store) queryLinkTargetTypes(ctx context.Context, table string) (list []string, err error) {
+	query := linkTypesStmt.in(s.dialect).render(table, "", 0)
+	if s.isPostgres() {
+		return collectStrings(s.db.QueryContext(ctx, query))
+	}
+	for previous := ""; ; {
+		next, err := collectStrings(s.db.QueryContext(ctx, query, previous))
+		if err != nil || len(next) == 0 {
+			return list, err
+		}
+		previous = next[0]
+		list = append(list, previous)
+	}
 }
 
 // TableProbe identifies a table, or one link type within a table, that ProbeAccount searches for an account's data.

@@ -85,6 +85,8 @@ func PlanCases() []PlanCase {
 		switch s.name {
 		case lockFencesStmt.name:
 			p.Args = []any{"account-3", "account-7"}
+		case linkTypesStmt.name:
+			p.Args = []any{""}
 		case rowBodiesStmt.name:
 			p.Args = []any{"id-7-1", "id-7-2"}
 		case existingRowsStmt.name:

@@ -138,8 +138,8 @@ var (
 		text:         `SELECT uuid, id FROM {table} WHERE rel_agent LIKE ? AND CAST(rel_agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
 		postgresText: `SELECT uuid, id FROM {table} WHERE ` + postgresPrefixCondition("rel_agent") + ` AND rel_agent LIKE ? LIMIT ?`,
 	}
-	// For listAgentsStmt, the server reads one index entry for each distinct caching agent name, so the cost does not
-	// depend on the number of rows.
+	// For listAgentsStmt, PostgreSQL reads one index entry for each distinct caching agent name. MySQL reads the whole
+	// index if its statistics make that seem cheaper.
 	listAgentsStmt = statement{
 		name: "agents with rows", indexName: "agent_body_hash_idx", usesCoveringIndex: true,
 		text: `SELECT DISTINCT agent FROM {table}`, postgresText: postgresDistinctSQL("agent"),
@@ -148,9 +148,10 @@ var (
 		name: "agents with links", indexName: "rel_agent_idx", usesCoveringIndex: true,
 		text: `SELECT DISTINCT rel_agent FROM {table}`, postgresText: postgresDistinctSQL("rel_agent"),
 	}
+	// On MySQL, linkTypesStmt returns only the next type. With DISTINCT, the server may read the whole index.
 	linkTypesStmt = statement{
 		name: "types linked to", indexName: "rel_type_idx", usesCoveringIndex: true,
-		text:         `SELECT DISTINCT rel_type FROM {table} WHERE rel_type IS NOT NULL`,
+		text:         `SELECT rel_type FROM {table} WHERE rel_type > ? ORDER BY rel_type LIMIT 1`,
 		postgresText: postgresDistinctSQL("rel_type"),
 	}
 	otherAgentRowsStmt = statement{
