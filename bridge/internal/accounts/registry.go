@@ -366,8 +366,8 @@ func (r *Registry) Has(name string) bool {
 	return r.accounts[name] != nil
 }
 
-// Count returns the number of accounts.
-func (r *Registry) Count() int {
+// Len returns the number of accounts. Unlike Count, it takes constant time.
+func (r *Registry) Len() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.accounts)

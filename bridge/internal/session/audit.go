@@ -28,7 +28,7 @@ const (
 )
 
 func (s *Service) isAuditing() bool {
-	return s.cfg.AuditThreshold > 0 && !s.cfg.IsPolling && s.cfg.Accounts.Count() > s.cfg.AuditThreshold
+	return s.cfg.AuditThreshold > 0 && !s.cfg.IsPolling && s.cfg.Accounts.Len() > s.cfg.AuditThreshold
 }
 
 // auditInterval implements link.BridgeConfig.AuditInterval.
