@@ -88,7 +88,7 @@ func (b *Bridge) newHandover() *handover.Service {
 		BuiltIn:    handover.BuiltIn{Inspector: b.inspector, Index: b.accountRegistry.BuiltIn()},
 		Check:      b.sessionService.CheckHandover,
 		BridgeName: b.cfg.Name,
-		Agents:     b.directory.Agents,
+		Directory:  b.directory,
 		Rejections: b.rejectionTracker.List,
 		Log:        b.log,
 	})

@@ -142,7 +142,7 @@ func TestScan_ImportsAccountsReportedByPlugin(t *testing.T) {
 		return d.QueryStrings(t, `SELECT CAST(revision AS CHAR) FROM fairlead_dynamic WHERE name = 'take-a'`)[0]
 	}
 	// Simulate that a scan imported the account first.
-	d.Exec(t, `UPDATE fairlead_dynamic SET source = 'scan', version = version + 1 WHERE name = 'take-a'`)
+	d.ExecAndLog(t, `UPDATE fairlead_dynamic SET source = 'scan', version = version + 1 WHERE name = 'take-a'`)
 	before := revision()
 	if response := notice("take-a"); !response.GetTaken() || revision() != before ||
 		d.CountRows(t, "fairlead_dynamic", "source = 'credentials'") != 1 {

@@ -101,6 +101,9 @@ func (r *Registry) loadAccountsBeingRemoved(ctx context.Context) ([]Account, err
 // HandoverCachingAgents returns the stored caching agents of the accounts that can have rows of both an agent and the
 // built-in provider. Clouddriver's cleanup deletes by ID, so it would delete the new owner's rows with the old owner's.
 func (r *Registry) HandoverCachingAgents(ctx context.Context) (map[string][]string, error) {
+	if len(r.builtIn.Names()) == 0 && len(r.copyReturns()) == 0 {
+		return map[string][]string{}, nil // No account can have a handover, so do not read every table.
+	}
 	byAccount, err := r.opts.Cache.StoredCachingAgents(ctx)
 	maps.DeleteFunc(byAccount, func(name string, _ []string) bool {
 		if r.Has(name) {

@@ -154,7 +154,7 @@ func TestAdopt_ResumesAfterInterrupt(t *testing.T) {
 
 	// Rollback must handle accounts updated from Clouddriver, as after a secret rotation, and more than one page of
 	// waves.
-	a.db.Exec(t, "UPDATE fairlead_dynamic SET revision = revision + 1 WHERE name = 'own-1'")
+	a.db.ExecAndLog(t, "UPDATE fairlead_dynamic SET revision = revision + 1 WHERE name = 'own-1'")
 	a.db.Exec(t, "INSERT INTO fairlead_wave (actor, patterns, created) VALUES "+
 		strings.Repeat(`,('somebody', '["x"]', 1)`, 250)[1:])
 	a.runUntilInterrupt(adminv1connect.AdminServiceRollbackMigrationProcedure, "adopt --rollback --yes")

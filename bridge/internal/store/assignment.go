@@ -25,11 +25,13 @@ func (s *Store) PutAssignmentResults(ctx context.Context, list []AssignmentResul
 	list = upsertable(s, list, func(r AssignmentResult) []string { return []string{r.Account, r.SessionID} })
 	for part := range slices.Chunk(list, maxStatementRows) {
 		var args []any
+		var names []string
 		for _, r := range part {
+			names = append(names, r.Account)
 			args = append(args, r.Account, r.SessionID, r.Revision, r.Attempt, r.ErrorMessage,
 				encodeReasonCode(r.ErrorCode, r.ErrorMessage))
 		}
-		if _, err := s.db.ExecContext(ctx,
+		if _, err := s.execLogged(ctx, DynamicChanges, names,
 			s.pick("REPLACE", "INSERT")+` INTO fairlead_answer (account, session, revision, attempt, problem, problem_code, at) VALUES `+
 				strings.Repeat(`, (?, ?, ?, ?, ?, ?, `+nowExpression+`)`, len(part))[2:]+
 				s.pick("", ` ON CONFLICT (account, session) DO UPDATE SET revision = excluded.revision,

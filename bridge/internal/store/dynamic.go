@@ -12,6 +12,9 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
+// DynamicChanges has the names of the dynamic accounts whose version or assignment results have changed.
+const DynamicChanges ChangeKind = "dynamic"
+
 // DynamicAccount is a row of fairlead_dynamic without its kubeconfig. Times are Unix milliseconds, by the database's
 // clock.
 type DynamicAccount struct {
@@ -171,7 +174,8 @@ func (s *Store) CreateDynamicAccount(ctx context.Context, d DynamicAccount, encr
 	if err != nil {
 		return 0, err
 	}
-	_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_dynamic (name, folded, state, zone, place, agent, source, origin, labels, definition, sealed, revision, version, attempt, failures, tried, reason, due, created, changed)
+	_, err = s.execLogged(ctx, DynamicChanges, []string{d.Name},
+		`INSERT INTO fairlead_dynamic (name, folded, state, zone, place, agent, source, origin, labels, definition, sealed, revision, version, attempt, failures, tried, reason, due, created, changed)
  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`, ?, ?, ?, ?, `+dueAtExpression+`, `+nowExpression+`, `+nowExpression+`)`,
 		d.Name, FoldAccountName(d.Name), d.State, d.Zone, d.Placement, d.Agent, d.Source, d.ImportedFrom, labels,
 		d.Definition, encrypted, d.Attempt, d.FailureCount, failedPlacements, d.Reason, dueInMillis, dueInMillis)
@@ -228,7 +232,8 @@ func (s *Store) UpdateDynamicAccount(ctx context.Context, d DynamicAccount, encr
 	if encrypted != nil {
 		set, args = set+`, sealed = ?`, append(args, encrypted)
 	}
-	n, err := execRowsAffected(ctx, s.db, `UPDATE fairlead_dynamic SET `+set+` WHERE name = ? AND version = ?`,
+	n, err := s.execLogged(ctx, DynamicChanges, []string{d.Name},
+		`UPDATE fairlead_dynamic SET `+set+` WHERE name = ? AND version = ?`,
 		append(args, d.Name, d.Version)...)
 	if err != nil {
 		return false, fmt.Errorf("cannot store dynamic account %q: %w", d.Name, err)
@@ -238,7 +243,8 @@ func (s *Store) UpdateDynamicAccount(ctx context.Context, d DynamicAccount, encr
 
 // DeleteDynamicAccount deletes a dynamic account if it still has the given version, and reports whether it did.
 func (s *Store) DeleteDynamicAccount(ctx context.Context, name string, version uint64) (bool, error) {
-	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_dynamic WHERE name = ? AND version = ?`, name, version)
+	n, err := s.execLogged(ctx, DynamicChanges, []string{name},
+		`DELETE FROM fairlead_dynamic WHERE name = ? AND version = ?`, name, version)
 	if err != nil {
 		return false, fmt.Errorf("cannot delete dynamic account %q: %w", name, err)
 	}

@@ -112,7 +112,7 @@ func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error
 // members although the group could no longer be addressed to abort it, and ErrRollbackWaiting while a rollback still
 // needs the previous states. The check uses the index state_seen_idx.
 func (s *Store) DeleteGroup(ctx context.Context, name, previous string) error {
-	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	return s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
 		if err := lockGroupDefinition(ctx, tx, name, previous); err != nil {
 			return err
 		}
@@ -130,6 +130,7 @@ func (s *Store) DeleteGroup(ctx context.Context, name, previous string) error {
 		}
 		_, err := tx.ExecContext(ctx, `DELETE FROM fairlead_group WHERE name = ?`, name)
 		if err == nil {
+			entry.add(ClaimChanges, name)
 			_, err = tx.ExecContext(ctx, `DELETE FROM fairlead_claim WHERE name = ? AND is_group`, name)
 		}
 		if err == nil {

@@ -72,9 +72,11 @@ type Index struct {
 	// hasRejected is true if an agent was rejected since the last call of OnChange.
 	hasRejected atomic.Bool
 	// updateLock serializes updates, so that an older result cannot replace a newer one. It is a channel so that
-	// waiting for it can be canceled. It guards claimsDigest.
+	// waiting for it can be canceled. It guards claimsCursor and cachedNames.
 	updateLock   chan struct{}
-	claimsDigest string
+	claimsCursor store.ChangeCursor
+	// cachedNames has the names that cacheClaim has set since the last refresh, possibly over a newer claim.
+	cachedNames []string
 
 	mu            sync.Mutex
 	reportsDigest string
@@ -85,7 +87,8 @@ type Index struct {
 // New returns an empty index. Load must succeed before accounts are listed or admitted.
 func New(opts Options) *Index {
 	return &Index{opts: opts, updateLock: make(chan struct{}, 1), claims: map[store.ClaimKey]string{},
-		replicas: newReplicaReader(opts.Store.BuiltInReplicas)}
+		claimsCursor: store.ChangeCursor{Kind: store.ClaimChanges, Digest: opts.Store.ClaimsDigest},
+		replicas:     newReplicaReader(opts.Store.BuiltInReplicas)}
 }
 
 // Load reads the database. After an upgrade, it also gives the configured groups their claims, which the migration
@@ -113,21 +116,47 @@ func (x *Index) Refresh(ctx context.Context) error {
 	if _, err := x.refreshReports(ctx); err != nil {
 		return err
 	}
-	return x.update(ctx, func() (bool, error) {
-		digest, err := x.opts.Store.ClaimsDigest(ctx)
-		if err != nil || digest == x.claimsDigest {
-			return false, err
+	return x.update(ctx, func() (changed bool, err error) {
+		err = x.opts.Store.ApplyChanges(ctx, &x.claimsCursor, func(changes store.Changes) (err error) {
+			if changes.All {
+				changed, err = x.reloadAllClaims(ctx)
+			} else {
+				changed, err = x.reloadClaims(ctx, changes.With(x.cachedNames).Keys)
+			}
+			return err
+		})
+		if err == nil {
+			x.cachedNames = nil
 		}
-		claims, err := x.opts.Store.Claims(ctx)
-		if err != nil {
-			return false, err
-		}
-		x.mu.Lock()
-		defer x.mu.Unlock()
-		changed := len(claims)+len(x.claims) > 0
-		x.claims, x.claimsDigest = claims, digest
-		return changed, nil
+		return changed, err
 	})
+}
+
+func (x *Index) reloadAllClaims(ctx context.Context) (mayHaveChanged bool, err error) {
+	claims, err := x.opts.Store.Claims(ctx)
+	if err != nil {
+		return false, err
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	mayHaveChanged = len(claims)+len(x.claims) > 0 // A handover can change without its reason.
+	x.claims = claims
+	return mayHaveChanged, nil
+}
+
+func (x *Index) reloadClaims(ctx context.Context, names []string) (mayHaveChanged bool, err error) {
+	claims, err := x.opts.Store.ClaimsOf(ctx, names)
+	if err != nil {
+		return false, err
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, name := range names {
+		delete(x.claims, store.ClaimKey{Name: name})
+		delete(x.claims, store.ClaimKey{Name: name, IsGroup: true})
+	}
+	maps.Copy(x.claims, claims)
+	return len(names) > 0, nil
 }
 
 // refreshReports reads the reports if they have changed, and reports whether there are any.
@@ -181,7 +210,9 @@ func (x *Index) cacheClaim(ctx context.Context, key store.ClaimKey, reason strin
 	return x.update(ctx, func() (bool, error) {
 		x.mu.Lock()
 		defer x.mu.Unlock()
-		if x.claims[key], x.claimsDigest = reason, ""; reason == "" {
+		x.cachedNames = append(x.cachedNames, key.Name)
+		x.claims[key] = reason
+		if reason == "" {
 			delete(x.claims, key)
 		}
 		return true, nil

@@ -18,7 +18,7 @@ const (
 
 // idleState tracks the last observed change. Only Run's goroutine uses it.
 type idleState struct {
-	accountsDigest      string
+	versionsGeneration  uint64
 	directoryGeneration uint64
 	// changedAt is the time of the last change. idleUntil is the end of the current idle period.
 	changedAt, idleUntil time.Time
@@ -30,9 +30,10 @@ func (idle *idleState) markChanged(now time.Time) { idle.changedAt, idle.idleUnt
 // reports the error.
 func (s *Service) isIdle(ctx context.Context, idle *idleState, now time.Time) bool {
 	generation := s.relevantGeneration()
-	digest, err := s.opts.Store.DynamicAccountsDigest(ctx)
-	if err != nil || digest != idle.accountsDigest || generation != idle.directoryGeneration {
-		idle.accountsDigest, idle.directoryGeneration = digest, generation
+	err := s.versions.poll(ctx)
+	if err != nil || s.versions.generation != idle.versionsGeneration || generation != idle.directoryGeneration {
+		idle.versionsGeneration = s.versions.generation
+		idle.directoryGeneration = generation
 		idle.markChanged(now)
 	}
 	return now.Before(idle.idleUntil)

@@ -21,7 +21,7 @@ func TestIdle_EndsOnChangeOrTimeout(t *testing.T) {
 	var state idleState
 	now := time.Now()
 	for description, change := range map[string]func(){
-		"another bridge changes a row": func() { d.Exec(t, `UPDATE fairlead_dynamic SET version = version + 1`) },
+		"another bridge changes a row": func() { d.ExecAndLog(t, `UPDATE fairlead_dynamic SET version = version + 1`) },
 		"an agent on another bridge reports a result": func() {
 			if err := s.opts.Store.PutAssignmentResults(t.Context(),
 				[]store.AssignmentResult{{Account: "prod", SessionID: "s"}}); err != nil {

@@ -72,8 +72,9 @@ type Options struct {
 
 // Service manages dynamic accounts. It is safe for concurrent use.
 type Service struct {
-	opts   Options
-	wakeup chan struct{}
+	opts     Options
+	wakeup   chan struct{}
+	versions *versionTracker
 	// removalGoroutines tracks the running removals. Only Run adds to it.
 	removalGoroutines sync.WaitGroup
 
@@ -113,6 +114,7 @@ func New(opts Options) *Service {
 	return &Service{
 		opts:               opts,
 		wakeup:             make(chan struct{}, 1),
+		versions:           newVersionTracker(opts.Store),
 		rows:               map[string]store.DynamicAccount{},
 		lastWriteSeq:       map[string]uint64{},
 		changed:            make(chan struct{}),
@@ -203,10 +205,14 @@ func (s *Service) refresh(ctx context.Context) error {
 	s.mu.Lock()
 	writesBefore := s.writeSeq
 	s.mu.Unlock()
-	versions, clock, err := s.opts.Store.DynamicAccountVersions(ctx)
+	clock, err := s.opts.Store.NowMillis(ctx)
 	if err != nil {
 		return err
 	}
+	if err := s.versions.poll(ctx); err != nil {
+		return err
+	}
+	versions := s.versions.byAccount
 	var updated []string
 	s.mu.Lock()
 	for name, version := range versions {

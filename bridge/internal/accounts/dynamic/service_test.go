@@ -48,7 +48,7 @@ func TestService_MetadataChangeKeepsTimer(t *testing.T) {
 		Definition{Name: "prod", AgentConfigJSON: "{}", Kubeconfig: []byte(inlineKubeconfig)}, true); err != nil {
 		t.Fatal(err)
 	}
-	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'ACTIVATING', due = due + 600000, version = version + 1`)
+	d.ExecAndLog(t, `UPDATE fairlead_dynamic SET state = 'ACTIVATING', due = due + 600000, version = version + 1`)
 	due := d.QueryStrings(t, `SELECT due FROM fairlead_dynamic`)[0]
 	if _, err := s.Transition(t.Context(), ChangeRequest{Actor: "somebody"}, "prod", Activate, "eu"); err != nil {
 		t.Fatal(err)
@@ -73,7 +73,7 @@ func TestService_EncryptsAndRotatesPreviousRevision(t *testing.T) {
 		true); err != nil {
 		t.Fatal(err)
 	}
-	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'ACTIVE', version = version + 1`)
+	d.ExecAndLog(t, `UPDATE fairlead_dynamic SET state = 'ACTIVE', version = version + 1`)
 	for _, next := range []string{"bad", "worse"} {
 		if _, _, err := s.CreateOrUpdate(t.Context(), ChangeRequest{}, Definition{Name: "prod", AgentConfigJSON: "{}",
 			Kubeconfig: []byte(next)},
@@ -197,8 +197,8 @@ func TestService_AdmissionSeesChangesByOtherBridges(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d.Exec(t, `DELETE FROM fairlead_dynamic WHERE name = 'deleted'`)
-	d.Exec(t, `UPDATE fairlead_dynamic SET version = version + 1, state = CASE name WHEN 'activated' THEN 'ACTIVE' WHEN 'leaving' THEN 'DELETING' ELSE 'INACTIVE' END`)
+	d.ExecAndLog(t, `DELETE FROM fairlead_dynamic WHERE name = 'deleted'`)
+	d.ExecAndLog(t, `UPDATE fairlead_dynamic SET version = version + 1, state = CASE name WHEN 'activated' THEN 'ACTIVE' WHEN 'leaving' THEN 'DELETING' ELSE 'INACTIVE' END`)
 	declare := func(name string) string {
 		verdicts, err := registry.Declare(t.Context(), &linkv1.Agent{Capability: 2, Name: "agent"},
 			identity.Identity{Patterns: []string{"*"}}, s, []*linkv1.Account{{Name: name, Dynamic: 1}})
@@ -232,7 +232,7 @@ func TestService_AcceptsRestoredDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.Exec(t, `UPDATE fairlead_dynamic SET version = ?, revision = ?, state = 'DELETING'`, before.Version-5,
+	d.ExecAndLog(t, `UPDATE fairlead_dynamic SET version = ?, revision = ?, state = 'DELETING'`, before.Version-5,
 		before.Revision)
 	if err := s.refresh(t.Context()); err != nil {
 		t.Fatal(err)
@@ -240,7 +240,7 @@ func TestService_AcceptsRestoredDatabase(t *testing.T) {
 	if row, _ := s.Get("prod"); row.State != string(Deleting) || row.Revision != before.Revision {
 		t.Errorf("the bridge kept the stale row %+v", row)
 	}
-	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'INACTIVE', version = version + 1`)
+	d.ExecAndLog(t, `UPDATE fairlead_dynamic SET state = 'INACTIVE', version = version + 1`)
 	afterRestore, _, err := s.CreateOrUpdate(t.Context(), ChangeRequest{}, Definition{Name: "prod",
 		AgentConfigJSON: "{}", Kubeconfig: []byte(inlineKubeconfig)}, false)
 	if err != nil || afterRestore.Revision <= updated.Revision {

@@ -33,7 +33,7 @@ func (s *Service) findWaitingAgents(rejections []rejected.Account) map[string][]
 	}
 
 	waiting := map[string][]Candidate{}
-	for _, agent := range s.opts.Agents() {
+	for _, agent := range s.opts.Directory.AgentsNamed(func(name string) bool { return byAgent[name] != nil }) {
 		for _, r := range byAgent[agent.Name] {
 			if !isRejectedAgent(r, agent) {
 				continue

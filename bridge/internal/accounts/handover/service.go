@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
@@ -39,8 +40,8 @@ type Options struct {
 	BuiltIn    Owner
 	Check      CheckFunc
 	BridgeName string
-	// Agents returns the agents of all bridges, and Rejections returns their rejected accounts in a new slice.
-	Agents     func() []store.Agent
+	Directory  *directory.Directory
+	// Rejections returns the rejected accounts of all bridges in a new slice.
 	Rejections func() []rejected.Account
 	Log        *slog.Logger
 }
@@ -88,7 +89,7 @@ func (s *Service) Compare(ctx context.Context, r Request) (*Comparison, error) {
 
 	var eligible []store.Agent
 	if r.Definition != nil {
-		eligible = dynamic.EligibleAgents(*r.Definition, r.IsTeamOwned, s.opts.Agents())
+		eligible = dynamic.EligibleAgents(*r.Definition, r.IsTeamOwned, s.opts.Directory.Agents())
 	}
 	if len(eligible)+len(r.Candidates) == 0 {
 		return NotCompared("no agent is connected for the account", "connect an agent").approve(p.approved), nil

@@ -197,3 +197,7 @@ func (f *fakeCluster) DeleteAgentUpgrade(_ context.Context, id string) error {
 	f.tracked = slices.DeleteFunc(f.tracked, func(u store.AgentUpgrade) bool { return u.ID == id })
 	return nil
 }
+
+func (f *fakeCluster) AgentsServing(account string) []store.Agent {
+	return slices.DeleteFunc(f.Agents(), func(a store.Agent) bool { return !slices.Contains(a.Accounts, account) })
+}

@@ -46,6 +46,7 @@ const (
 type Directory interface {
 	Refresh(ctx context.Context) error
 	Agents() []store.Agent
+	AgentsServing(account string) []store.Agent
 	OtherBridges() []store.Bridge
 }
 
@@ -123,9 +124,7 @@ func (u *Upgrader) isRunning(r *record) bool {
 
 // sessions returns the sessions that serve an account, oldest first.
 func (u *Upgrader) sessions(account string) []store.Agent {
-	list := slices.DeleteFunc(u.Directory.Agents(), func(a store.Agent) bool {
-		return !slices.Contains(a.Accounts, account)
-	})
+	list := u.Directory.AgentsServing(account)
 	slices.SortStableFunc(list, func(a, b store.Agent) int { return cmp.Compare(a.ConnectedAt, b.ConnectedAt) })
 	return list
 }

@@ -280,11 +280,7 @@ func (d *Directory) RefreshedAt() time.Time {
 
 // Agents returns the connected agents of all bridges with their accounts, sorted by session ID. It copies the whole
 // fleet, so it must not be called for each change.
-func (d *Directory) Agents() []store.Agent {
-	agents := d.unsortedAgents()
-	slices.SortFunc(agents, func(a, b store.Agent) int { return strings.Compare(a.SessionID, b.SessionID) })
-	return agents
-}
+func (d *Directory) Agents() []store.Agent { return sortBySession(d.unsortedAgents()) }
 
 func (d *Directory) unsortedAgents() []store.Agent {
 	d.mu.Lock()
@@ -296,10 +292,7 @@ func (d *Directory) unsortedAgents() []store.Agent {
 		}
 	}
 	for _, s := range d.localSessions {
-		a := s.agent
-		a.DescriptionJSON = s.description
-		a.Accounts = slices.Sorted(maps.Keys(s.accounts))
-		agents = append(agents, a)
+		agents = append(agents, s.toAgent())
 	}
 	return agents
 }
