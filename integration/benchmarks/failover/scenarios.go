@@ -44,24 +44,15 @@ func (b *bench) underLoad(ctx context.Context, f func(ctx context.Context) error
 	return c, took, err
 }
 
-// measureBridgeKill kills bridge 1, which has a third of the agents.
+// measureBridgeKill kills bridge 1, which has a third of the agents. The hub benchmark times their reconnects.
 func measureBridgeKill(ctx context.Context, b *bench) error {
 	// Let the sessions age, because a new session reconnects after a different delay than an established one.
 	if err := backoff.Sleep(ctx, 15*time.Second); err != nil {
 		return err
 	}
-	before, err := b.countConnected(ctx, "")
-	if err != nil {
-		return err
-	}
 	if err := b.logDisconnected(ctx); err != nil {
 		return err
 	}
-	elsewhere, err := b.countConnected(ctx, "bridge-1")
-	if err != nil {
-		return err
-	}
-	var p99, all time.Duration
 	c, _, err := b.underLoad(ctx, func(ctx context.Context) error {
 		began := time.Now()
 		if err := b.env.Stop(ctx, "bridge", 1, true); err != nil {
@@ -72,44 +63,11 @@ func measureBridgeKill(ctx context.Context, b *bench) error {
 			return err
 		}
 		afterKill := b.snapshotClusters()
-		for all == 0 {
-			n, err := b.countConnected(ctx, "bridge-1")
-			if err != nil {
-				return err
-			}
-			if p99 == 0 && 100*n >= 99*before {
-				p99 = time.Since(began)
-			}
-			if n >= before {
-				all = time.Since(began)
-			}
-			if err := backoff.Sleep(ctx, 50*time.Millisecond); err != nil {
-				return err
-			}
-			if time.Since(began) > 5*time.Minute {
-				return fmt.Errorf("%d of %d agents are back after five minutes", n, before)
-			}
-		}
 		return b.recordRecovery(ctx, "after the kill, what happened up to a second later is in the tables", began, afterKill, 0)
 	})
 	if err != nil {
 		return err
 	}
-	b.Record(measurement.Measurement{
-		Description: fmt.Sprintf("%d agents, %d of them at the bridge that is killed: 99 %% are connected", before,
-			before-elsewhere),
-		Value:  p99.Seconds(),
-		Unit:   "s",
-		Target: "≤ 20 s",
-		Met:    measurement.AtMost(p99.Seconds(), 20),
-	})
-	b.Record(measurement.Measurement{
-		Description: "… all are",
-		Value:       all.Seconds(),
-		Unit:        "s",
-		Target:      "≤ 60 s",
-		Met:         measurement.AtMost(all.Seconds(), 60),
-	})
 	b.recordCalls(c)
 	if err := b.recordNeedlessWrites(ctx); err != nil {
 		return err

@@ -27,8 +27,8 @@ type databaseCounts struct{ statements, rows, bytes float64 }
 
 // statementCounts are the totals of one normalized statement. PostgreSQL counts the rows that it returned or changed.
 type statementCounts struct {
-	text        string
-	calls, rows float64
+	text                      string
+	calls, rows, milliseconds float64
 }
 
 func databaseArguments(bufferMiB int) []string {
@@ -81,16 +81,17 @@ func (d *database) resetStatements(ctx context.Context) error {
 // listStatements returns the statements since resetStatements, without those that read statistics.
 func (d *database) listStatements(ctx context.Context) (list []statementCounts, err error) {
 	rows, err := d.db.QueryContext(ctx, d.Pick(
-		`SELECT digest_text, count_star, sum_rows_examined FROM performance_schema.events_statements_summary_by_digest
+		`SELECT digest_text, count_star, sum_rows_examined, sum_timer_wait / 1e9
+			FROM performance_schema.events_statements_summary_by_digest
 			WHERE digest_text NOT LIKE '%performance_schema%' AND digest_text NOT LIKE 'SHOW GLOBAL STATUS%'`,
-		`SELECT query, calls, rows FROM pg_stat_statements WHERE query NOT LIKE '%pg_stat_statements%'`))
+		`SELECT query, calls, rows, total_exec_time FROM pg_stat_statements WHERE query NOT LIKE '%pg_stat_statements%'`))
 	if err != nil {
 		return nil, err
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var s statementCounts
-		if err := rows.Scan(&s.text, &s.calls, &s.rows); err != nil {
+		if err := rows.Scan(&s.text, &s.calls, &s.rows, &s.milliseconds); err != nil {
 			return nil, err
 		}
 		s.text = strings.Join(strings.Fields(strings.ReplaceAll(s.text, "`", "")), " ")
@@ -99,15 +100,16 @@ func (d *database) listStatements(ctx context.Context) (list []statementCounts, 
 	return list, rows.Err()
 }
 
-// logTopStatements logs the statements with the most calls, and those with the most rows.
+// logTopStatements logs the statements with the most calls, rows and elapsed time.
 func (b *bench) logTopStatements(list []statementCounts, minutes float64) {
 	logTop := func(order string, value func(statementCounts) float64) {
 		slices.SortFunc(list, func(x, y statementCounts) int { return cmp.Compare(value(y), value(x)) })
-		b.Logf("%9s %9s  top statements by %s", "calls/min", "rows/min", order)
+		b.Logf("%9s %9s %9s  top statements by %s", "calls/min", "rows/min", "ms/min", order)
 		for _, s := range list[:min(len(list), maxListedStatements)] {
-			b.Logf("%9.1f %9.0f  %.260s", s.calls/minutes, s.rows/minutes, s.text)
+			b.Logf("%9.1f %9.0f %9.0f  %.260s", s.calls/minutes, s.rows/minutes, s.milliseconds/minutes, s.text)
 		}
 	}
 	logTop("calls", func(s statementCounts) float64 { return s.calls })
 	logTop("rows", func(s statementCounts) float64 { return s.rows })
+	logTop("time", func(s statementCounts) float64 { return s.milliseconds })
 }

@@ -73,12 +73,9 @@ func (b *bench) ensureFleet(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := fleet.grow(ctx, b.agents, b.resources); err != nil {
-		return errors.Join(err, fleet.stop())
-	}
 	b.fleet = fleet
 	b.cleanups.Add(fleet.stop)
-	return nil
+	return fleet.grow(ctx, b.agents, b.resources)
 }
 
 // record prints a measurement without a goal.

@@ -18,7 +18,9 @@ import (
 
 const (
 	maxConcurrentDeploys = 32
-	recoveryTimeout      = 10 * time.Minute
+	// maxFailoverPeriod is the goal for the accounts of a killed bridge.
+	maxFailoverPeriod = time.Minute
+	recoveryTimeout   = 10 * time.Minute
 )
 
 // measureBridgeKill kills the last bridge, and starts it again after all accounts have deployed through the others.
@@ -41,7 +43,7 @@ func (b *bench) measureBridgeKill(ctx context.Context) error {
 		return err
 	}
 	survivors := i.clients[:victim]
-	err = i.measureRecovery(ctx, survivors, affected, began)
+	err = i.measureRecovery(ctx, survivors, affected, began, maxFailoverPeriod)
 	if err == nil {
 		err = i.measureDeployPass(ctx, survivors)
 	}
@@ -89,7 +91,7 @@ func (b *bench) measureRestart(ctx context.Context, program string) error {
 	b.record("time until all bridges are ready", time.Since(began).Seconds(), "s")
 
 	finishProfiles := i.profileActivity(ctx)
-	err := i.measureRecovery(ctx, i.clients, i.accounts, began)
+	err := i.measureRecovery(ctx, i.clients, i.accounts, began, recoveryTimeout)
 	return errors.Join(err, finishProfiles())
 }
 
@@ -103,15 +105,15 @@ func (i *installation) forEachBridge(run func(n int) error) error {
 
 // measureRecovery records the time from began until each of the accounts has deployed.
 func (i *installation) measureRecovery(ctx context.Context, clients []*bridgeClient, accounts []string,
-	began time.Time) error {
+	began time.Time, goal time.Duration) error {
 	cpuBefore := i.readCPU()
 	failures, err := i.awaitDeploys(ctx, clients, accounts)
 	if err != nil {
 		return err
 	}
 	i.changedAt = time.Now()
-	i.bench.record(fmt.Sprintf("time until all %d disconnected accounts have deployed", len(accounts)),
-		time.Since(began).Seconds(), "s")
+	i.bench.recordAtMost(fmt.Sprintf("time until all %d disconnected accounts have deployed", len(accounts)),
+		time.Since(began).Seconds(), goal.Seconds(), "s")
 	i.bench.record("deploys that failed and were repeated", float64(failures), "")
 
 	cpu := i.readCPU()

@@ -27,8 +27,11 @@ import (
 )
 
 const (
-	// maxConcurrentJoins paces new agents, whose handshakes would otherwise time out.
-	maxConcurrentJoins  = 16
+	// These limits pace new agents, whose handshakes would otherwise time out.
+	maxConcurrentTokens = 16
+	maxConcurrentJoins  = 64
+	maxListedPods       = 5000
+
 	connectPollInterval = 500 * time.Millisecond
 	connectTimeout      = 5 * time.Minute
 )
@@ -160,19 +163,40 @@ func (g *Generator) Join(ctx context.Context, clusters []*fakekube.Cluster) erro
 
 // Offer starts an agent for each cluster, whose name becomes the account. Agents that a bridge turns away keep retrying.
 func (g *Generator) Offer(ctx context.Context, clusters []*fakekube.Cluster) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(maxConcurrentJoins)
+	// Create all tokens first, because an agent waits for a token that its bridge has not read yet.
+	agents := make([]stubrpc.Agent, len(clusters))
+	err := forEach(ctx, len(clusters), maxConcurrentTokens, func(ctx context.Context, n int) (err error) {
+		agents[n], err = g.options.CreateToken(ctx, g.issuer, clusters[n].Name)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return forEach(ctx, len(clusters), concurrentJoins(clusters), func(ctx context.Context, n int) error {
+		return g.add(ctx, clusters[n], agents[n])
+	})
+}
+
+// concurrentJoins returns how many agents join at a time. A small cluster mostly waits, and a large one uses the CPUs.
+func concurrentJoins(clusters []*fakekube.Cluster) int {
+	pods := 1
 	for _, cluster := range clusters {
-		group.Go(func() error { return g.add(ctx, cluster) })
+		pods = max(pods, cluster.Count("pods"))
+	}
+	return min(maxConcurrentJoins, 1+maxListedPods/pods)
+}
+
+// forEach calls run with each number below count, up to limit at a time, and returns the first error.
+func forEach(ctx context.Context, count, limit int, run func(ctx context.Context, n int) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(limit)
+	for n := range count {
+		group.Go(func() error { return run(ctx, n) })
 	}
 	return group.Wait()
 }
 
-func (g *Generator) add(ctx context.Context, cluster *fakekube.Cluster) error {
-	agent, err := g.options.CreateToken(ctx, g.issuer, cluster.Name)
-	if err != nil {
-		return err
-	}
+func (g *Generator) add(ctx context.Context, cluster *fakekube.Cluster, agent stubrpc.Agent) error {
 	g.clusters.byAccount.Store(cluster.Name, cluster)
 	cluster.Observe(func(plural, namespace, name string) {
 		change := stubrpc.Change{
@@ -180,7 +204,7 @@ func (g *Generator) add(ctx context.Context, cluster *fakekube.Cluster) error {
 		}
 		g.agents.Go(stubrpc.AgentsService+".Notify", change, nil, nil) // This fails only after the process has exited.
 	})
-	_, err = stubrpc.Call[stubrpc.None](ctx, g.agents, stubrpc.AgentsService+".Add", agent)
+	_, err := stubrpc.Call[stubrpc.None](ctx, g.agents, stubrpc.AgentsService+".Add", agent)
 	return err
 }
 
