@@ -48,7 +48,7 @@ func TestUninstall_ReleasesAccountsAndRestoresDatabase(t *testing.T) {
 		}
 	}
 	const row = `INSERT INTO fairlead_account VALUES (?, ?, '{}', '{}', 'agent-1', 1000, FALSE, 1)`
-	d.Exec(t, row, "prod", "prod")
+	d.ExecAndLog(t, row, "prod", "prod")
 	b.WaitFor("the account is listed", func() bool {
 		out, _, _ := executeCLI(t, "accounts", "list")
 		return strings.Contains(out, "prod")
@@ -69,7 +69,7 @@ func TestUninstall_ReleasesAccountsAndRestoresDatabase(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Simulate an account that an agent declared later, on a bridge that was then killed.
-	d.Exec(t, row, "late", "late")
+	d.ExecAndLog(t, row, "late", "late")
 	run("uninstall --check", int(uninstallcmd.ExitDataRemains), "account late, in Clouddriver's cache: pod\n")
 	d.Exec(t, "CREATE TABLE accounts (id varchar(255) PRIMARY KEY, type varchar(50), body longtext)")
 	d.Exec(t, `INSERT INTO accounts VALUES ('sealed', 'kubernetes', '{"kubeconfigContents":"fairlead-sealed:sealed"}'), ('plain', 'kubernetes', '{"kubeconfigContents":"apiVersion: v1"}')`)
