@@ -40,7 +40,8 @@ func builtInAccount(i int) string { return fmt.Sprintf("built-in-%03d", i) }
 func groupName(size int) string   { return fmt.Sprint("group-", size) }
 
 func (b *bench) start(ctx context.Context, cleanups *setup.Cleanups) (err error) {
-	if b.clusters, err = startClusters(ctx, cleanups, b.dir, slices.Max(b.members)); err != nil {
+	clusterCount := slices.Max(append(numbers{1}, b.members...))
+	if b.clusters, err = startClusters(ctx, cleanups, b.dir, clusterCount); err != nil {
 		return err
 	}
 	b.env, err = testenv.Up(ctx, testenv.Options{

@@ -40,18 +40,24 @@ type sample struct {
 
 	executions   []orca.Execution
 	observations []observation
+	// operations is empty without an added round-trip time, because the history's times are then too coarse.
+	operations []operation
 }
 
 func (b *bench) measureAll(ctx context.Context) error {
-	warmUp := groupTarget(b.members[0])
+	single := target{name: "One account", accounts: []string{agentAccount(0)}, namespaces: []string{"single"},
+		clusterCount: 1}
+	warmUp := single
+	if len(b.members) > 0 {
+		warmUp = groupTarget(b.members[0])
+	}
 	warmUp.namespaces = []string{"warm-up"}
 	for range b.warmUpRuns {
 		if _, err := b.deploy(ctx, warmUp); err != nil {
 			return err
 		}
 	}
-	targets := []target{
-		{name: "One account", accounts: []string{agentAccount(0)}, namespaces: []string{"single"}, clusterCount: 1}}
+	targets := []target{single}
 	for _, size := range b.members {
 		targets = append(targets, groupTarget(size))
 	}
@@ -104,6 +110,11 @@ func (b *bench) measure(ctx context.Context, t target, roundTrips numbers) error
 		s, err := b.deploy(ctx, t)
 		if err := errors.Join(err, stopProfiles()); err != nil {
 			return err
+		}
+		if milliseconds > 0 {
+			if s.operations, err = b.readOperations(ctx, s.executions[0].ID); err != nil {
+				return err
+			}
 		}
 		b.report.add(t.name, milliseconds, s)
 	}

@@ -51,7 +51,7 @@ func parseOptions(arguments []string) (options, error) {
 	flags := flag.NewFlagSet("bench release", flag.ExitOnError)
 	flags.StringVar(&o.clouddriver, "clouddriver", testenv.DefaultClouddriver, "version of Clouddriver")
 	flags.StringVar(&o.profileDir, "profile", "", "directory for CPU profiles of the bridge, agents and clusters")
-	flags.Var(&o.members, "members", "sizes of the groups")
+	flags.Var(&o.members, "members", "sizes of the groups; if empty, only one account is measured")
 	flags.Var(&o.builtIn, "built-in", "those of the sizes that also run on built-in accounts")
 	flags.Var(&o.roundTrips, "rtt", "round-trip times between the bridge and the agents, in milliseconds")
 	flags.IntVar(&o.runs, "runs", 3, "measured releases for each size and round-trip time")
@@ -67,7 +67,7 @@ func parseOptions(arguments []string) (options, error) {
 	switch {
 	case flags.NArg() > 0:
 		return o, fmt.Errorf("unexpected argument %q", flags.Arg(0))
-	case len(o.members) == 0 || o.members[0] == 0 || len(o.roundTrips) == 0 || min(o.runs, o.builtInRuns) < 1:
+	case slices.Contains(o.members, 0) || len(o.roundTrips) == 0 || min(o.runs, o.builtInRuns) < 1:
 		return o, errors.New("-members, -runs and -built-in.runs must be at least 1, and -rtt must not be empty")
 	}
 	return o, nil

@@ -68,6 +68,7 @@ func (r *report) print() {
 			row.summarize(func(s sample) int64 { return s.span().EndTime - s.lastHealthyMillis() }),
 			m.bridgeMiB, m.clouddriverMiB, m.clouddriverThreads)
 	}
+	r.printRoundTrips()
 	printHeader("CPU seconds of the median run | " + processNames)
 	for _, row := range r.rows {
 		fmt.Print("| ", row.name)
