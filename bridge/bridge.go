@@ -58,6 +58,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/metrics"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
+	"github.com/fairlead/fairlead/bridge/internal/operations/prefetch"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/session"
@@ -91,6 +92,7 @@ type Bridge struct {
 	operationHistory *operations.History
 	operationModes   *operations.Modes
 	freezes          *operations.Freezes
+	prefetcher       *prefetch.Prefetcher
 	countingRunner   *operations.CountingRunner
 	agentUpgrader    *agentupgrade.Upgrader
 	groups           *group.Groups

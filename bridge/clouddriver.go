@@ -25,6 +25,7 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 		RolloutURL:    b.cfg.Admin.RolloutURL,
 		IsGroup:       b.groups.Directory.IsGroup,
 		HealthChecker: b.groups.Reader,
+		Prefetcher:    b.prefetcher,
 		Scanner:       b.accountScanner,
 		BuiltIn:       b.accountRegistry.BuiltIn(),
 		Inspections:   b.inspections,

@@ -60,9 +60,7 @@ func (b *Bridge) newGroups() *group.Groups {
 				}
 				return levels
 			},
-			MaxOperations: func(account string) uint32 {
-				return b.policies.ForAccount(account).Settings.GetOperationsAtOnce()
-			},
+			MaxOperations: b.maxOperations,
 		},
 		Breaker: b.circuitBreaker,
 		Cache: groupCache{Writer: b.cache, registry: b.accountRegistry, polling: b.cfg.Cache.IsPolling(),
@@ -76,6 +74,7 @@ func (b *Bridge) newGroups() *group.Groups {
 		DesiredState:   b.store,
 		DescribeFreeze: b.freezes.DescribeFreeze,
 		Encrypter:      b.keyring,
+		Prefetcher:     b.prefetcher,
 		HealthPolicy:   b.policies.Health,
 		BridgeName:     b.cfg.Name,
 		Metrics:        b.metricsRegistry,

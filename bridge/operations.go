@@ -5,6 +5,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
+	"github.com/fairlead/fairlead/bridge/internal/operations/prefetch"
 )
 
 // buildOperations creates the components that route operations to sessions on this bridge and on other bridges.
@@ -33,7 +34,18 @@ func (b *Bridge) buildOperations() error {
 		BridgeName: b.cfg.Name,
 		Log:        b.log,
 	})
+	b.prefetcher = prefetch.New(prefetch.Options{
+		Runner:        b.countingRunner,
+		History:       b.store,
+		WriteVersion:  b.peerClient.WriteVersion,
+		MaxOperations: b.maxOperations,
+	})
 	b.inspections = &inspect.Dispatcher{Local: inspect.NewQueue(), Peers: b.peerClient}
 	b.inspector = inspect.New(b.inspections)
 	return nil
+}
+
+// maxOperations returns an account's limit of concurrent operations, or 0 for the agent's default.
+func (b *Bridge) maxOperations(account string) uint32 {
+	return b.policies.ForAccount(account).Settings.GetOperationsAtOnce()
 }

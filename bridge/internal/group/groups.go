@@ -23,6 +23,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/bridge/internal/operations/namespaces"
+	"github.com/fairlead/fairlead/bridge/internal/operations/prefetch"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -40,7 +41,8 @@ type Options struct {
 	DesiredState   desired.Store
 	History        rolloutstatus.HistoryStore
 	Audit          syncer.AuditStore
-	// Cache and HealthPolicy may be nil.
+	// Prefetcher, Cache and HealthPolicy may be nil.
+	Prefetcher   *prefetch.Prefetcher
 	Cache        query.Cache
 	HealthPolicy readiness.PolicyFunc
 	// Encrypter encrypts the secret parts of the journal and the desired state.
@@ -76,7 +78,7 @@ func New(opts Options) *Groups {
 		journal: journal.New(opts.Journal, opts.Encrypter, opts.BridgeName, opts.Metrics)}
 	g.Guard = &registry.Guard{Directory: g.Directory, Breaker: opts.Breaker, DescribeFreeze: opts.DescribeFreeze}
 	checker := healthcheck.New(healthcheck.Options{Runner: opts.Members.Runner, Policy: opts.HealthPolicy,
-		MaxOperations: opts.Members.MaxOperations, Metrics: opts.Metrics})
+		MaxOperations: opts.Members.MaxOperations, Prefetcher: opts.Prefetcher, Metrics: opts.Metrics})
 	g.Desired = &desired.State{Store: opts.DesiredState, Encrypter: opts.Encrypter,
 		Directory: g.Directory, Journal: g.journal, Log: opts.Log}
 	g.Supervisor = &supervise.Supervisor{Directory: g.Directory, Journal: g.journal, DesiredState: g.Desired,

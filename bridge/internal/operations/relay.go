@@ -3,6 +3,7 @@ package operations
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -57,6 +58,8 @@ type RelayMessage struct {
 type relayedOperation struct {
 	relay     *Relay
 	expiresAt time.Time
+	// writes is the account's counter if the operation is a mutation, and otherwise nil.
+	writes *atomic.Uint32
 }
 
 // OpenRelay opens a relay to the agent of a session. It returns ErrNoSession if the session is unknown or draining.
@@ -104,8 +107,13 @@ func (rl *Relay) HandleFrame(frame *linkv1.OperationDown) error {
 			// the operation, but it can still report whether it started an operation with that ID earlier.
 			start.Operation = nil
 		}
-		s.relayedOps[id] = &relayedOperation{relay: rl,
+		op := &relayedOperation{relay: rl,
 			expiresAt: time.Now().Add(time.Duration(start.GetDeadlineMs())*time.Millisecond + relayRetention)}
+		if start.GetMutation() {
+			op.writes = r.writes.forAccount(start.GetAccount())
+			op.writes.Add(1)
+		}
+		s.relayedOps[id] = op
 	case frame.GetReceived() != nil:
 		if s.relayedOps[id] == nil {
 			return nil // Drop the acknowledgment, because this bridge never forwarded the operation to the agent.
@@ -169,6 +177,9 @@ func (s *Stream) forwardToRelay(frame *linkv1.OperationUp) bool {
 	op := s.relayedOps[frame.GetId()]
 	if op == nil {
 		return false
+	}
+	if op.writes != nil && frame.GetOutcome() != nil {
+		op.writes.Add(1)
 	}
 	if op.relay != nil {
 		op.relay.pushLocked(RelayMessage{Frame: frame})

@@ -95,6 +95,7 @@ type Router struct {
 	cfg              Config
 	metrics          *metrics
 	peerLookupNeeded chan struct{}
+	writes           writeCounters
 
 	mu               sync.Mutex
 	operationTracker *link.Operations
@@ -288,6 +289,11 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 		MinimumCapability: requiredCapability(op.ProtoReflect()),
 	}
 	record.id, record.receivedAt = request.ID, start
+	if mutation {
+		writes := r.writes.forAccount(account)
+		writes.Add(1)
+		defer writes.Add(1)
+	}
 	c := &pendingCall{wake: make(chan struct{}, 1)}
 	var err error
 	r.updateTracker(func(now time.Time) {

@@ -30,6 +30,11 @@ func (s *Server) runOperation(ctx context.Context, m *clouddriverv1.ExecuteReque
 		outcome, err := s.runPoll(ctx, m.GetAccount(), op, output)
 		return outcome, nil, err
 	}
+	task := s.opts.Prefetcher.DeployTask(ctx, m.GetAccount(), m.GetDeployHint())
+	if result := task.Read(ctx, op, nil); result != nil {
+		_, err := output.Write(result.Output)
+		return result.Outcome, nil, err
+	}
 	opts := call.Options{IsMutation: mutation, Resumption: call.Resumption{Token: m.GetResume(),
 		SendToken: func(resume string) { _ = output.sendFrame(&clouddriverv1.ExecuteResponse{Resume: resume}) }}}
 	outcome, err := s.opts.Runner.Run(ctx, m.GetAccount(), op, opts, output)

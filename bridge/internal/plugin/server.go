@@ -21,6 +21,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/prefetch"
 	"github.com/fairlead/fairlead/internal/httplimits"
 	"github.com/fairlead/fairlead/internal/limits"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -66,6 +67,8 @@ type Options struct {
 	TaskLeases    TaskLeases
 	RoleSyncs     RoleSyncs
 	DeckViews     DeckViews
+	// Prefetcher may be nil.
+	Prefetcher *prefetch.Prefetcher
 	// IsGroup reports whether an account is a group.
 	IsGroup func(account string) bool
 	// RolloutURL returns the address of a rollout in the console, or "".

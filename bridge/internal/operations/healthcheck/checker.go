@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/prefetch"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/internal/limits"
@@ -26,7 +27,9 @@ type Options struct {
 	Policy readiness.PolicyFunc
 	// MaxOperations returns an account's limit of concurrent operations, or 0 for the agent's default. It may be nil.
 	MaxOperations func(account string) uint32
-	Metrics       prometheus.Registerer
+	// Prefetcher may be nil.
+	Prefetcher *prefetch.Prefetcher
+	Metrics    prometheus.Registerer
 }
 
 // Checker reads the health of resources. It is safe for concurrent use.
@@ -49,15 +52,34 @@ func New(opts Options) *Checker {
 // object that it read to output, and returns that object's health.
 func (c *Checker) Check(ctx context.Context, account string, op *linkv1.Operation, holdTimeout time.Duration,
 	output io.Writer) (*linkv1.Outcome, *clouddriverv1.Health, error) {
-	first, err := c.read(ctx, account, c.WithDiagnosis(account, op), call.Options{})
+	task := c.opts.Prefetcher.StatusTask(ctx, account)
+	first, err := c.readFirst(ctx, task, account, op)
 	if err != nil {
 		return nil, nil, err
 	}
 	readings := []Reading{first}
 	c.HoldRead(ctx, op, holdTimeout, readings)
 	last := &readings[0]
+
+	if holdTimeout > 0 {
+		task.DiscardResults() // The stage's other objects may have changed during the hold.
+	}
+	if last.IsPending() {
+		task.ExpectAgain(op)
+	}
+
 	_, _ = output.Write(last.Output) // A write error means that the caller has disconnected.
 	return last.Outcome, c.Report(ctx, last), nil
+}
+
+// readFirst returns the reading with which a check begins. Only that reading can be prefetched.
+func (c *Checker) readFirst(ctx context.Context, task *prefetch.Task, account string,
+	op *linkv1.Operation) (Reading, error) {
+	withDiagnosis := func(get *linkv1.Operation) *linkv1.Operation { return c.WithDiagnosis(account, get) }
+	if result := task.Read(ctx, op, withDiagnosis); result != nil {
+		return c.Assess(account, result.Outcome, result.Output), nil
+	}
+	return c.read(ctx, account, withDiagnosis(op), call.Options{})
 }
 
 // WithDiagnosis returns a copy of a Get operation that also requests causes, and the log lines that the account's

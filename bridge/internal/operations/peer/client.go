@@ -39,6 +39,8 @@ const (
 
 // Directory lists the other bridges and their sessions. It is implemented by directory.Directory.
 type Directory interface {
+	LocalSessions
+
 	// QueryRemoteSessions queries the database for the sessions on other bridges that serve the accounts.
 	QueryRemoteSessions(ctx context.Context, accounts []string) ([]store.Agent, error)
 	// OtherBridges and RemoteSessions return cached data without querying the database. RemoteSessions returns the

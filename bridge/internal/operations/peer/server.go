@@ -50,7 +50,7 @@ func (s *Server) Serving(_ context.Context, request *peerv1.ServingRequest) (*pe
 	for _, account := range request.GetAccounts() {
 		for _, session := range s.sessions.LocalSessions(account) {
 			response.Sessions = append(response.Sessions, &peerv1.ServingSession{Account: account,
-				Session: session.SessionID})
+				Session: session.SessionID, WriteCount: new(s.router.WriteCount(account))})
 		}
 	}
 	return response, nil

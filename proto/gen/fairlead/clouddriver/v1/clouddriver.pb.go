@@ -146,7 +146,7 @@ func (x UserAccess_Source) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UserAccess_Source.Descriptor instead.
 func (UserAccess_Source) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{1, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{2, 0}
 }
 
 type Health_State int32
@@ -198,7 +198,7 @@ func (x Health_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Health_State.Descriptor instead.
 func (Health_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{3, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{4, 0}
 }
 
 type BuiltInAccount_Owner int32
@@ -248,7 +248,7 @@ func (x BuiltInAccount_Owner) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BuiltInAccount_Owner.Descriptor instead.
 func (BuiltInAccount_Owner) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{40, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{41, 0}
 }
 
 type ExecuteRequest struct {
@@ -279,7 +279,9 @@ type ExecuteRequest struct {
 	// Gate has marked the request as Deck's, so the result is only displayed. Such a read does not wait for a
 	// disconnected agent, and can return incomplete data with Health.notices. A missing execution ID is no substitute:
 	// Clouddriver runs some of Orca's reads on threads without that ID.
-	FromDeck      bool `protobuf:"varint,13,opt,name=from_deck,json=fromDeck,proto3" json:"from_deck,omitempty"`
+	FromDeck bool `protobuf:"varint,13,opt,name=from_deck,json=fromDeck,proto3" json:"from_deck,omitempty"`
+	// Set for the first command of a task that deploys to a single account. Unset for plugins of 0.5.0 and earlier.
+	DeployHint    *DeployHint `protobuf:"bytes,14,opt,name=deploy_hint,json=deployHint,proto3" json:"deploy_hint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -405,6 +407,69 @@ func (x *ExecuteRequest) GetFromDeck() bool {
 	return false
 }
 
+func (x *ExecuteRequest) GetDeployHint() *DeployHint {
+	if x != nil {
+		return x.DeployHint
+	}
+	return nil
+}
+
+// DeployHint describes a deploy operation, so that the bridge can run the operation's reads together.
+type DeployHint struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Manifests with only apiVersion, kind, metadata.name, metadata.namespace, and the strategy.spinnaker.io annotations
+	// versioned and use-source-capacity.
+	Manifests []*structpb.Struct `protobuf:"bytes,1,rep,name=manifests,proto3" json:"manifests,omitempty"`
+	// The stage's setting of the same name.
+	Versioned     *bool `protobuf:"varint,2,opt,name=versioned,proto3,oneof" json:"versioned,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeployHint) Reset() {
+	*x = DeployHint{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeployHint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeployHint) ProtoMessage() {}
+
+func (x *DeployHint) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeployHint.ProtoReflect.Descriptor instead.
+func (*DeployHint) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *DeployHint) GetManifests() []*structpb.Struct {
+	if x != nil {
+		return x.Manifests
+	}
+	return nil
+}
+
+func (x *DeployHint) GetVersioned() bool {
+	if x != nil && x.Versioned != nil {
+		return *x.Versioned
+	}
+	return false
+}
+
 // UserAccess is what Spinnaker knows about a user. The bridge compares it with the current permissions of each member of
 // a group, because the permissions that Spinnaker has cached for the group can be outdated.
 type UserAccess struct {
@@ -420,7 +485,7 @@ type UserAccess struct {
 
 func (x *UserAccess) Reset() {
 	*x = UserAccess{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[1]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -432,7 +497,7 @@ func (x *UserAccess) String() string {
 func (*UserAccess) ProtoMessage() {}
 
 func (x *UserAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[1]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -445,7 +510,7 @@ func (x *UserAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserAccess.ProtoReflect.Descriptor instead.
 func (*UserAccess) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{1}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *UserAccess) GetSource() UserAccess_Source {
@@ -488,7 +553,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[2]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -500,7 +565,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[2]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -513,7 +578,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{2}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *HealthCheck) GetHoldMs() uint32 {
@@ -547,7 +612,7 @@ type Health struct {
 
 func (x *Health) Reset() {
 	*x = Health{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[3]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +624,7 @@ func (x *Health) String() string {
 func (*Health) ProtoMessage() {}
 
 func (x *Health) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[3]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +637,7 @@ func (x *Health) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Health.ProtoReflect.Descriptor instead.
 func (*Health) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{3}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Health) GetState() Health_State {
@@ -638,7 +703,7 @@ type RolloutLink struct {
 
 func (x *RolloutLink) Reset() {
 	*x = RolloutLink{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[4]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -650,7 +715,7 @@ func (x *RolloutLink) String() string {
 func (*RolloutLink) ProtoMessage() {}
 
 func (x *RolloutLink) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[4]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -663,7 +728,7 @@ func (x *RolloutLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutLink.ProtoReflect.Descriptor instead.
 func (*RolloutLink) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{4}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RolloutLink) GetId() string {
@@ -699,7 +764,7 @@ type ValidateManifestsRequest struct {
 
 func (x *ValidateManifestsRequest) Reset() {
 	*x = ValidateManifestsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[5]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -711,7 +776,7 @@ func (x *ValidateManifestsRequest) String() string {
 func (*ValidateManifestsRequest) ProtoMessage() {}
 
 func (x *ValidateManifestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[5]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -724,7 +789,7 @@ func (x *ValidateManifestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateManifestsRequest.ProtoReflect.Descriptor instead.
 func (*ValidateManifestsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{5}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ValidateManifestsRequest) GetAccount() string {
@@ -753,7 +818,7 @@ type ValidateManifestsResponse struct {
 
 func (x *ValidateManifestsResponse) Reset() {
 	*x = ValidateManifestsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[6]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -765,7 +830,7 @@ func (x *ValidateManifestsResponse) String() string {
 func (*ValidateManifestsResponse) ProtoMessage() {}
 
 func (x *ValidateManifestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[6]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -778,7 +843,7 @@ func (x *ValidateManifestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateManifestsResponse.ProtoReflect.Descriptor instead.
 func (*ValidateManifestsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{6}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ValidateManifestsResponse) GetProblems() []string {
@@ -808,7 +873,7 @@ type Planning struct {
 
 func (x *Planning) Reset() {
 	*x = Planning{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -820,7 +885,7 @@ func (x *Planning) String() string {
 func (*Planning) ProtoMessage() {}
 
 func (x *Planning) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -833,7 +898,7 @@ func (x *Planning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Planning.ProtoReflect.Descriptor instead.
 func (*Planning) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{7}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Planning) GetOperation() string {
@@ -867,7 +932,7 @@ type ExecuteResponse struct {
 
 func (x *ExecuteResponse) Reset() {
 	*x = ExecuteResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -879,7 +944,7 @@ func (x *ExecuteResponse) String() string {
 func (*ExecuteResponse) ProtoMessage() {}
 
 func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -892,7 +957,7 @@ func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteResponse.ProtoReflect.Descriptor instead.
 func (*ExecuteResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{8}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ExecuteResponse) GetFrame() isExecuteResponse_Frame {
@@ -982,7 +1047,7 @@ type Exit struct {
 
 func (x *Exit) Reset() {
 	*x = Exit{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[9]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +1059,7 @@ func (x *Exit) String() string {
 func (*Exit) ProtoMessage() {}
 
 func (x *Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[9]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +1072,7 @@ func (x *Exit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Exit.ProtoReflect.Descriptor instead.
 func (*Exit) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{9}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Exit) GetCode() int32 {
@@ -1084,7 +1149,7 @@ type RolloutRequest struct {
 
 func (x *RolloutRequest) Reset() {
 	*x = RolloutRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[10]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1096,7 +1161,7 @@ func (x *RolloutRequest) String() string {
 func (*RolloutRequest) ProtoMessage() {}
 
 func (x *RolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[10]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1109,7 +1174,7 @@ func (x *RolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutRequest.ProtoReflect.Descriptor instead.
 func (*RolloutRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{10}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RolloutRequest) GetId() string {
@@ -1226,7 +1291,7 @@ type RolloutResponse struct {
 
 func (x *RolloutResponse) Reset() {
 	*x = RolloutResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1238,7 +1303,7 @@ func (x *RolloutResponse) String() string {
 func (*RolloutResponse) ProtoMessage() {}
 
 func (x *RolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1251,7 +1316,7 @@ func (x *RolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse.ProtoReflect.Descriptor instead.
 func (*RolloutResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RolloutResponse) GetLog() string {
@@ -1342,7 +1407,7 @@ type SaveTaskRequest struct {
 
 func (x *SaveTaskRequest) Reset() {
 	*x = SaveTaskRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1354,7 +1419,7 @@ func (x *SaveTaskRequest) String() string {
 func (*SaveTaskRequest) ProtoMessage() {}
 
 func (x *SaveTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1432,7 @@ func (x *SaveTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveTaskRequest.ProtoReflect.Descriptor instead.
 func (*SaveTaskRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SaveTaskRequest) GetTask() string {
@@ -1424,7 +1489,7 @@ type SaveTaskResponse struct {
 
 func (x *SaveTaskResponse) Reset() {
 	*x = SaveTaskResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1501,7 @@ func (x *SaveTaskResponse) String() string {
 func (*SaveTaskResponse) ProtoMessage() {}
 
 func (x *SaveTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1514,7 @@ func (x *SaveTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveTaskResponse.ProtoReflect.Descriptor instead.
 func (*SaveTaskResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{13}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SaveTaskResponse) GetHeld() bool {
@@ -1484,7 +1549,7 @@ type SyncTasksRequest struct {
 
 func (x *SyncTasksRequest) Reset() {
 	*x = SyncTasksRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1496,7 +1561,7 @@ func (x *SyncTasksRequest) String() string {
 func (*SyncTasksRequest) ProtoMessage() {}
 
 func (x *SyncTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1509,7 +1574,7 @@ func (x *SyncTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncTasksRequest.ProtoReflect.Descriptor instead.
 func (*SyncTasksRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SyncTasksRequest) GetHolder() string {
@@ -1558,7 +1623,7 @@ type SyncTasksResponse struct {
 
 func (x *SyncTasksResponse) Reset() {
 	*x = SyncTasksResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1570,7 +1635,7 @@ func (x *SyncTasksResponse) String() string {
 func (*SyncTasksResponse) ProtoMessage() {}
 
 func (x *SyncTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1583,7 +1648,7 @@ func (x *SyncTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncTasksResponse.ProtoReflect.Descriptor instead.
 func (*SyncTasksResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SyncTasksResponse) GetRenewed() []string {
@@ -1611,7 +1676,7 @@ type AbandonRolloutRequest struct {
 
 func (x *AbandonRolloutRequest) Reset() {
 	*x = AbandonRolloutRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1688,7 @@ func (x *AbandonRolloutRequest) String() string {
 func (*AbandonRolloutRequest) ProtoMessage() {}
 
 func (x *AbandonRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1701,7 @@ func (x *AbandonRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRolloutRequest.ProtoReflect.Descriptor instead.
 func (*AbandonRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AbandonRolloutRequest) GetRollout() string {
@@ -1663,7 +1728,7 @@ type AbandonRolloutResponse struct {
 
 func (x *AbandonRolloutResponse) Reset() {
 	*x = AbandonRolloutResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1675,7 +1740,7 @@ func (x *AbandonRolloutResponse) String() string {
 func (*AbandonRolloutResponse) ProtoMessage() {}
 
 func (x *AbandonRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1688,7 +1753,7 @@ func (x *AbandonRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRolloutResponse.ProtoReflect.Descriptor instead.
 func (*AbandonRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{17}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AbandonRolloutResponse) GetError() string {
@@ -1708,7 +1773,7 @@ type ReportTaskPollsRequest struct {
 
 func (x *ReportTaskPollsRequest) Reset() {
 	*x = ReportTaskPollsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1785,7 @@ func (x *ReportTaskPollsRequest) String() string {
 func (*ReportTaskPollsRequest) ProtoMessage() {}
 
 func (x *ReportTaskPollsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1798,7 @@ func (x *ReportTaskPollsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportTaskPollsRequest.ProtoReflect.Descriptor instead.
 func (*ReportTaskPollsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{18}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReportTaskPollsRequest) GetTasks() []string {
@@ -1751,7 +1816,7 @@ type ReportTaskPollsResponse struct {
 
 func (x *ReportTaskPollsResponse) Reset() {
 	*x = ReportTaskPollsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +1828,7 @@ func (x *ReportTaskPollsResponse) String() string {
 func (*ReportTaskPollsResponse) ProtoMessage() {}
 
 func (x *ReportTaskPollsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +1841,7 @@ func (x *ReportTaskPollsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportTaskPollsResponse.ProtoReflect.Descriptor instead.
 func (*ReportTaskPollsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{19}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{20}
 }
 
 type ListOverdueStagesRequest struct {
@@ -1787,7 +1852,7 @@ type ListOverdueStagesRequest struct {
 
 func (x *ListOverdueStagesRequest) Reset() {
 	*x = ListOverdueStagesRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1799,7 +1864,7 @@ func (x *ListOverdueStagesRequest) String() string {
 func (*ListOverdueStagesRequest) ProtoMessage() {}
 
 func (x *ListOverdueStagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1812,7 +1877,7 @@ func (x *ListOverdueStagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOverdueStagesRequest.ProtoReflect.Descriptor instead.
 func (*ListOverdueStagesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{20}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{21}
 }
 
 type ListOverdueStagesResponse struct {
@@ -1826,7 +1891,7 @@ type ListOverdueStagesResponse struct {
 
 func (x *ListOverdueStagesResponse) Reset() {
 	*x = ListOverdueStagesResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +1903,7 @@ func (x *ListOverdueStagesResponse) String() string {
 func (*ListOverdueStagesResponse) ProtoMessage() {}
 
 func (x *ListOverdueStagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +1916,7 @@ func (x *ListOverdueStagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOverdueStagesResponse.ProtoReflect.Descriptor instead.
 func (*ListOverdueStagesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{21}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListOverdueStagesResponse) GetStages() []*ListOverdueStagesResponse_Stage {
@@ -1890,7 +1955,7 @@ type ReportStageRequest struct {
 
 func (x *ReportStageRequest) Reset() {
 	*x = ReportStageRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +1967,7 @@ func (x *ReportStageRequest) String() string {
 func (*ReportStageRequest) ProtoMessage() {}
 
 func (x *ReportStageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +1980,7 @@ func (x *ReportStageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStageRequest.ProtoReflect.Descriptor instead.
 func (*ReportStageRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{22}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReportStageRequest) GetRolloutId() string {
@@ -1989,7 +2054,7 @@ type ReportStageResponse struct {
 
 func (x *ReportStageResponse) Reset() {
 	*x = ReportStageResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2001,7 +2066,7 @@ func (x *ReportStageResponse) String() string {
 func (*ReportStageResponse) ProtoMessage() {}
 
 func (x *ReportStageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2014,7 +2079,7 @@ func (x *ReportStageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStageResponse.ProtoReflect.Descriptor instead.
 func (*ReportStageResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{23}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{24}
 }
 
 type ClaimRoleSyncRequest struct {
@@ -2025,7 +2090,7 @@ type ClaimRoleSyncRequest struct {
 
 func (x *ClaimRoleSyncRequest) Reset() {
 	*x = ClaimRoleSyncRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2037,7 +2102,7 @@ func (x *ClaimRoleSyncRequest) String() string {
 func (*ClaimRoleSyncRequest) ProtoMessage() {}
 
 func (x *ClaimRoleSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2050,7 +2115,7 @@ func (x *ClaimRoleSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRoleSyncRequest.ProtoReflect.Descriptor instead.
 func (*ClaimRoleSyncRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{24}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
 }
 
 type ClaimRoleSyncResponse struct {
@@ -2063,7 +2128,7 @@ type ClaimRoleSyncResponse struct {
 
 func (x *ClaimRoleSyncResponse) Reset() {
 	*x = ClaimRoleSyncResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2075,7 +2140,7 @@ func (x *ClaimRoleSyncResponse) String() string {
 func (*ClaimRoleSyncResponse) ProtoMessage() {}
 
 func (x *ClaimRoleSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2088,7 +2153,7 @@ func (x *ClaimRoleSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRoleSyncResponse.ProtoReflect.Descriptor instead.
 func (*ClaimRoleSyncResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ClaimRoleSyncResponse) GetId() string {
@@ -2110,7 +2175,7 @@ type ReportRoleSyncRequest struct {
 
 func (x *ReportRoleSyncRequest) Reset() {
 	*x = ReportRoleSyncRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2122,7 +2187,7 @@ func (x *ReportRoleSyncRequest) String() string {
 func (*ReportRoleSyncRequest) ProtoMessage() {}
 
 func (x *ReportRoleSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2135,7 +2200,7 @@ func (x *ReportRoleSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRoleSyncRequest.ProtoReflect.Descriptor instead.
 func (*ReportRoleSyncRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReportRoleSyncRequest) GetId() string {
@@ -2167,7 +2232,7 @@ type ReportRoleSyncResponse struct {
 
 func (x *ReportRoleSyncResponse) Reset() {
 	*x = ReportRoleSyncResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2179,7 +2244,7 @@ func (x *ReportRoleSyncResponse) String() string {
 func (*ReportRoleSyncResponse) ProtoMessage() {}
 
 func (x *ReportRoleSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2192,7 +2257,7 @@ func (x *ReportRoleSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRoleSyncResponse.ProtoReflect.Descriptor instead.
 func (*ReportRoleSyncResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{27}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{28}
 }
 
 // GetDeckViewRequest has the parts of the path in deck.proto. Clouddriver checks the account and the application, and
@@ -2209,7 +2274,7 @@ type GetDeckViewRequest struct {
 
 func (x *GetDeckViewRequest) Reset() {
 	*x = GetDeckViewRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2221,7 +2286,7 @@ func (x *GetDeckViewRequest) String() string {
 func (*GetDeckViewRequest) ProtoMessage() {}
 
 func (x *GetDeckViewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2299,7 @@ func (x *GetDeckViewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDeckViewRequest.ProtoReflect.Descriptor instead.
 func (*GetDeckViewRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetDeckViewRequest) GetAccount() string {
@@ -2281,7 +2346,7 @@ type WatchAccountsRequest struct {
 
 func (x *WatchAccountsRequest) Reset() {
 	*x = WatchAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2293,7 +2358,7 @@ func (x *WatchAccountsRequest) String() string {
 func (*WatchAccountsRequest) ProtoMessage() {}
 
 func (x *WatchAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2306,7 +2371,7 @@ func (x *WatchAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAccountsRequest.ProtoReflect.Descriptor instead.
 func (*WatchAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *WatchAccountsRequest) GetUnchanged() bool {
@@ -2357,7 +2422,7 @@ type WatchAccountsResponse struct {
 
 func (x *WatchAccountsResponse) Reset() {
 	*x = WatchAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2369,7 +2434,7 @@ func (x *WatchAccountsResponse) String() string {
 func (*WatchAccountsResponse) ProtoMessage() {}
 
 func (x *WatchAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2382,7 +2447,7 @@ func (x *WatchAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAccountsResponse.ProtoReflect.Descriptor instead.
 func (*WatchAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *WatchAccountsResponse) GetRevision() string {
@@ -2452,7 +2517,7 @@ type CustomKindSet struct {
 
 func (x *CustomKindSet) Reset() {
 	*x = CustomKindSet{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2464,7 +2529,7 @@ func (x *CustomKindSet) String() string {
 func (*CustomKindSet) ProtoMessage() {}
 
 func (x *CustomKindSet) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2477,7 +2542,7 @@ func (x *CustomKindSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CustomKindSet.ProtoReflect.Descriptor instead.
 func (*CustomKindSet) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CustomKindSet) GetNamespaced() map[string]bool {
@@ -2511,7 +2576,7 @@ type Capture struct {
 
 func (x *Capture) Reset() {
 	*x = Capture{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2588,7 @@ func (x *Capture) String() string {
 func (*Capture) ProtoMessage() {}
 
 func (x *Capture) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2601,7 @@ func (x *Capture) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Capture.ProtoReflect.Descriptor instead.
 func (*Capture) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Capture) GetStored() []string {
@@ -2592,7 +2657,7 @@ type NoticeAccountRequest struct {
 
 func (x *NoticeAccountRequest) Reset() {
 	*x = NoticeAccountRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2604,7 +2669,7 @@ func (x *NoticeAccountRequest) String() string {
 func (*NoticeAccountRequest) ProtoMessage() {}
 
 func (x *NoticeAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2617,7 +2682,7 @@ func (x *NoticeAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeAccountRequest.ProtoReflect.Descriptor instead.
 func (*NoticeAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NoticeAccountRequest) GetName() string {
@@ -2646,7 +2711,7 @@ type NoticeAccountResponse struct {
 
 func (x *NoticeAccountResponse) Reset() {
 	*x = NoticeAccountResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +2723,7 @@ func (x *NoticeAccountResponse) String() string {
 func (*NoticeAccountResponse) ProtoMessage() {}
 
 func (x *NoticeAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2671,7 +2736,7 @@ func (x *NoticeAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeAccountResponse.ProtoReflect.Descriptor instead.
 func (*NoticeAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NoticeAccountResponse) GetTaken() bool {
@@ -2703,7 +2768,7 @@ type ReportAccountsRequest struct {
 
 func (x *ReportAccountsRequest) Reset() {
 	*x = ReportAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2715,7 +2780,7 @@ func (x *ReportAccountsRequest) String() string {
 func (*ReportAccountsRequest) ProtoMessage() {}
 
 func (x *ReportAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2728,7 +2793,7 @@ func (x *ReportAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ReportAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReportAccountsRequest) GetAccounts() []*structpb.Struct {
@@ -2769,7 +2834,7 @@ type Credentials struct {
 
 func (x *Credentials) Reset() {
 	*x = Credentials{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2781,7 +2846,7 @@ func (x *Credentials) String() string {
 func (*Credentials) ProtoMessage() {}
 
 func (x *Credentials) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2794,7 +2859,7 @@ func (x *Credentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credentials.ProtoReflect.Descriptor instead.
 func (*Credentials) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Credentials) GetAccount() string {
@@ -2843,7 +2908,7 @@ type ReportAccountsResponse struct {
 
 func (x *ReportAccountsResponse) Reset() {
 	*x = ReportAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2855,7 +2920,7 @@ func (x *ReportAccountsResponse) String() string {
 func (*ReportAccountsResponse) ProtoMessage() {}
 
 func (x *ReportAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2868,7 +2933,7 @@ func (x *ReportAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ReportAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReportAccountsResponse) GetMissing() []*MissingFiles {
@@ -2888,7 +2953,7 @@ type MissingFiles struct {
 
 func (x *MissingFiles) Reset() {
 	*x = MissingFiles{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2900,7 +2965,7 @@ func (x *MissingFiles) String() string {
 func (*MissingFiles) ProtoMessage() {}
 
 func (x *MissingFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2913,7 +2978,7 @@ func (x *MissingFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingFiles.ProtoReflect.Descriptor instead.
 func (*MissingFiles) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *MissingFiles) GetAccount() string {
@@ -2948,7 +3013,7 @@ type ReportBuiltInAccountsRequest struct {
 
 func (x *ReportBuiltInAccountsRequest) Reset() {
 	*x = ReportBuiltInAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2960,7 +3025,7 @@ func (x *ReportBuiltInAccountsRequest) String() string {
 func (*ReportBuiltInAccountsRequest) ProtoMessage() {}
 
 func (x *ReportBuiltInAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2973,7 +3038,7 @@ func (x *ReportBuiltInAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBuiltInAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ReportBuiltInAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReportBuiltInAccountsRequest) GetReplica() string {
@@ -3022,7 +3087,7 @@ type BuiltInAccount struct {
 
 func (x *BuiltInAccount) Reset() {
 	*x = BuiltInAccount{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3034,7 +3099,7 @@ func (x *BuiltInAccount) String() string {
 func (*BuiltInAccount) ProtoMessage() {}
 
 func (x *BuiltInAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3047,7 +3112,7 @@ func (x *BuiltInAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltInAccount.ProtoReflect.Descriptor instead.
 func (*BuiltInAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *BuiltInAccount) GetName() string {
@@ -3095,7 +3160,7 @@ type ReportBuiltInAccountsResponse struct {
 
 func (x *ReportBuiltInAccountsResponse) Reset() {
 	*x = ReportBuiltInAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3107,7 +3172,7 @@ func (x *ReportBuiltInAccountsResponse) String() string {
 func (*ReportBuiltInAccountsResponse) ProtoMessage() {}
 
 func (x *ReportBuiltInAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3120,7 +3185,7 @@ func (x *ReportBuiltInAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBuiltInAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ReportBuiltInAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReportBuiltInAccountsResponse) GetDigest() string {
@@ -3140,7 +3205,7 @@ type RenewBuiltInReportRequest struct {
 
 func (x *RenewBuiltInReportRequest) Reset() {
 	*x = RenewBuiltInReportRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3152,7 +3217,7 @@ func (x *RenewBuiltInReportRequest) String() string {
 func (*RenewBuiltInReportRequest) ProtoMessage() {}
 
 func (x *RenewBuiltInReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3165,7 +3230,7 @@ func (x *RenewBuiltInReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewBuiltInReportRequest.ProtoReflect.Descriptor instead.
 func (*RenewBuiltInReportRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RenewBuiltInReportRequest) GetReplica() string {
@@ -3192,7 +3257,7 @@ type RenewBuiltInReportResponse struct {
 
 func (x *RenewBuiltInReportResponse) Reset() {
 	*x = RenewBuiltInReportResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3204,7 +3269,7 @@ func (x *RenewBuiltInReportResponse) String() string {
 func (*RenewBuiltInReportResponse) ProtoMessage() {}
 
 func (x *RenewBuiltInReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3217,7 +3282,7 @@ func (x *RenewBuiltInReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewBuiltInReportResponse.ProtoReflect.Descriptor instead.
 func (*RenewBuiltInReportResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RenewBuiltInReportResponse) GetRenewed() bool {
@@ -3235,7 +3300,7 @@ type ClaimInspectionRequest struct {
 
 func (x *ClaimInspectionRequest) Reset() {
 	*x = ClaimInspectionRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3247,7 +3312,7 @@ func (x *ClaimInspectionRequest) String() string {
 func (*ClaimInspectionRequest) ProtoMessage() {}
 
 func (x *ClaimInspectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3260,7 +3325,7 @@ func (x *ClaimInspectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimInspectionRequest.ProtoReflect.Descriptor instead.
 func (*ClaimInspectionRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{45}
 }
 
 type ClaimInspectionResponse struct {
@@ -3273,7 +3338,7 @@ type ClaimInspectionResponse struct {
 
 func (x *ClaimInspectionResponse) Reset() {
 	*x = ClaimInspectionResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3285,7 +3350,7 @@ func (x *ClaimInspectionResponse) String() string {
 func (*ClaimInspectionResponse) ProtoMessage() {}
 
 func (x *ClaimInspectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3298,7 +3363,7 @@ func (x *ClaimInspectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimInspectionResponse.ProtoReflect.Descriptor instead.
 func (*ClaimInspectionResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ClaimInspectionResponse) GetInspection() *Inspection {
@@ -3325,7 +3390,7 @@ type Inspection struct {
 
 func (x *Inspection) Reset() {
 	*x = Inspection{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3337,7 +3402,7 @@ func (x *Inspection) String() string {
 func (*Inspection) ProtoMessage() {}
 
 func (x *Inspection) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3350,7 +3415,7 @@ func (x *Inspection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inspection.ProtoReflect.Descriptor instead.
 func (*Inspection) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Inspection) GetId() string {
@@ -3414,7 +3479,7 @@ type InspectionResult struct {
 
 func (x *InspectionResult) Reset() {
 	*x = InspectionResult{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3426,7 +3491,7 @@ func (x *InspectionResult) String() string {
 func (*InspectionResult) ProtoMessage() {}
 
 func (x *InspectionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3439,7 +3504,7 @@ func (x *InspectionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectionResult.ProtoReflect.Descriptor instead.
 func (*InspectionResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *InspectionResult) GetId() string {
@@ -3499,7 +3564,7 @@ type ReportInspectionResponse struct {
 
 func (x *ReportInspectionResponse) Reset() {
 	*x = ReportInspectionResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3511,7 +3576,7 @@ func (x *ReportInspectionResponse) String() string {
 func (*ReportInspectionResponse) ProtoMessage() {}
 
 func (x *ReportInspectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3524,7 +3589,7 @@ func (x *ReportInspectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportInspectionResponse.ProtoReflect.Descriptor instead.
 func (*ReportInspectionResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{49}
 }
 
 type HoldNewAccountsRequest struct {
@@ -3535,7 +3600,7 @@ type HoldNewAccountsRequest struct {
 
 func (x *HoldNewAccountsRequest) Reset() {
 	*x = HoldNewAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3547,7 +3612,7 @@ func (x *HoldNewAccountsRequest) String() string {
 func (*HoldNewAccountsRequest) ProtoMessage() {}
 
 func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3560,7 +3625,7 @@ func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsRequest.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{50}
 }
 
 type HoldNewAccountsResponse struct {
@@ -3574,7 +3639,7 @@ type HoldNewAccountsResponse struct {
 
 func (x *HoldNewAccountsResponse) Reset() {
 	*x = HoldNewAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3586,7 +3651,7 @@ func (x *HoldNewAccountsResponse) String() string {
 func (*HoldNewAccountsResponse) ProtoMessage() {}
 
 func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3599,7 +3664,7 @@ func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsResponse.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *HoldNewAccountsResponse) GetComplete() bool {
@@ -3644,7 +3709,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3656,7 +3721,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3669,7 +3734,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Account) GetName() string {
@@ -3736,7 +3801,7 @@ type ListNamespacesRequest struct {
 
 func (x *ListNamespacesRequest) Reset() {
 	*x = ListNamespacesRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3748,7 +3813,7 @@ func (x *ListNamespacesRequest) String() string {
 func (*ListNamespacesRequest) ProtoMessage() {}
 
 func (x *ListNamespacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3761,7 +3826,7 @@ func (x *ListNamespacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamespacesRequest.ProtoReflect.Descriptor instead.
 func (*ListNamespacesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{53}
 }
 
 type ListNamespacesResponse struct {
@@ -3774,7 +3839,7 @@ type ListNamespacesResponse struct {
 
 func (x *ListNamespacesResponse) Reset() {
 	*x = ListNamespacesResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3786,7 +3851,7 @@ func (x *ListNamespacesResponse) String() string {
 func (*ListNamespacesResponse) ProtoMessage() {}
 
 func (x *ListNamespacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3799,7 +3864,7 @@ func (x *ListNamespacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamespacesResponse.ProtoReflect.Descriptor instead.
 func (*ListNamespacesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListNamespacesResponse) GetAccounts() []*AccountNamespaces {
@@ -3820,7 +3885,7 @@ type AccountNamespaces struct {
 
 func (x *AccountNamespaces) Reset() {
 	*x = AccountNamespaces{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3832,7 +3897,7 @@ func (x *AccountNamespaces) String() string {
 func (*AccountNamespaces) ProtoMessage() {}
 
 func (x *AccountNamespaces) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3845,7 +3910,7 @@ func (x *AccountNamespaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountNamespaces.ProtoReflect.Descriptor instead.
 func (*AccountNamespaces) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AccountNamespaces) GetName() string {
@@ -3874,7 +3939,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3886,7 +3951,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3899,7 +3964,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *GetStatusRequest) GetSelfCheck() *SelfCheck {
@@ -3930,7 +3995,7 @@ type CacheProbe struct {
 
 func (x *CacheProbe) Reset() {
 	*x = CacheProbe{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3942,7 +4007,7 @@ func (x *CacheProbe) String() string {
 func (*CacheProbe) ProtoMessage() {}
 
 func (x *CacheProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3955,7 +4020,7 @@ func (x *CacheProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbe.ProtoReflect.Descriptor instead.
 func (*CacheProbe) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CacheProbe) GetId() string {
@@ -3990,7 +4055,7 @@ type CacheProbeResult struct {
 
 func (x *CacheProbeResult) Reset() {
 	*x = CacheProbeResult{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4002,7 +4067,7 @@ func (x *CacheProbeResult) String() string {
 func (*CacheProbeResult) ProtoMessage() {}
 
 func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4015,7 +4080,7 @@ func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbeResult.ProtoReflect.Descriptor instead.
 func (*CacheProbeResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CacheProbeResult) GetProbeId() string {
@@ -4072,7 +4137,7 @@ type SelfCheck struct {
 
 func (x *SelfCheck) Reset() {
 	*x = SelfCheck{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4084,7 +4149,7 @@ func (x *SelfCheck) String() string {
 func (*SelfCheck) ProtoMessage() {}
 
 func (x *SelfCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4097,7 +4162,7 @@ func (x *SelfCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck.ProtoReflect.Descriptor instead.
 func (*SelfCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SelfCheck) GetCommandsVerified() bool {
@@ -4228,7 +4293,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4240,7 +4305,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4253,7 +4318,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GetStatusResponse) GetVersion() string {
@@ -4310,7 +4375,7 @@ type Health_Notice struct {
 
 func (x *Health_Notice) Reset() {
 	*x = Health_Notice{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4322,7 +4387,7 @@ func (x *Health_Notice) String() string {
 func (*Health_Notice) ProtoMessage() {}
 
 func (x *Health_Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4335,7 +4400,7 @@ func (x *Health_Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Health_Notice.ProtoReflect.Descriptor instead.
 func (*Health_Notice) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{3, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{4, 0}
 }
 
 func (x *Health_Notice) GetReason() string {
@@ -4362,7 +4427,7 @@ type Health_CacheRow struct {
 
 func (x *Health_CacheRow) Reset() {
 	*x = Health_CacheRow{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4374,7 +4439,7 @@ func (x *Health_CacheRow) String() string {
 func (*Health_CacheRow) ProtoMessage() {}
 
 func (x *Health_CacheRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4387,7 +4452,7 @@ func (x *Health_CacheRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Health_CacheRow.ProtoReflect.Descriptor instead.
 func (*Health_CacheRow) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{3, 1}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{4, 1}
 }
 
 func (x *Health_CacheRow) GetType() string {
@@ -4415,7 +4480,7 @@ type RolloutRequest_Command struct {
 
 func (x *RolloutRequest_Command) Reset() {
 	*x = RolloutRequest_Command{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4427,7 +4492,7 @@ func (x *RolloutRequest_Command) String() string {
 func (*RolloutRequest_Command) ProtoMessage() {}
 
 func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4440,7 +4505,7 @@ func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutRequest_Command.ProtoReflect.Descriptor instead.
 func (*RolloutRequest_Command) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{10, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 0}
 }
 
 func (x *RolloutRequest_Command) GetArguments() []string {
@@ -4475,7 +4540,7 @@ type RolloutRequest_Plan struct {
 
 func (x *RolloutRequest_Plan) Reset() {
 	*x = RolloutRequest_Plan{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4487,7 +4552,7 @@ func (x *RolloutRequest_Plan) String() string {
 func (*RolloutRequest_Plan) ProtoMessage() {}
 
 func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4500,7 +4565,7 @@ func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutRequest_Plan.ProtoReflect.Descriptor instead.
 func (*RolloutRequest_Plan) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{10, 1}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 1}
 }
 
 func (x *RolloutRequest_Plan) GetMember() string {
@@ -4550,7 +4615,7 @@ type RolloutResponse_PlanRequest struct {
 
 func (x *RolloutResponse_PlanRequest) Reset() {
 	*x = RolloutResponse_PlanRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4562,7 +4627,7 @@ func (x *RolloutResponse_PlanRequest) String() string {
 func (*RolloutResponse_PlanRequest) ProtoMessage() {}
 
 func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4575,7 +4640,7 @@ func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse_PlanRequest.ProtoReflect.Descriptor instead.
 func (*RolloutResponse_PlanRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12, 0}
 }
 
 func (x *RolloutResponse_PlanRequest) GetMembers() []string {
@@ -4613,7 +4678,7 @@ type RolloutResponse_Result struct {
 
 func (x *RolloutResponse_Result) Reset() {
 	*x = RolloutResponse_Result{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4625,7 +4690,7 @@ func (x *RolloutResponse_Result) String() string {
 func (*RolloutResponse_Result) ProtoMessage() {}
 
 func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4638,7 +4703,7 @@ func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse_Result.ProtoReflect.Descriptor instead.
 func (*RolloutResponse_Result) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 1}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12, 1}
 }
 
 func (x *RolloutResponse_Result) GetError() string {
@@ -4695,7 +4760,7 @@ type RolloutResponse_Section struct {
 
 func (x *RolloutResponse_Section) Reset() {
 	*x = RolloutResponse_Section{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4707,7 +4772,7 @@ func (x *RolloutResponse_Section) String() string {
 func (*RolloutResponse_Section) ProtoMessage() {}
 
 func (x *RolloutResponse_Section) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4720,7 +4785,7 @@ func (x *RolloutResponse_Section) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse_Section.ProtoReflect.Descriptor instead.
 func (*RolloutResponse_Section) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 2}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12, 2}
 }
 
 func (x *RolloutResponse_Section) GetTitle() string {
@@ -4749,7 +4814,7 @@ type RolloutResponse_Output struct {
 
 func (x *RolloutResponse_Output) Reset() {
 	*x = RolloutResponse_Output{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4761,7 +4826,7 @@ func (x *RolloutResponse_Output) String() string {
 func (*RolloutResponse_Output) ProtoMessage() {}
 
 func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4774,7 +4839,7 @@ func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse_Output.ProtoReflect.Descriptor instead.
 func (*RolloutResponse_Output) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 3}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12, 3}
 }
 
 func (x *RolloutResponse_Output) GetStdout() []byte {
@@ -4815,7 +4880,7 @@ type SyncTasksResponse_Claim struct {
 
 func (x *SyncTasksResponse_Claim) Reset() {
 	*x = SyncTasksResponse_Claim{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4827,7 +4892,7 @@ func (x *SyncTasksResponse_Claim) String() string {
 func (*SyncTasksResponse_Claim) ProtoMessage() {}
 
 func (x *SyncTasksResponse_Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4840,7 +4905,7 @@ func (x *SyncTasksResponse_Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncTasksResponse_Claim.ProtoReflect.Descriptor instead.
 func (*SyncTasksResponse_Claim) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{15, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{16, 0}
 }
 
 func (x *SyncTasksResponse_Claim) GetTask() string {
@@ -4901,7 +4966,7 @@ type ListOverdueStagesResponse_Stage struct {
 
 func (x *ListOverdueStagesResponse_Stage) Reset() {
 	*x = ListOverdueStagesResponse_Stage{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4913,7 +4978,7 @@ func (x *ListOverdueStagesResponse_Stage) String() string {
 func (*ListOverdueStagesResponse_Stage) ProtoMessage() {}
 
 func (x *ListOverdueStagesResponse_Stage) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4926,7 +4991,7 @@ func (x *ListOverdueStagesResponse_Stage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOverdueStagesResponse_Stage.ProtoReflect.Descriptor instead.
 func (*ListOverdueStagesResponse_Stage) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{21, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{22, 0}
 }
 
 func (x *ListOverdueStagesResponse_Stage) GetRolloutId() string {
@@ -4977,7 +5042,7 @@ type InspectionResult_Pod struct {
 
 func (x *InspectionResult_Pod) Reset() {
 	*x = InspectionResult_Pod{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[73]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4989,7 +5054,7 @@ func (x *InspectionResult_Pod) String() string {
 func (*InspectionResult_Pod) ProtoMessage() {}
 
 func (x *InspectionResult_Pod) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[73]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5002,7 +5067,7 @@ func (x *InspectionResult_Pod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectionResult_Pod.ProtoReflect.Descriptor instead.
 func (*InspectionResult_Pod) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{47, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{48, 0}
 }
 
 func (x *InspectionResult_Pod) GetServer() string {
@@ -5037,7 +5102,7 @@ type SelfCheck_UnloadedAccount struct {
 
 func (x *SelfCheck_UnloadedAccount) Reset() {
 	*x = SelfCheck_UnloadedAccount{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5049,7 +5114,7 @@ func (x *SelfCheck_UnloadedAccount) String() string {
 func (*SelfCheck_UnloadedAccount) ProtoMessage() {}
 
 func (x *SelfCheck_UnloadedAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5062,7 +5127,7 @@ func (x *SelfCheck_UnloadedAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck_UnloadedAccount.ProtoReflect.Descriptor instead.
 func (*SelfCheck_UnloadedAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{58, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{59, 0}
 }
 
 func (x *SelfCheck_UnloadedAccount) GetName() string {
@@ -5090,7 +5155,7 @@ var File_fairlead_clouddriver_v1_clouddriver_proto protoreflect.FileDescriptor
 
 const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\n" +
-	")fairlead/clouddriver/v1/clouddriver.proto\x12\x17fairlead.clouddriver.v1\x1a\"fairlead/clouddriver/v1/deck.proto\x1a\x1cgoogle/protobuf/struct.proto\"\xdf\x03\n" +
+	")fairlead/clouddriver/v1/clouddriver.proto\x12\x17fairlead.clouddriver.v1\x1a\"fairlead/clouddriver/v1/deck.proto\x1a\x1cgoogle/protobuf/struct.proto\"\xa5\x04\n" +
 	"\x0eExecuteRequest\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1c\n" +
 	"\targuments\x18\x02 \x03(\tR\targuments\x12\x14\n" +
@@ -5106,7 +5171,15 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	" \x01(\v2$.fairlead.clouddriver.v1.HealthCheckR\vhealthCheck\x12\x12\n" +
 	"\x04poll\x18\v \x01(\bR\x04poll\x12;\n" +
 	"\x06access\x18\f \x01(\v2#.fairlead.clouddriver.v1.UserAccessR\x06access\x12\x1b\n" +
-	"\tfrom_deck\x18\r \x01(\bR\bfromDeck\"\xe7\x01\n" +
+	"\tfrom_deck\x18\r \x01(\bR\bfromDeck\x12D\n" +
+	"\vdeploy_hint\x18\x0e \x01(\v2#.fairlead.clouddriver.v1.DeployHintR\n" +
+	"deployHint\"t\n" +
+	"\n" +
+	"DeployHint\x125\n" +
+	"\tmanifests\x18\x01 \x03(\v2\x17.google.protobuf.StructR\tmanifests\x12!\n" +
+	"\tversioned\x18\x02 \x01(\bH\x00R\tversioned\x88\x01\x01B\f\n" +
+	"\n" +
+	"_versioned\"\xe7\x01\n" +
 	"\n" +
 	"UserAccess\x12B\n" +
 	"\x06source\x18\x01 \x01(\x0e2*.fairlead.clouddriver.v1.UserAccess.SourceR\x06source\x12\x14\n" +
@@ -5514,186 +5587,189 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
+var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(ReadPath)(0),                           // 0: fairlead.clouddriver.v1.ReadPath
 	(UserAccess_Source)(0),                  // 1: fairlead.clouddriver.v1.UserAccess.Source
 	(Health_State)(0),                       // 2: fairlead.clouddriver.v1.Health.State
 	(BuiltInAccount_Owner)(0),               // 3: fairlead.clouddriver.v1.BuiltInAccount.Owner
 	(*ExecuteRequest)(nil),                  // 4: fairlead.clouddriver.v1.ExecuteRequest
-	(*UserAccess)(nil),                      // 5: fairlead.clouddriver.v1.UserAccess
-	(*HealthCheck)(nil),                     // 6: fairlead.clouddriver.v1.HealthCheck
-	(*Health)(nil),                          // 7: fairlead.clouddriver.v1.Health
-	(*RolloutLink)(nil),                     // 8: fairlead.clouddriver.v1.RolloutLink
-	(*ValidateManifestsRequest)(nil),        // 9: fairlead.clouddriver.v1.ValidateManifestsRequest
-	(*ValidateManifestsResponse)(nil),       // 10: fairlead.clouddriver.v1.ValidateManifestsResponse
-	(*Planning)(nil),                        // 11: fairlead.clouddriver.v1.Planning
-	(*ExecuteResponse)(nil),                 // 12: fairlead.clouddriver.v1.ExecuteResponse
-	(*Exit)(nil),                            // 13: fairlead.clouddriver.v1.Exit
-	(*RolloutRequest)(nil),                  // 14: fairlead.clouddriver.v1.RolloutRequest
-	(*RolloutResponse)(nil),                 // 15: fairlead.clouddriver.v1.RolloutResponse
-	(*SaveTaskRequest)(nil),                 // 16: fairlead.clouddriver.v1.SaveTaskRequest
-	(*SaveTaskResponse)(nil),                // 17: fairlead.clouddriver.v1.SaveTaskResponse
-	(*SyncTasksRequest)(nil),                // 18: fairlead.clouddriver.v1.SyncTasksRequest
-	(*SyncTasksResponse)(nil),               // 19: fairlead.clouddriver.v1.SyncTasksResponse
-	(*AbandonRolloutRequest)(nil),           // 20: fairlead.clouddriver.v1.AbandonRolloutRequest
-	(*AbandonRolloutResponse)(nil),          // 21: fairlead.clouddriver.v1.AbandonRolloutResponse
-	(*ReportTaskPollsRequest)(nil),          // 22: fairlead.clouddriver.v1.ReportTaskPollsRequest
-	(*ReportTaskPollsResponse)(nil),         // 23: fairlead.clouddriver.v1.ReportTaskPollsResponse
-	(*ListOverdueStagesRequest)(nil),        // 24: fairlead.clouddriver.v1.ListOverdueStagesRequest
-	(*ListOverdueStagesResponse)(nil),       // 25: fairlead.clouddriver.v1.ListOverdueStagesResponse
-	(*ReportStageRequest)(nil),              // 26: fairlead.clouddriver.v1.ReportStageRequest
-	(*ReportStageResponse)(nil),             // 27: fairlead.clouddriver.v1.ReportStageResponse
-	(*ClaimRoleSyncRequest)(nil),            // 28: fairlead.clouddriver.v1.ClaimRoleSyncRequest
-	(*ClaimRoleSyncResponse)(nil),           // 29: fairlead.clouddriver.v1.ClaimRoleSyncResponse
-	(*ReportRoleSyncRequest)(nil),           // 30: fairlead.clouddriver.v1.ReportRoleSyncRequest
-	(*ReportRoleSyncResponse)(nil),          // 31: fairlead.clouddriver.v1.ReportRoleSyncResponse
-	(*GetDeckViewRequest)(nil),              // 32: fairlead.clouddriver.v1.GetDeckViewRequest
-	(*WatchAccountsRequest)(nil),            // 33: fairlead.clouddriver.v1.WatchAccountsRequest
-	(*WatchAccountsResponse)(nil),           // 34: fairlead.clouddriver.v1.WatchAccountsResponse
-	(*CustomKindSet)(nil),                   // 35: fairlead.clouddriver.v1.CustomKindSet
-	(*Capture)(nil),                         // 36: fairlead.clouddriver.v1.Capture
-	(*NoticeAccountRequest)(nil),            // 37: fairlead.clouddriver.v1.NoticeAccountRequest
-	(*NoticeAccountResponse)(nil),           // 38: fairlead.clouddriver.v1.NoticeAccountResponse
-	(*ReportAccountsRequest)(nil),           // 39: fairlead.clouddriver.v1.ReportAccountsRequest
-	(*Credentials)(nil),                     // 40: fairlead.clouddriver.v1.Credentials
-	(*ReportAccountsResponse)(nil),          // 41: fairlead.clouddriver.v1.ReportAccountsResponse
-	(*MissingFiles)(nil),                    // 42: fairlead.clouddriver.v1.MissingFiles
-	(*ReportBuiltInAccountsRequest)(nil),    // 43: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	(*BuiltInAccount)(nil),                  // 44: fairlead.clouddriver.v1.BuiltInAccount
-	(*ReportBuiltInAccountsResponse)(nil),   // 45: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	(*RenewBuiltInReportRequest)(nil),       // 46: fairlead.clouddriver.v1.RenewBuiltInReportRequest
-	(*RenewBuiltInReportResponse)(nil),      // 47: fairlead.clouddriver.v1.RenewBuiltInReportResponse
-	(*ClaimInspectionRequest)(nil),          // 48: fairlead.clouddriver.v1.ClaimInspectionRequest
-	(*ClaimInspectionResponse)(nil),         // 49: fairlead.clouddriver.v1.ClaimInspectionResponse
-	(*Inspection)(nil),                      // 50: fairlead.clouddriver.v1.Inspection
-	(*InspectionResult)(nil),                // 51: fairlead.clouddriver.v1.InspectionResult
-	(*ReportInspectionResponse)(nil),        // 52: fairlead.clouddriver.v1.ReportInspectionResponse
-	(*HoldNewAccountsRequest)(nil),          // 53: fairlead.clouddriver.v1.HoldNewAccountsRequest
-	(*HoldNewAccountsResponse)(nil),         // 54: fairlead.clouddriver.v1.HoldNewAccountsResponse
-	(*Account)(nil),                         // 55: fairlead.clouddriver.v1.Account
-	(*ListNamespacesRequest)(nil),           // 56: fairlead.clouddriver.v1.ListNamespacesRequest
-	(*ListNamespacesResponse)(nil),          // 57: fairlead.clouddriver.v1.ListNamespacesResponse
-	(*AccountNamespaces)(nil),               // 58: fairlead.clouddriver.v1.AccountNamespaces
-	(*GetStatusRequest)(nil),                // 59: fairlead.clouddriver.v1.GetStatusRequest
-	(*CacheProbe)(nil),                      // 60: fairlead.clouddriver.v1.CacheProbe
-	(*CacheProbeResult)(nil),                // 61: fairlead.clouddriver.v1.CacheProbeResult
-	(*SelfCheck)(nil),                       // 62: fairlead.clouddriver.v1.SelfCheck
-	(*GetStatusResponse)(nil),               // 63: fairlead.clouddriver.v1.GetStatusResponse
-	(*Health_Notice)(nil),                   // 64: fairlead.clouddriver.v1.Health.Notice
-	(*Health_CacheRow)(nil),                 // 65: fairlead.clouddriver.v1.Health.CacheRow
-	(*RolloutRequest_Command)(nil),          // 66: fairlead.clouddriver.v1.RolloutRequest.Command
-	(*RolloutRequest_Plan)(nil),             // 67: fairlead.clouddriver.v1.RolloutRequest.Plan
-	(*RolloutResponse_PlanRequest)(nil),     // 68: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	(*RolloutResponse_Result)(nil),          // 69: fairlead.clouddriver.v1.RolloutResponse.Result
-	(*RolloutResponse_Section)(nil),         // 70: fairlead.clouddriver.v1.RolloutResponse.Section
-	(*RolloutResponse_Output)(nil),          // 71: fairlead.clouddriver.v1.RolloutResponse.Output
-	(*SyncTasksResponse_Claim)(nil),         // 72: fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	(*ListOverdueStagesResponse_Stage)(nil), // 73: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	nil,                                     // 74: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	nil,                                     // 75: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	nil,                                     // 76: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*InspectionResult_Pod)(nil),            // 77: fairlead.clouddriver.v1.InspectionResult.Pod
-	(*SelfCheck_UnloadedAccount)(nil),       // 78: fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
-	(*structpb.Struct)(nil),                 // 79: google.protobuf.Struct
-	(*GetDeckViewResponse)(nil),             // 80: fairlead.clouddriver.v1.GetDeckViewResponse
+	(*DeployHint)(nil),                      // 5: fairlead.clouddriver.v1.DeployHint
+	(*UserAccess)(nil),                      // 6: fairlead.clouddriver.v1.UserAccess
+	(*HealthCheck)(nil),                     // 7: fairlead.clouddriver.v1.HealthCheck
+	(*Health)(nil),                          // 8: fairlead.clouddriver.v1.Health
+	(*RolloutLink)(nil),                     // 9: fairlead.clouddriver.v1.RolloutLink
+	(*ValidateManifestsRequest)(nil),        // 10: fairlead.clouddriver.v1.ValidateManifestsRequest
+	(*ValidateManifestsResponse)(nil),       // 11: fairlead.clouddriver.v1.ValidateManifestsResponse
+	(*Planning)(nil),                        // 12: fairlead.clouddriver.v1.Planning
+	(*ExecuteResponse)(nil),                 // 13: fairlead.clouddriver.v1.ExecuteResponse
+	(*Exit)(nil),                            // 14: fairlead.clouddriver.v1.Exit
+	(*RolloutRequest)(nil),                  // 15: fairlead.clouddriver.v1.RolloutRequest
+	(*RolloutResponse)(nil),                 // 16: fairlead.clouddriver.v1.RolloutResponse
+	(*SaveTaskRequest)(nil),                 // 17: fairlead.clouddriver.v1.SaveTaskRequest
+	(*SaveTaskResponse)(nil),                // 18: fairlead.clouddriver.v1.SaveTaskResponse
+	(*SyncTasksRequest)(nil),                // 19: fairlead.clouddriver.v1.SyncTasksRequest
+	(*SyncTasksResponse)(nil),               // 20: fairlead.clouddriver.v1.SyncTasksResponse
+	(*AbandonRolloutRequest)(nil),           // 21: fairlead.clouddriver.v1.AbandonRolloutRequest
+	(*AbandonRolloutResponse)(nil),          // 22: fairlead.clouddriver.v1.AbandonRolloutResponse
+	(*ReportTaskPollsRequest)(nil),          // 23: fairlead.clouddriver.v1.ReportTaskPollsRequest
+	(*ReportTaskPollsResponse)(nil),         // 24: fairlead.clouddriver.v1.ReportTaskPollsResponse
+	(*ListOverdueStagesRequest)(nil),        // 25: fairlead.clouddriver.v1.ListOverdueStagesRequest
+	(*ListOverdueStagesResponse)(nil),       // 26: fairlead.clouddriver.v1.ListOverdueStagesResponse
+	(*ReportStageRequest)(nil),              // 27: fairlead.clouddriver.v1.ReportStageRequest
+	(*ReportStageResponse)(nil),             // 28: fairlead.clouddriver.v1.ReportStageResponse
+	(*ClaimRoleSyncRequest)(nil),            // 29: fairlead.clouddriver.v1.ClaimRoleSyncRequest
+	(*ClaimRoleSyncResponse)(nil),           // 30: fairlead.clouddriver.v1.ClaimRoleSyncResponse
+	(*ReportRoleSyncRequest)(nil),           // 31: fairlead.clouddriver.v1.ReportRoleSyncRequest
+	(*ReportRoleSyncResponse)(nil),          // 32: fairlead.clouddriver.v1.ReportRoleSyncResponse
+	(*GetDeckViewRequest)(nil),              // 33: fairlead.clouddriver.v1.GetDeckViewRequest
+	(*WatchAccountsRequest)(nil),            // 34: fairlead.clouddriver.v1.WatchAccountsRequest
+	(*WatchAccountsResponse)(nil),           // 35: fairlead.clouddriver.v1.WatchAccountsResponse
+	(*CustomKindSet)(nil),                   // 36: fairlead.clouddriver.v1.CustomKindSet
+	(*Capture)(nil),                         // 37: fairlead.clouddriver.v1.Capture
+	(*NoticeAccountRequest)(nil),            // 38: fairlead.clouddriver.v1.NoticeAccountRequest
+	(*NoticeAccountResponse)(nil),           // 39: fairlead.clouddriver.v1.NoticeAccountResponse
+	(*ReportAccountsRequest)(nil),           // 40: fairlead.clouddriver.v1.ReportAccountsRequest
+	(*Credentials)(nil),                     // 41: fairlead.clouddriver.v1.Credentials
+	(*ReportAccountsResponse)(nil),          // 42: fairlead.clouddriver.v1.ReportAccountsResponse
+	(*MissingFiles)(nil),                    // 43: fairlead.clouddriver.v1.MissingFiles
+	(*ReportBuiltInAccountsRequest)(nil),    // 44: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	(*BuiltInAccount)(nil),                  // 45: fairlead.clouddriver.v1.BuiltInAccount
+	(*ReportBuiltInAccountsResponse)(nil),   // 46: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	(*RenewBuiltInReportRequest)(nil),       // 47: fairlead.clouddriver.v1.RenewBuiltInReportRequest
+	(*RenewBuiltInReportResponse)(nil),      // 48: fairlead.clouddriver.v1.RenewBuiltInReportResponse
+	(*ClaimInspectionRequest)(nil),          // 49: fairlead.clouddriver.v1.ClaimInspectionRequest
+	(*ClaimInspectionResponse)(nil),         // 50: fairlead.clouddriver.v1.ClaimInspectionResponse
+	(*Inspection)(nil),                      // 51: fairlead.clouddriver.v1.Inspection
+	(*InspectionResult)(nil),                // 52: fairlead.clouddriver.v1.InspectionResult
+	(*ReportInspectionResponse)(nil),        // 53: fairlead.clouddriver.v1.ReportInspectionResponse
+	(*HoldNewAccountsRequest)(nil),          // 54: fairlead.clouddriver.v1.HoldNewAccountsRequest
+	(*HoldNewAccountsResponse)(nil),         // 55: fairlead.clouddriver.v1.HoldNewAccountsResponse
+	(*Account)(nil),                         // 56: fairlead.clouddriver.v1.Account
+	(*ListNamespacesRequest)(nil),           // 57: fairlead.clouddriver.v1.ListNamespacesRequest
+	(*ListNamespacesResponse)(nil),          // 58: fairlead.clouddriver.v1.ListNamespacesResponse
+	(*AccountNamespaces)(nil),               // 59: fairlead.clouddriver.v1.AccountNamespaces
+	(*GetStatusRequest)(nil),                // 60: fairlead.clouddriver.v1.GetStatusRequest
+	(*CacheProbe)(nil),                      // 61: fairlead.clouddriver.v1.CacheProbe
+	(*CacheProbeResult)(nil),                // 62: fairlead.clouddriver.v1.CacheProbeResult
+	(*SelfCheck)(nil),                       // 63: fairlead.clouddriver.v1.SelfCheck
+	(*GetStatusResponse)(nil),               // 64: fairlead.clouddriver.v1.GetStatusResponse
+	(*Health_Notice)(nil),                   // 65: fairlead.clouddriver.v1.Health.Notice
+	(*Health_CacheRow)(nil),                 // 66: fairlead.clouddriver.v1.Health.CacheRow
+	(*RolloutRequest_Command)(nil),          // 67: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),             // 68: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil),     // 69: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Result)(nil),          // 70: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Section)(nil),         // 71: fairlead.clouddriver.v1.RolloutResponse.Section
+	(*RolloutResponse_Output)(nil),          // 72: fairlead.clouddriver.v1.RolloutResponse.Output
+	(*SyncTasksResponse_Claim)(nil),         // 73: fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	(*ListOverdueStagesResponse_Stage)(nil), // 74: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	nil,                                     // 75: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	nil,                                     // 76: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	nil,                                     // 77: fairlead.clouddriver.v1.Credentials.FilesEntry
+	(*InspectionResult_Pod)(nil),            // 78: fairlead.clouddriver.v1.InspectionResult.Pod
+	(*SelfCheck_UnloadedAccount)(nil),       // 79: fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
+	(*structpb.Struct)(nil),                 // 80: google.protobuf.Struct
+	(*GetDeckViewResponse)(nil),             // 81: fairlead.clouddriver.v1.GetDeckViewResponse
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
-	11, // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
-	6,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
-	5,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	1,  // 3: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
-	2,  // 4: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
-	64, // 5: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
-	65, // 6: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
-	8,  // 7: fairlead.clouddriver.v1.Health.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	79, // 8: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
-	13, // 9: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
-	7,  // 10: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
-	66, // 11: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
-	67, // 12: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
-	5,  // 13: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	73, // 14: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	68, // 15: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	69, // 16: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
-	72, // 17: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	73, // 18: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	5,  // 19: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	55, // 20: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	36, // 21: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	74, // 22: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	75, // 23: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	79, // 24: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
-	40, // 25: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	76, // 26: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
-	42, // 27: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
-	44, // 28: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
-	79, // 29: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
-	3,  // 30: fairlead.clouddriver.v1.BuiltInAccount.owner:type_name -> fairlead.clouddriver.v1.BuiltInAccount.Owner
-	79, // 31: fairlead.clouddriver.v1.BuiltInAccount.properties:type_name -> google.protobuf.Struct
-	50, // 32: fairlead.clouddriver.v1.ClaimInspectionResponse.inspection:type_name -> fairlead.clouddriver.v1.Inspection
-	77, // 33: fairlead.clouddriver.v1.InspectionResult.pod:type_name -> fairlead.clouddriver.v1.InspectionResult.Pod
-	55, // 34: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	79, // 35: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
-	58, // 36: fairlead.clouddriver.v1.ListNamespacesResponse.accounts:type_name -> fairlead.clouddriver.v1.AccountNamespaces
-	62, // 37: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
-	61, // 38: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
-	0,  // 39: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
-	78, // 40: fairlead.clouddriver.v1.SelfCheck.unloaded_accounts:type_name -> fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
-	60, // 41: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
-	71, // 42: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
-	70, // 43: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
-	8,  // 44: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	35, // 45: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
-	4,  // 46: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	14, // 47: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
-	16, // 48: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
-	18, // 49: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
-	20, // 50: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
-	9,  // 51: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
-	22, // 52: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
-	24, // 53: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
-	26, // 54: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
-	28, // 55: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:input_type -> fairlead.clouddriver.v1.ClaimRoleSyncRequest
-	30, // 56: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:input_type -> fairlead.clouddriver.v1.ReportRoleSyncRequest
-	32, // 57: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
-	33, // 58: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	53, // 59: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	37, // 60: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	39, // 61: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	43, // 62: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	46, // 63: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:input_type -> fairlead.clouddriver.v1.RenewBuiltInReportRequest
-	48, // 64: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:input_type -> fairlead.clouddriver.v1.ClaimInspectionRequest
-	51, // 65: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:input_type -> fairlead.clouddriver.v1.InspectionResult
-	56, // 66: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:input_type -> fairlead.clouddriver.v1.ListNamespacesRequest
-	59, // 67: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	12, // 68: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	15, // 69: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
-	17, // 70: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
-	19, // 71: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
-	21, // 72: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
-	10, // 73: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
-	23, // 74: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
-	25, // 75: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
-	27, // 76: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
-	29, // 77: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:output_type -> fairlead.clouddriver.v1.ClaimRoleSyncResponse
-	31, // 78: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:output_type -> fairlead.clouddriver.v1.ReportRoleSyncResponse
-	80, // 79: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
-	34, // 80: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	54, // 81: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	38, // 82: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	41, // 83: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	45, // 84: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	47, // 85: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:output_type -> fairlead.clouddriver.v1.RenewBuiltInReportResponse
-	49, // 86: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:output_type -> fairlead.clouddriver.v1.ClaimInspectionResponse
-	52, // 87: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:output_type -> fairlead.clouddriver.v1.ReportInspectionResponse
-	57, // 88: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:output_type -> fairlead.clouddriver.v1.ListNamespacesResponse
-	63, // 89: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	68, // [68:90] is the sub-list for method output_type
-	46, // [46:68] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	12, // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
+	7,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
+	6,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	5,  // 3: fairlead.clouddriver.v1.ExecuteRequest.deploy_hint:type_name -> fairlead.clouddriver.v1.DeployHint
+	80, // 4: fairlead.clouddriver.v1.DeployHint.manifests:type_name -> google.protobuf.Struct
+	1,  // 5: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
+	2,  // 6: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
+	65, // 7: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
+	66, // 8: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
+	9,  // 9: fairlead.clouddriver.v1.Health.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	80, // 10: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
+	14, // 11: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
+	8,  // 12: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
+	67, // 13: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	68, // 14: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	6,  // 15: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	74, // 16: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	69, // 17: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	70, // 18: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	73, // 19: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	74, // 20: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	6,  // 21: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	56, // 22: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	37, // 23: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
+	75, // 24: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	76, // 25: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	80, // 26: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	41, // 27: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
+	77, // 28: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	43, // 29: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
+	45, // 30: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
+	80, // 31: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
+	3,  // 32: fairlead.clouddriver.v1.BuiltInAccount.owner:type_name -> fairlead.clouddriver.v1.BuiltInAccount.Owner
+	80, // 33: fairlead.clouddriver.v1.BuiltInAccount.properties:type_name -> google.protobuf.Struct
+	51, // 34: fairlead.clouddriver.v1.ClaimInspectionResponse.inspection:type_name -> fairlead.clouddriver.v1.Inspection
+	78, // 35: fairlead.clouddriver.v1.InspectionResult.pod:type_name -> fairlead.clouddriver.v1.InspectionResult.Pod
+	56, // 36: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	80, // 37: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	59, // 38: fairlead.clouddriver.v1.ListNamespacesResponse.accounts:type_name -> fairlead.clouddriver.v1.AccountNamespaces
+	63, // 39: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
+	62, // 40: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
+	0,  // 41: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
+	79, // 42: fairlead.clouddriver.v1.SelfCheck.unloaded_accounts:type_name -> fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
+	61, // 43: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
+	72, // 44: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	71, // 45: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
+	9,  // 46: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	36, // 47: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
+	4,  // 48: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	15, // 49: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	17, // 50: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
+	19, // 51: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
+	21, // 52: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
+	10, // 53: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
+	23, // 54: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	25, // 55: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
+	27, // 56: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
+	29, // 57: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:input_type -> fairlead.clouddriver.v1.ClaimRoleSyncRequest
+	31, // 58: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:input_type -> fairlead.clouddriver.v1.ReportRoleSyncRequest
+	33, // 59: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
+	34, // 60: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	54, // 61: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	38, // 62: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	40, // 63: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	44, // 64: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	47, // 65: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:input_type -> fairlead.clouddriver.v1.RenewBuiltInReportRequest
+	49, // 66: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:input_type -> fairlead.clouddriver.v1.ClaimInspectionRequest
+	52, // 67: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:input_type -> fairlead.clouddriver.v1.InspectionResult
+	57, // 68: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:input_type -> fairlead.clouddriver.v1.ListNamespacesRequest
+	60, // 69: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	13, // 70: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	16, // 71: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	18, // 72: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
+	20, // 73: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
+	22, // 74: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
+	11, // 75: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
+	24, // 76: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	26, // 77: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
+	28, // 78: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
+	30, // 79: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:output_type -> fairlead.clouddriver.v1.ClaimRoleSyncResponse
+	32, // 80: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:output_type -> fairlead.clouddriver.v1.ReportRoleSyncResponse
+	81, // 81: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
+	35, // 82: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	55, // 83: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	39, // 84: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	42, // 85: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	46, // 86: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	48, // 87: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:output_type -> fairlead.clouddriver.v1.RenewBuiltInReportResponse
+	50, // 88: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:output_type -> fairlead.clouddriver.v1.ClaimInspectionResponse
+	53, // 89: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:output_type -> fairlead.clouddriver.v1.ReportInspectionResponse
+	58, // 90: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:output_type -> fairlead.clouddriver.v1.ListNamespacesResponse
+	64, // 91: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	70, // [70:92] is the sub-list for method output_type
+	48, // [48:70] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -5702,23 +5778,24 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 		return
 	}
 	file_fairlead_clouddriver_v1_deck_proto_init()
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8].OneofWrappers = []any{
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[1].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[9].OneofWrappers = []any{
 		(*ExecuteResponse_Stdout)(nil),
 		(*ExecuteResponse_Stderr)(nil),
 		(*ExecuteResponse_Exit)(nil),
 	}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11].OneofWrappers = []any{
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12].OneofWrappers = []any{
 		(*RolloutResponse_Plan)(nil),
 		(*RolloutResponse_Result_)(nil),
 	}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   75,
+			NumMessages:   76,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

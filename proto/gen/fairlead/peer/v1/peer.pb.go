@@ -828,9 +828,12 @@ func (x *ServingResponse) GetSessions() []*ServingSession {
 }
 
 type ServingSession struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Account       string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	Session       string                 `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	Session string                 `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`
+	// Changes when a mutation of the account starts or ends on the called bridge, including one that it only relays.
+	// Bridges of 0.5.0 and earlier do not set it.
+	WriteCount    *uint32 `protobuf:"varint,3,opt,name=write_count,json=writeCount,proto3,oneof" json:"write_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -877,6 +880,13 @@ func (x *ServingSession) GetSession() string {
 		return x.Session
 	}
 	return ""
+}
+
+func (x *ServingSession) GetWriteCount() uint32 {
+	if x != nil && x.WriteCount != nil {
+		return *x.WriteCount
+	}
+	return 0
 }
 
 type RelayRequest struct {
@@ -1281,10 +1291,13 @@ const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\x0eServingRequest\x12\x1a\n" +
 	"\baccounts\x18\x01 \x03(\tR\baccounts\"O\n" +
 	"\x0fServingResponse\x12<\n" +
-	"\bsessions\x18\x01 \x03(\v2 .fairlead.peer.v1.ServingSessionR\bsessions\"D\n" +
+	"\bsessions\x18\x01 \x03(\v2 .fairlead.peer.v1.ServingSessionR\bsessions\"z\n" +
 	"\x0eServingSession\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x18\n" +
-	"\asession\x18\x02 \x01(\tR\asession\"\x85\x01\n" +
+	"\asession\x18\x02 \x01(\tR\asession\x12$\n" +
+	"\vwrite_count\x18\x03 \x01(\rH\x00R\n" +
+	"writeCount\x88\x01\x01B\x0e\n" +
+	"\f_write_count\"\x85\x01\n" +
 	"\fRelayRequest\x121\n" +
 	"\x04open\x18\x01 \x01(\v2\x1b.fairlead.peer.v1.OpenRelayH\x00R\x04open\x127\n" +
 	"\x05frame\x18\x02 \x01(\v2\x1f.fairlead.link.v1.OperationDownH\x00R\x05frameB\t\n" +
@@ -1425,6 +1438,7 @@ func file_fairlead_peer_v1_peer_proto_init() {
 	if File_fairlead_peer_v1_peer_proto != nil {
 		return
 	}
+	file_fairlead_peer_v1_peer_proto_msgTypes[17].OneofWrappers = []any{}
 	file_fairlead_peer_v1_peer_proto_msgTypes[18].OneofWrappers = []any{
 		(*RelayRequest_Open)(nil),
 		(*RelayRequest_Frame)(nil),

@@ -49,7 +49,7 @@ type PeerServiceClient interface {
 	// frames that it requested), UNAVAILABLE (the session or the bridge is shutting down).
 	Relay(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[RelayRequest, RelayResponse], error)
 	// Serving returns the called bridge's sessions that serve the given accounts. Bridges call it while the database,
-	// which normally provides this information, is unavailable.
+	// which normally provides this information, is unavailable, and before they use a prefetched read.
 	Serving(ctx context.Context, in *ServingRequest, opts ...grpc.CallOption) (*ServingResponse, error)
 	// Kinds returns the cache sync status of the given accounts, which only the bridge that writes their rows knows.
 	Kinds(ctx context.Context, in *KindsRequest, opts ...grpc.CallOption) (*KindsResponse, error)
@@ -155,7 +155,7 @@ type PeerServiceServer interface {
 	// frames that it requested), UNAVAILABLE (the session or the bridge is shutting down).
 	Relay(grpc.BidiStreamingServer[RelayRequest, RelayResponse]) error
 	// Serving returns the called bridge's sessions that serve the given accounts. Bridges call it while the database,
-	// which normally provides this information, is unavailable.
+	// which normally provides this information, is unavailable, and before they use a prefetched read.
 	Serving(context.Context, *ServingRequest) (*ServingResponse, error)
 	// Kinds returns the cache sync status of the given accounts, which only the bridge that writes their rows knows.
 	Kinds(context.Context, *KindsRequest) (*KindsResponse, error)

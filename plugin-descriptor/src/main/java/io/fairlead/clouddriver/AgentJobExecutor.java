@@ -65,6 +65,7 @@ final class AgentJobExecutor implements JobExecutor {
   private final BridgeRetry taskRetry;
   private final NamespaceLists namespaces;
   final UserAccess userAccess;
+  final DeployHints deployHints = new DeployHints();
 
   /**
    * {@code idleTimeout} limits the time between frames. The bridge sends an empty frame immediately, and then
@@ -258,6 +259,10 @@ final class AgentJobExecutor implements JobExecutor {
     message.put("access", isReadOnly(arguments) ? UserAccess.forRead(access) : access);
     if (check != null) {
       message.put("healthCheck", check.toMessage());
+    }
+    Map<String, Object> hint = TaskRepository.threadLocalTask.get() == null ? null : deployHints.take(account);
+    if (hint != null) {
+      message.put("deployHint", hint);
     }
     if (RequestContext.isFromDeck()) {
       message.put("fromDeck", true);

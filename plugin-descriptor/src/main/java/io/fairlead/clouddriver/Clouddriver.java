@@ -256,6 +256,16 @@ final class Clouddriver {
         .collect(Collectors.toList());
   }
 
+  /** Returns the "versioned" setting of a deploy operation, or null if it has none. */
+  static Object versionedSetting(Object operation) {
+    Field field = ReflectionUtils.findField(operation.getClass(), "description");
+    if (field == null || !ClassUtils.hasMethod(field.getType(), "getVersioned")) {
+      return null;
+    }
+    ReflectionUtils.makeAccessible(field);
+    return callGetter(ReflectionUtils.getField(field, operation), "getVersioned");
+  }
+
   /** Returns the accounts that the Kubernetes operations of a task have named in its log. */
   static Set<String> accountsInLog(Task task) {
     return task.getHistory().stream().map(entry -> OPERATION_START.matcher(Objects.toString(entry.getStatus(), "")))

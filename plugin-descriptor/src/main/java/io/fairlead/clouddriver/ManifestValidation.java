@@ -68,7 +68,7 @@ final class ManifestValidation {
     return selected;
   }
 
-  private static Map<?, ?> asMap(Object value) {
+  static Map<?, ?> asMap(Object value) {
     return value instanceof Map ? (Map<?, ?>) value : Map.of();
   }
 

@@ -143,6 +143,9 @@ final class OperationInterceptor {
     AtomicOperation<Object> operation = (AtomicOperation<Object>) original;
     List<Map<?, ?>> manifests = Clouddriver.deployedManifests(operation);
     if (!isGroup.test(account)) {
+      if (!manifests.isEmpty() && executor.get() != null) {
+        executor.get().deployHints.add(account, manifests, Clouddriver.versionedSetting(operation));
+      }
       return new ManifestValidation(bridge, BridgeRetry.DEFAULT, account, manifests).before(operation);
     }
     BridgeRetry retry = new BridgeRetry(GroupOperation.START_TIMEOUT, RETRY_INTERVAL);

@@ -1,0 +1,57 @@
+package prefetch
+
+import (
+	"context"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+)
+
+// DeployTask returns the caller's task if it deploys manifests, or nil. Only the task's first command has a hint.
+func (p *Prefetcher) DeployTask(ctx context.Context, account string, hint *clouddriverv1.DeployHint) *Task {
+	caller := call.CallerOf(ctx)
+	if p == nil || caller.Execution == "" {
+		return nil
+	}
+	key := taskKey{account: account, user: caller.User, execution: caller.Execution}
+	if hint == nil {
+		return p.findTask(key)
+	}
+	return p.findOrAddTask(key, func() []plan.Ref { return listDeployReads(hint) })
+}
+
+// listDeployReads returns the reads that KubernetesDeployManifestOperation makes before its first write.
+func listDeployReads(hint *clouddriverv1.DeployHint) []plan.Ref {
+	var reads []plan.Ref
+	for _, fields := range hint.GetManifests() {
+		manifest := plan.Object(fields.AsMap())
+		object := manifest.Ref()
+		object.Kind = plan.NormalizeKind(object.Kind)
+		versions := plan.Ref{Kind: object.Kind, Namespace: object.Namespace}
+
+		switch versioned := isVersioned(manifest, hint); {
+		case versioned && usesSourceCapacity(manifest):
+			// The second list finds the latest version, whose name is unknown until then.
+			reads = append(reads, versions, versions)
+		case versioned:
+			reads = append(reads, versions)
+		case usesSourceCapacity(manifest) && object.Name != "":
+			reads = append(reads, object)
+		}
+	}
+	return reads
+}
+
+func isVersioned(manifest plan.Object, hint *clouddriverv1.DeployHint) bool {
+	if hint.Versioned != nil && manifest.Annotation("strategy.spinnaker.io/versioned") == "" {
+		return hint.GetVersioned()
+	}
+	return diff.IsVersionedByDefault(manifest)
+}
+
+func usesSourceCapacity(manifest plan.Object) bool {
+	canScale := manifest.Ref().HasKind("deployment", "replicaSet", "statefulSet")
+	return canScale && diff.HasStrategy(manifest, "use-source-capacity")
+}

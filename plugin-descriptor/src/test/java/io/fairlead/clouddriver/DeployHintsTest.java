@@ -1,0 +1,40 @@
+package io.fairlead.clouddriver;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
+
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.slf4j.MDC;
+
+class DeployHintsTest {
+  final DeployHints hints = new DeployHints();
+
+  @AfterEach
+  void clearContext() {
+    MDC.clear();
+  }
+
+  @Test
+  void passesOnlyNamesOnceToTheSameTask() {
+    MDC.put(RequestContext.EXECUTION, "execution:stage:2");
+    hints.add("prod", List.of(ManifestValidationTest.ANNOTATED), false);
+    assertNull(hints.take("staging"));
+    MDC.put(RequestContext.EXECUTION, "execution:other:2");
+    assertNull(hints.take("prod"));
+
+    MDC.put(RequestContext.EXECUTION, "execution:stage:2");
+    Map<?, ?> reduced = Map.of("apiVersion", "v1", "kind", "Secret",
+        "metadata", Map.of("name", "db", "namespace", "shop", "annotations", Map.of()));
+    assertEquals(Map.of("versioned", false, "manifests", List.of(reduced)), hints.take("prod"));
+    assertNull(hints.take("prod"));
+  }
+
+  @Test
+  void ignoresRequestsWithoutAnExecution() {
+    hints.add("prod", List.of(ManifestValidationTest.ANNOTATED), null);
+    assertNull(hints.take("prod"));
+  }
+}
