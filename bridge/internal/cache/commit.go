@@ -151,14 +151,17 @@ func (w *Writer) tryCommit(ctx context.Context, tasks []*writeTask) ([]taskResul
 	start := time.Now()
 	// Create missing tables before the transaction starts, because MySQL implicitly commits a transaction on CREATE
 	// TABLE.
-	missing, err := w.tables.createMissing(ctx, w.opts.Store, w.tableChanges(tasks, nil))
+	allChanges := w.tableChanges(tasks, nil)
+	missing, err := w.tables.createMissing(ctx, w.opts.Store, allChanges)
 	if err != nil {
 		return nil, err
 	}
 	result, err := w.opts.Store.WriteCache(ctx, taskFences(tasks), func(fenced map[string]bool) []store.TableChange {
-		return slices.DeleteFunc(w.tableChanges(tasks, fenced), func(c store.TableChange) bool {
-			return missing[c.RowTable]
-		})
+		changes := slices.Clone(allChanges) // WriteCache calls this function again if it retries.
+		if len(fenced) > 0 {
+			changes = w.tableChanges(tasks, fenced)
+		}
+		return slices.DeleteFunc(changes, func(c store.TableChange) bool { return missing[c.RowTable] })
 	})
 	if err != nil {
 		return nil, err

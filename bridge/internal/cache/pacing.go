@@ -9,9 +9,10 @@ import (
 const (
 	// activityPeriod is the time for which a write makes its account count as active.
 	activityPeriod = time.Second
-	// From minPacedAccounts active accounts, each adds accountDelay between small transactions, up to maxBatchDelay.
-	minPacedAccounts            = 10
-	accountDelay, maxBatchDelay = time.Millisecond, 100 * time.Millisecond
+	// From minPacedAccounts active accounts, small transactions start batchInterval apart. With fewer accounts, too few
+	// changes would share a transaction to justify their lag.
+	minPacedAccounts = 10
+	batchInterval    = 250 * time.Millisecond
 	// A backlog is small below 1/smallBacklogDivisor of a full transaction.
 	smallBacklogDivisor = 4
 )
@@ -33,14 +34,18 @@ func (p *pacer) recordTransaction(now time.Time, tasks []*writeTask) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if age := now.Sub(p.periodStart); age >= activityPeriod {
-		p.previousCount = len(p.accounts) / int(age/activityPeriod)
-		p.accounts, p.periodStart = map[string]bool{}, now
+		p.previousCount = len(p.accounts)
+		if age >= 2*activityPeriod {
+			p.previousCount = 0 // The previous period had no transaction.
+		}
+		p.accounts = map[string]bool{}
+		p.periodStart = now
 	}
 	for _, t := range tasks {
 		p.accounts[t.account] = true
 	}
 	if p.previousCount >= minPacedAccounts {
-		p.nextStart = now.Add(min(time.Duration(p.previousCount)*accountDelay, maxBatchDelay))
+		p.nextStart = now.Add(batchInterval)
 	}
 }
 

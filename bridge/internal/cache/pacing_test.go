@@ -13,10 +13,10 @@ func TestWriter_DelaysOnlySmallBacklogsOfManyAccounts(t *testing.T) {
 		idle, want             time.Duration
 	}{
 		"few accounts":       {accounts: 9},
-		"some accounts":      {accounts: 40, want: 40 * time.Millisecond},
-		"fleet":              {accounts: 1000, want: maxBatchDelay},
+		"some accounts":      {accounts: 10, want: batchInterval},
+		"fleet":              {accounts: 1000, want: batchInterval},
 		"large backlog":      {accounts: 1000, backlogBytes: 1 << 19},
-		"after a quiet time": {accounts: 100, idle: time.Minute},
+		"after a quiet time": {accounts: 1000, idle: time.Second},
 	} {
 		w, now := New(Options{}), time.Unix(1000, 0)
 		for n := range 1000 {
@@ -31,10 +31,33 @@ func TestWriter_DelaysOnlySmallBacklogsOfManyAccounts(t *testing.T) {
 	}
 }
 
+func TestPacer_SharesTransactionsBetweenSparseChanges(t *testing.T) {
+	const seconds, maxPerSecond = 60, 4
+	for _, rate := range []int{20, 100, 200} {
+		var p pacer
+		var pending []*writeTask
+		transactions := 0
+		for n := range seconds * rate {
+			now := time.Unix(1000, 0).Add(time.Duration(n) * time.Second / time.Duration(rate))
+			pending = append(pending, &writeTask{account: strconv.Itoa(n % 2000)})
+			if p.delay(now) == 0 {
+				p.recordTransaction(now, pending)
+				pending = nil
+				transactions++
+			}
+		}
+
+		// The changes of the first second are not delayed.
+		if limit := rate + seconds*maxPerSecond; transactions > limit {
+			t.Errorf("%d changes per second took %d transactions, want at most %d", rate, transactions, limit)
+		}
+	}
+}
+
 func TestWriter_EndsDelayForWaitingCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, began := New(Options{}), time.Now()
-		w.pacer.nextStart = began.Add(maxBatchDelay)
+		w.pacer.nextStart = began.Add(batchInterval)
 		go func() { _ = w.runWorker(t.Context()) }()
 		synctest.Wait()
 		w.queue.add(&writeTask{account: "a", isBarrier: true, onDone: func(taskResult) {}})

@@ -21,7 +21,10 @@ func compareRows(a, b Row) int {
 // comparePrimaryKeys is like compareRows, but does not break ties by byte order. It returns 0 for rows that the server
 // considers to have the same primary key.
 func comparePrimaryKeys(a, b Row) int {
-	return cmp.Or(compareCollated(a.ID, b.ID), compareCollated(a.CachingAgent, b.CachingAgent))
+	if order := compareCollated(a.ID, b.ID); order != 0 {
+		return order
+	}
+	return compareCollated(a.CachingAgent, b.CachingAgent)
 }
 
 // collationOrder lists the ASCII characters that precede the letters, in collation order.
