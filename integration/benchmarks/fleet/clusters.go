@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,7 +28,14 @@ const (
 	batchWorkloads  = 30
 	batchPods       = 9
 	workloadBytes   = 3000
-	crdsPerCluster  = 100
+)
+
+// The team applications of a cluster are spread over sharedNamespaces, so every other application has neighbors.
+const (
+	batchNamespace = iota
+	platformNamespace
+	tinyNamespace
+	sharedNamespaces
 )
 
 // One change in podReplacementOdds replaces a pod, and one in workloadChangeOdds adds or removes a workload.
@@ -61,38 +69,47 @@ func batchName(n int) string { return fmt.Sprintf("batch%04d", n) }
 
 func (c *clusters) teamCount() int { return ((len(c.names)-1)/c.teamClusters + 1) * teamsPerCluster }
 
+// growTo adds clusters until there are size, and returns the new clusters.
+func (c *clusters) growTo(size int) (added []*fakekube.Cluster) {
+	for len(c.names) < size {
+		added = append(added, c.add())
+	}
+	return added
+}
+
 // add creates and fills the next cluster.
-func (c *clusters) add() (*fakekube.Cluster, error) {
+func (c *clusters) add() *fakekube.Cluster {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := len(c.names)
 	cluster := c.servers.Add(fmt.Sprintf("%s-%04d", c.prefix, n))
 	c.names = append(c.names, cluster.Name)
-	c.install(cluster, platform, 2, 2)
+	c.install(cluster, platform, platformNamespace, 2, 2)
 	if n == 0 {
-		c.install(cluster, tiny, 2, 2)
+		c.install(cluster, tiny, tinyNamespace, 2, 2)
 	}
 	for team := range teamsPerCluster {
-		c.install(cluster, teamName(n/c.teamClusters*teamsPerCluster+team), teamWorkloads, teamPods)
+		c.install(cluster, teamName(n/c.teamClusters*teamsPerCluster+team), team%sharedNamespaces, teamWorkloads, teamPods)
 	}
-	c.install(cluster, batchName(n/c.teamClusters), batchWorkloads, batchPods)
+	c.install(cluster, batchName(n/c.teamClusters), batchNamespace, batchWorkloads, batchPods)
 	if n%10 == 0 {
-		c.probes = append(c.probes, cluster.Populate(population("probe", 1, 0))...)
+		c.probes = append(c.probes, cluster.Populate(population("probe", "probe", 1, 0))...)
 	}
 	for _, plural := range []string{"deployments", "replicasets", "pods", "services", "networkpolicies"} {
 		c.resources += cluster.Count(plural)
 	}
 	cluster.Compact() // No watch needs the history of the initial objects.
-	return cluster, defineCRDs(cluster)
+	return cluster
 }
 
-func population(application string, workloads, pods int) fakekube.Population {
-	return fakekube.Population{Application: application, Prefix: application + "-", NamespacePrefix: application,
+// population returns workloads in the namespace whose name is namespacePrefix followed by "-0".
+func population(application, namespacePrefix string, workloads, pods int) fakekube.Population {
+	return fakekube.Population{Application: application, Prefix: application + "-", NamespacePrefix: namespacePrefix,
 		Namespaces: 1, Applications: workloads, Pods: pods, Bytes: workloadBytes, Pod: recorded.Pod}
 }
 
-func (c *clusters) install(cluster *fakekube.Cluster, application string, workloads, pods int) {
-	added := cluster.Populate(population(application, workloads, pods))
+func (c *clusters) install(cluster *fakekube.Cluster, application string, namespace, workloads, pods int) {
+	added := cluster.Populate(population(application, fmt.Sprint("shared", namespace), workloads, pods))
 	c.workloads = append(c.workloads, added...)
 	size := c.sizes[application]
 	size.workloads += workloads
@@ -102,20 +119,6 @@ func (c *clusters) install(cluster *fakekube.Cluster, application string, worklo
 		size.policies++
 	}
 	c.sizes[application] = size
-}
-
-func defineCRDs(cluster *fakekube.Cluster) error {
-	for n := range crdsPerCluster {
-		r := fakekube.Resource{Group: fmt.Sprintf("operator%d.example.com", n/10), Version: "v1",
-			Kind: fmt.Sprintf("Widget%d", n), Plural: fmt.Sprintf("widget%ds", n), Custom: true}
-		cluster.Define(r)
-		content := fmt.Appendf(nil, `{"spec":{"group":%q,"scope":"Namespaced","names":{"kind":%q,"plural":%q},`+
-			`"versions":[{"name":"v1","served":true,"storage":true}]}}`, r.Group, r.Kind, r.Plural)
-		if err := cluster.Put("customresourcedefinitions", "", r.Plural+"."+r.Group, content); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // churn makes rate changes per second for each cluster until ctx is canceled. At most one temporary workload exists at
@@ -136,7 +139,8 @@ func (c *clusters) churn(ctx context.Context, rate float64) {
 				temporary = nil
 			default:
 				sibling := c.workloads[random.IntN(len(c.workloads))]
-				p := population(sibling.SpinnakerApplication, 1, len(sibling.Pods))
+				namespacePrefix := strings.TrimSuffix(sibling.Namespace, "-0")
+				p := population(sibling.SpinnakerApplication, namespacePrefix, 1, len(sibling.Pods))
 				p.Prefix += "temporary"
 				temporary = sibling.Cluster.Populate(p)[0]
 			}

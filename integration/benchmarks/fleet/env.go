@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/orca"
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/setup"
+	"github.com/fairlead/fairlead/integration/benchmarks/internal/stubs"
 	orcatest "github.com/fairlead/fairlead/integration/internal/orca"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -50,6 +51,11 @@ func (b *bench) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	b.stubs, err = stubs.Start(ctx, b.env, stubs.Options{Fields: b.fields, Permissions: testenv.DefaultPermissions()})
+	if err != nil {
+		return err
+	}
+	b.cleanups.Add(b.stubs.Stop)
 	stop := startBackground(context.WithoutCancel(ctx),
 		func(ctx context.Context) { b.clusters.churn(ctx, b.churnRate) })
 	b.cleanups.Add(func() error { stop(); return nil })
@@ -172,7 +178,10 @@ func (b *bench) restartBridges(ctx context.Context, program string) error {
 			return err
 		}
 	}
-	return b.rebalanceAgents(ctx)
+	if err := b.awaitBalance(ctx); err != nil {
+		return err
+	}
+	return b.awaitHealthy(ctx, b.env.Bridges)
 }
 
 // replaceFile copies source to target, without changing the file that a running process has open.

@@ -1,5 +1,6 @@
-// Package fleet measures a whole Spinnaker with thousands of full clusters. The API servers are fakes in this process
-// (testenv/fakekube). The agents, two bridges, the database, Clouddriver, Gate, Fiat, Front50 and Orca are real.
+// Package fleet measures a whole Spinnaker with thousands of full clusters. The clusters are fakes in this process
+// (testenv/fakekube), and each has a stub agent with a real session. Two bridges, the database, Clouddriver, Gate,
+// Fiat, Front50 and Orca are real.
 //
 // Every timed response is validated. A failed phase does not stop the run, but fails it, as does an objective that was
 // missed or not measured. README.md describes the method.
@@ -19,6 +20,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/setup"
+	"github.com/fairlead/fairlead/integration/benchmarks/internal/stubs"
 	"github.com/fairlead/fairlead/integration/internal/measurement"
 	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/testenv"
@@ -27,23 +29,26 @@ import (
 // referenceAccounts is the size of the first step, with which the objectives compare the full fleet.
 const referenceAccounts = 20
 
-// mediumAccounts is the size of the last step before the full fleet.
+// mediumAccounts is the size of the step that also runs the load phase.
 const mediumAccounts = 500
+
+// minTabs is the number of tabs that is needed to show each type of application.
+const minTabs = 4
 
 // The memory limit of this process is baseMemoryBytes, plus clusterMemoryBytes for each fake cluster.
 const baseMemoryBytes, clusterMemoryBytes = 512 << 20, 1536 << 10
 
 // options holds the command-line flags.
 type options struct {
-	agents                       int
+	// steps has the sizes of the growing fleet, from referenceAccounts to accounts.
+	steps                        []int
 	accounts, teamClusters, tabs int
 	heapMiB, databaseMiB         int
 	churnRate                    float64
-	quick                        bool
+	quick, objectivesOnly        bool
 	fields                       cachefields.Mode
 	phases                       []string
 	dir                          string
-	watchCheckInterval           time.Duration
 	keepPeriod                   time.Duration
 }
 
@@ -56,7 +61,10 @@ type bench struct {
 	env      *testenv.Env
 	db       *sql.DB
 	clusters *clusters
+	stubs    *stubs.Generator
 	results  results
+	// printedObjectives has the state of the objectives after the last phase.
+	printedObjectives []objective
 	// isBaseline is true while Clouddriver runs with fastReads turned off.
 	isBaseline bool
 	// isDisconnected is true after the agents have stopped. Reads then do not count for the objectives.
@@ -66,19 +74,18 @@ type bench struct {
 }
 
 func parseOptions(arguments []string) (options, error) {
-	o := options{fields: cachefields.Full}
+	o := options{fields: cachefields.Reduced}
 	flags := flag.NewFlagSet("bench fleet", flag.ExitOnError)
 	flags.IntVar(&o.accounts, "accounts", 0, "number of accounts (default 2000, or 50 with -quick)")
-	flags.IntVar(&o.agents, "agents", 0, "approximate number of agent processes (default one for every 100 accounts)")
+	steps := flags.String("steps", "100,500", "comma-separated fleet sizes to measure, besides 20 and -accounts")
+	flags.BoolVar(&o.objectivesOnly, "objectives-only", false, "skip the measurements that no objective needs")
 	flags.BoolVar(&o.quick, "quick", false, "use a small fleet, with short warm-ups and measurements")
 	flags.IntVar(&o.teamClusters, "team-clusters", 25, "number of clusters in which each team application runs")
 	flags.IntVar(&o.tabs, "tabs", 50, "number of open Deck tabs")
 	flags.Float64Var(&o.churnRate, "churn", 0.1, "changes per second for each account")
 	flags.IntVar(&o.heapMiB, "heap", 3072, "Clouddriver's heap, in MiB")
 	flags.IntVar(&o.databaseMiB, "database", 7168, "the database's buffer pool, in MiB")
-	flags.DurationVar(&o.watchCheckInterval, "watch-check", 30*time.Minute,
-		"interval between the agents' watch checks, which is 2m in a real installation")
-	flags.Func("fields", "the fleet's kubernetes.cacheFields (default full)", func(value string) (err error) {
+	flags.Func("fields", "the fleet's kubernetes.cacheFields (default reduced)", func(value string) (err error) {
 		o.fields, err = cachefields.ParseMode(value)
 		return err
 	})
@@ -94,26 +101,49 @@ func parseOptions(arguments []string) (options, error) {
 			o.accounts = 50
 		}
 	}
-	o.phases = strings.FieldsFunc(*phases, func(r rune) bool { return r == ',' })
+	o.phases = splitList(*phases)
+	if o.objectivesOnly {
+		o.phases = slices.DeleteFunc(o.phases, func(name string) bool { return name == "deploy" })
+	}
 	switch {
 	case flags.NArg() > 0:
 		return o, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	case o.accounts <= referenceAccounts:
 		return o, fmt.Errorf("-accounts is %d, but must be more than %d", o.accounts, referenceAccounts)
-	case o.agents < 0 || o.agents > o.accounts:
-		return o, fmt.Errorf("-agents is %d, but must be between 1 and the number of accounts, %d", o.agents, o.accounts)
-	case min(o.teamClusters, o.tabs, o.heapMiB, o.databaseMiB) < 1 || o.churnRate <= 0:
-		return o, errors.New("-team-clusters, -tabs, -churn, -heap and -database must be positive")
+	case o.tabs < minTabs:
+		return o, fmt.Errorf("-tabs is %d, but must be at least %d", o.tabs, minTabs)
+	case min(o.teamClusters, o.heapMiB, o.databaseMiB) < 1 || o.churnRate <= 0:
+		return o, errors.New("-team-clusters, -churn, -heap and -database must be positive")
 	}
-	return o, nil
+	var err error
+	o.steps, err = parseSteps(*steps, o.accounts)
+	return o, err
 }
 
-// accountsPerAgent returns how many accounts an agent serves at most.
-func (o *options) accountsPerAgent() int {
-	if o.agents == 0 {
-		return defaultAccountsPerAgent
+func splitList(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
+}
+
+// parseSteps returns the sizes of the fleet in ascending order. It ignores sizes above accounts.
+func parseSteps(list string, accounts int) ([]int, error) {
+	steps := []int{referenceAccounts, accounts}
+	for _, text := range splitList(list) {
+		size, err := strconv.Atoi(text)
+		if err != nil || size < referenceAccounts {
+			return nil, fmt.Errorf("-steps has %q, but a step must be a number of at least %d", text, referenceAccounts)
+		}
+		steps = append(steps, min(size, accounts))
 	}
-	return (o.accounts + o.agents - 1) / o.agents
+	slices.Sort(steps)
+	return slices.Compact(steps), nil
+}
+
+// hasLoadPhase reports whether the load phase also runs in a step before the last.
+func (o *options) hasLoadPhase(size int) bool {
+	if o.objectivesOnly || size == o.accounts {
+		return false
+	}
+	return size == mediumAccounts && slices.Contains(o.phases, "load")
 }
 
 // scale returns the duration of a warm-up or a measurement, which -quick shortens.
@@ -144,12 +174,10 @@ func Run(ctx context.Context, arguments []string) (err error) {
 		return err
 	}
 	errs := []error{b.runPhase(ctx, "empty", b.measureEmptyStage)}
-	steps := slices.DeleteFunc([]int{referenceAccounts, 100, mediumAccounts},
-		func(n int) bool { return n >= b.accounts })
-	for _, size := range append(steps, b.accounts) {
+	for _, size := range b.steps {
 		grow := func(ctx context.Context) error { return b.grow(ctx, size) }
 		phases := []phase{grow, b.measureReads, b.measureUsage}
-		if size == mediumAccounts && size < b.accounts && slices.Contains(b.phases, "load") {
+		if b.hasLoadPhase(size) {
 			phases = append(phases, b.measureLoad)
 		}
 		for _, run := range phases {

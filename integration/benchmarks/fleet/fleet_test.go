@@ -3,6 +3,7 @@ package fleet
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -34,13 +35,20 @@ func TestCheckObjectives_FailsUnlessMeasuredAndMet(t *testing.T) {
 		"high lag":     func(r *results) { r.lag = 1.1 },
 		"slow stage":   func(r *results) { r.loadedStage = 1.6 },
 		"failed stage": func(r *results) { r.killStages.errs = []error{errors.New("failed")} },
+		"slow batch":   func(r *results) { r.batchRefresh = 1400 },
+		"large bridge": func(r *results) { r.bridgeMemory = 641 },
+		"failed page":  func(r *results) { r.failedPages = 1 },
+		"no pages":     func(r *results) { r.hasPages = false },
+		"no stages":    func(r *results) { r.loadStages = stageResults{} },
+		"no batch":     func(r *results) { r.batchRefresh = 0 },
 		"no reads":     func(r *results) { r.full = readTimes{} },
 		"no lag":       func(r *results) { r.lag = 0 },
 		"no kill":      func(r *results) { r.killStages = stageResults{} },
 	} {
 		b := &bench{options: options{accounts: 2000}, results: results{
 			reference: readTimes{10, 10}, full: readTimes{12, 900}, baseline: readTimes{20, 3000},
-			refresh: 950, previousPerAccount: 0.5,
+			refresh: 950, previousPerAccount: 0.5, batchRefresh: 1000, batchBaseline: 4000,
+			bridgeMemory: 500, hasPages: true, loadStages: stageResults{seconds: []float64{1}},
 			heap: 500, lag: 0.5, emptyStage: 1, loadedStage: 1.4, killStages: stageResults{seconds: []float64{1}},
 		}}
 		must.NoError(t, b.checkObjectives(t.Context()))
@@ -59,13 +67,20 @@ func TestFindMaxRate_NeverOverstates(t *testing.T) {
 	}
 }
 
-func TestParseOptions_SpreadsAccountsOverAgents(t *testing.T) {
-	o, err := parseOptions([]string{"-agents", "200", "-accounts", "500"})
-	must.NoError(t, err)
-	if got := o.accountsPerAgent(); got != 3 {
-		t.Errorf("got %d accounts for each agent, want 3", got)
+func TestParseSteps_IncludesReferenceAndFullFleet(t *testing.T) {
+	for list, want := range map[string][]int{
+		"":             {20, 2000},
+		"20,2000":      {20, 2000},
+		"500,100,3000": {20, 100, 500, 2000},
+	} {
+		got, err := parseSteps(list, 2000)
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("%q: got %v, want %v (error: %v)", list, got, want, err)
+		}
 	}
-	if _, err := parseOptions([]string{"-agents", "501", "-accounts", "500"}); err == nil {
-		t.Error("an agent without an account is accepted")
+	for _, list := range []string{"19", "many"} {
+		if _, err := parseSteps(list, 2000); err == nil {
+			t.Errorf("%q is accepted", list)
+		}
 	}
 }

@@ -4,51 +4,34 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"path/filepath"
+	"maps"
 	"slices"
 	"time"
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/integration/benchmarks/internal/setup"
 	"github.com/fairlead/fairlead/internal/backoff"
-	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
+	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// A step starts at least minAgentsPerStep agents, so that both bridges have accounts in a small fleet.
+// Accounts join in batches. Two batches sync at a time, so that the hub is not idle while one of them finishes.
 const (
-	defaultAccountsPerAgent = 100
-	minAgentsPerStep        = 2
+	joinBatchSize      = 100
+	maxSyncingAccounts = 2 * joinBatchSize
 )
-
-// maxSyncingAccounts is how many accounts are added at a time. All fakes share one process, and their requests time out
-// if many more agents compete with it for the CPUs.
-const maxSyncingAccounts = 200
 
 // grow adds accounts until the fleet has the given size, and measures their first sync.
 func (b *bench) grow(ctx context.Context, size int) error {
 	resources := b.clusters.resources
-	accounts, err := b.addClusters(b.clusters, size)
-	if err != nil {
-		return err
-	}
+	accounts := b.clusters.growTo(size)
 	resources = b.clusters.resources - resources
 	b.Logf("adding %d accounts, for a total of %d resources", len(accounts), b.clusters.resources)
 	began, recordCPU := time.Now(), b.trackCPU("first sync")
-	remaining := len(accounts)
-	for batch := range slices.Chunk(accounts, maxSyncingAccounts) {
-		if err := b.startAgents(ctx, batch); err != nil {
-			return err
-		}
-		remaining -= len(batch)
-		if err := b.awaitHealthyCount(ctx, b.env.Bridges, len(b.accountNames())-remaining); err != nil {
-			return err
-		}
-		b.Logf("%d accounts are cached", size-remaining)
+	if err := b.joinClusters(ctx, accounts); err != nil {
+		return err
 	}
 	b.record(fmt.Sprintf("first sync of %d more accounts, up to %d at a time", len(accounts), maxSyncingAccounts),
 		time.Since(began).Seconds(), "s")
@@ -62,54 +45,20 @@ func (b *bench) grow(ctx context.Context, size int) error {
 	return b.recordFiatSyncs(began)
 }
 
-// addClusters adds clusters until c has the given size, and returns their accounts.
-func (b *bench) addClusters(c *clusters, size int) (accounts []any, err error) {
-	for len(c.names) < size {
-		cluster, err := c.add()
-		if err != nil {
-			return nil, err
-		}
-		file := filepath.Join(b.dir, cluster.Name+".kubeconfig")
-		if err := setup.WriteKubeconfig(cluster, file); err != nil {
-			return nil, err
-		}
-		accounts = append(accounts,
-			object{"name": cluster.Name, "kubeconfigFile": file, "permissions": testenv.DefaultPermissions()})
-	}
-	return accounts, nil
-}
-
-func (b *bench) startAgent(ctx context.Context, address string, accounts []any, fields cachefields.Mode) (int, error) {
-	// With more than one thread, the schedulers of dozens of agents spin on the same few cores.
-	return b.env.JoinConfiguredAgent(ctx, func(config object) {
-		config["clouddriver"].(object)["grpc"] = address
-		config["kubernetes"] = object{"accounts": accounts, "cacheFields": fields,
-			"watchCheckSeconds": int(b.watchCheckInterval.Seconds())}
-	}, "GOMAXPROCS=1")
-}
-
-func (b *bench) startAgents(ctx context.Context, accounts []any) error {
-	for chunk := range slices.Chunk(accounts, min(b.accountsPerAgent(), max(len(accounts)/minAgentsPerStep, 1))) {
-		if err := b.advanceLoadBalancer(ctx); err != nil {
+// joinClusters starts a stub agent for each of the newest clusters, and waits until all accounts are cached.
+func (b *bench) joinClusters(ctx context.Context, added []*fakekube.Cluster) error {
+	joined := len(b.accountNames()) - len(added)
+	for batch := range slices.Chunk(added, joinBatchSize) {
+		if err := b.stubs.Join(ctx, batch); err != nil {
 			return err
 		}
-		if _, err := b.startAgent(ctx, b.env.Network.Address, chunk, b.fields); ctx.Err() != nil {
-			return ctx.Err()
-		} else if err != nil {
-			b.Logf("an agent is not ready: %v", err) // The next wait fails unless the agent is only slow.
+		if err := b.awaitHealthyCount(ctx, b.env.Bridges, joined); err != nil {
+			return err
 		}
+		b.Logf("at least %d accounts are cached", joined)
+		joined += len(batch)
 	}
-	return nil
-}
-
-// advanceLoadBalancer skips a turn of the round robin. A starting agent connects twice, to enroll and for its session,
-// so all sessions would otherwise reach the same one of the two bridges.
-func (b *bench) advanceLoadBalancer(ctx context.Context) error {
-	connection, err := (&net.Dialer{}).DialContext(ctx, "tcp", b.env.Network.Address)
-	if err != nil {
-		return err
-	}
-	return connection.Close()
+	return b.awaitHealthy(ctx, b.env.Bridges)
 }
 
 // accountNames returns the names of all accounts, including the target of the pipelines.
@@ -130,10 +79,14 @@ func (b *bench) awaitHealthy(ctx context.Context, bridges []testenv.Bridge) erro
 	return b.awaitHealthyCount(ctx, bridges, len(b.accountNames()))
 }
 
+// awaitHealthyCount waits until at least want accounts have been healthy and cached. They need not be so at the same
+// time, because some sessions of a large fleet are always reconnecting.
 func (b *bench) awaitHealthyCount(ctx context.Context, bridges []testenv.Bridge, want int) error {
+	healthy := map[string]bool{}
 	return b.poll(ctx, setupTimeout+time.Duration(want)*time.Second, func(ctx context.Context) error {
-		healthy, err := healthyAccounts(ctx, bridges)
-		if err == nil && len(healthy) != want {
+		current, err := healthyAccounts(ctx, bridges)
+		maps.Copy(healthy, current)
+		if err == nil && len(healthy) < want {
 			err = fmt.Errorf("%d of %d accounts are healthy and cached", len(healthy), want)
 		}
 		return err

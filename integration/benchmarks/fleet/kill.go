@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/fairlead/fairlead/internal/backoff"
@@ -30,7 +31,7 @@ func (b *bench) measureBridgeKill(ctx context.Context) error {
 		b.results.killStages = stages
 	}
 	_, err = b.recordStages(stages)
-	return errors.Join(killErr, err, b.env.Start(ctx, "bridge", 1))
+	return errors.Join(killErr, err, b.env.Start(ctx, "bridge", 1), b.measureMemory())
 }
 
 func (b *bench) killBridge(ctx context.Context, affected int) error {
@@ -62,7 +63,7 @@ func (b *bench) prepareKill(ctx context.Context) (int, error) {
 		switch {
 		case err != nil:
 		case len(served) < b.accounts/3:
-			err = b.rebalanceAgents(ctx)
+			err = b.awaitBalance(ctx)
 		case !served[b.env.Clusters[0].Account]:
 			err = errors.Join(b.advanceLoadBalancer(ctx), b.env.Restart(ctx, "agent", 0, false))
 		default:
@@ -75,23 +76,23 @@ func (b *bench) prepareKill(ctx context.Context) (int, error) {
 	return 0, fmt.Errorf("the agents did not move to the second bridge in %d attempts", maxAttempts)
 }
 
-// rebalanceAgents makes all agents reconnect through the load balancer.
-func (b *bench) rebalanceAgents(ctx context.Context) error {
-	if err := b.env.ResetNetwork(ctx); err != nil {
+// awaitBalance waits until the bridges have moved at least a third of the fleet to the second bridge.
+func (b *bench) awaitBalance(ctx context.Context) error {
+	return b.poll(ctx, setupTimeout, func(ctx context.Context) error {
+		served, err := healthyAccounts(ctx, b.env.Bridges[1:])
+		if err == nil && len(served) < b.accounts/3 {
+			return fmt.Errorf("the second bridge caches only %d of %d accounts", len(served), b.accounts)
+		}
 		return err
-	}
-	if err := backoff.Sleep(ctx, time.Second); err != nil { // The bridges must notice the reset first.
-		return err
-	}
-	return b.awaitHealthy(ctx, b.env.Bridges)
+	})
 }
 
-// stopAgents kills the agents of the fake clusters. Their rows remain, so later reads have the CPUs to themselves.
-func (b *bench) stopAgents(ctx context.Context) error {
-	b.isDisconnected = true
-	var errs []error
-	for n := 1; n < len(b.env.Agents); n++ {
-		errs = append(errs, b.env.Stop(ctx, "agent", n, true))
+// advanceLoadBalancer skips a turn of the round robin. A starting agent connects twice, to enroll and for its session,
+// so its session would otherwise always reach the same one of the two bridges.
+func (b *bench) advanceLoadBalancer(ctx context.Context) error {
+	connection, err := (&net.Dialer{}).DialContext(ctx, "tcp", b.env.Network.Address)
+	if err != nil {
+		return err
 	}
-	return errors.Join(errs...)
+	return connection.Close()
 }

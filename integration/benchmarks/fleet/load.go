@@ -54,10 +54,14 @@ func (c *clusters) refreshRequests(application string) []request {
 			path: "/manifests/" + c.names[0] + "/" + application + "/fairlead-accounts"})
 }
 
-// applicationOf returns the application that tab n of count shows. Two tabs show platform.
+// applicationOf returns the application that tab n of count shows. Two tabs show platform, and one shows the
+// busy application.
 func (d *deckTabs) applicationOf(n, count int) (kind, application string) {
 	if n == 0 || n == count/2 {
 		return platform, platform
+	}
+	if n == count/4 {
+		return "batch", batchName(0)
 	}
 	return "team", teamName(n * d.clusters.teamCount() / count)
 }
@@ -115,6 +119,8 @@ func (d *deckTabs) observe(name string, milliseconds float64, err error) {
 // measureLoad measures pages, cache lag and stages at the same time.
 func (b *bench) measureLoad(ctx context.Context) error {
 	b.results.lag, b.results.loadedStage = 0, 0
+	b.results.hasPages = false
+	b.results.loadStages = stageResults{}
 	if err := b.awaitApplications(ctx); err != nil {
 		return err
 	}
@@ -134,7 +140,8 @@ func (b *bench) measureLoad(ctx context.Context) error {
 		open.Go(func() { tabs.run(ctx, n, b.tabs, end) })
 	}
 	lagErr := b.measureLag(ctx, end)
-	b.results.loadedStage, err = b.recordStages(finish())
+	b.results.loadStages = finish()
+	b.results.loadedStage, err = b.recordStages(b.results.loadStages)
 	open.Wait()
 	recordCPU()
 	for _, name := range slices.Sorted(maps.Keys(tabs.milliseconds)) {
@@ -142,6 +149,8 @@ func (b *bench) measureLoad(ctx context.Context) error {
 		b.record(fmt.Sprintf("%s (p95 %.0f ms), median of %d", name, percentile(samples, 0.95), len(samples)),
 			percentile(samples, 0.5), "ms")
 	}
+	b.results.hasPages = true
+	b.results.failedPages = len(tabs.errs)
 	b.record("failed pages", float64(len(tabs.errs)), "pages")
 	if len(tabs.errs) > 0 {
 		err = errors.Join(err, firstErrors(tabs.errs), b.poll(ctx, setupTimeout, b.checkClouddriverIdle))

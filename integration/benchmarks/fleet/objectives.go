@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/fairlead/fairlead/integration/benchmarks/internal/setup"
 	"github.com/fairlead/fairlead/integration/internal/measurement"
 )
 
@@ -15,9 +17,19 @@ type results struct {
 	// refresh is the time of platform's views at Deck's interval, for all accounts. previousPerAccount is their time
 	// for each account in the step before the last. With fewer accounts, the fixed cost would hide quadratic growth.
 	refresh, previousPerAccount float64
-	// heap is in MiB, and the other values are in seconds.
-	heap, lag, emptyStage, loadedStage float64
-	killStages                         stageResults
+	// previousAccounts is the size of that step.
+	previousAccounts int
+	// batchRefresh is the time of a batch application's views at Deck's interval, and batchBaseline is their time
+	// without fastReads.
+	batchRefresh, batchBaseline float64
+	// heap and bridgeMemory are in MiB.
+	heap, bridgeMemory float64
+	// These values are in seconds.
+	lag, emptyStage, loadedStage float64
+	loadStages, killStages       stageResults
+	// failedPages is measured if hasPages is true.
+	failedPages int
+	hasPages    bool
 }
 
 // objective is an upper limit for a value.
@@ -31,18 +43,42 @@ func ratioObjective(name string, value, reference, limit float64) objective {
 	return objective{name, "times", value / reference, limit, value > 0 && reference > 0}
 }
 
+func failedStagesObjective(name string, stages stageResults) objective {
+	failed := len(stages.errs)
+	return objective{name, "stages", float64(failed), 0, failed+len(stages.seconds) > 0}
+}
+
 func (r *results) objectives(accounts int) []objective {
-	failed := len(r.killStages.errs)
 	return []objective{
 		ratioObjective("tiny, relative to 20 accounts", r.full.tiny, r.reference.tiny, 1.3),
 		ratioObjective("platform, relative to Clouddriver's own reads", r.refresh, r.baseline.platform, 1.0/3),
-		ratioObjective("platform per account, relative to the previous step", r.full.platform/float64(accounts),
-			r.previousPerAccount, 1),
+		ratioObjective(fmt.Sprintf("platform per account, relative to %d accounts", r.previousAccounts),
+			r.full.platform/float64(accounts), r.previousPerAccount, 1),
+		ratioObjective("batch, relative to Clouddriver's own reads", r.batchRefresh, r.batchBaseline, 1.0/3),
+		{"bridge memory", "MiB", r.bridgeMemory, setup.BridgeMemoryLimitMiB, r.bridgeMemory > 0},
 		{"Clouddriver heap", "MiB", r.heap, 1024, r.heap > 0},
 		{"p99 lag", "s", r.lag, 1, r.lag > 0},
 		ratioObjective("Deploy stage, relative to an empty installation", r.loadedStage, r.emptyStage, 1.5),
-		{"failed stages during a mass reconnect", "stages", float64(failed), 0, failed+len(r.killStages.seconds) > 0},
+		{"failed pages", "pages", float64(r.failedPages), 0, r.hasPages},
+		failedStagesObjective("failed stages under load", r.loadStages),
+		failedStagesObjective("failed stages during a mass reconnect", r.killStages),
 	}
+}
+
+// printNewObjectives prints the objectives that the last phase has measured, so that an interrupted run has them too.
+func (b *bench) printNewObjectives() {
+	current := b.results.objectives(b.accounts)
+	for _, o := range current {
+		if o.isMeasured && !slices.Contains(b.printedObjectives, o) {
+			b.recordObjective(o)
+		}
+	}
+	b.printedObjectives = current
+}
+
+func (b *bench) recordObjective(o objective) {
+	b.Record(measurement.Measurement{Description: o.name, Value: o.value, Unit: o.unit,
+		Target: fmt.Sprintf("≤ %.4g", o.limit), Met: measurement.AtMost(o.value, o.limit)})
 }
 
 func (b *bench) checkObjectives(context.Context) error {
@@ -57,8 +93,7 @@ func (b *bench) check(objectives []objective) error {
 			errs = append(errs, fmt.Errorf("not measured: %s", o.name))
 			continue
 		}
-		b.Record(measurement.Measurement{Description: o.name, Value: o.value, Unit: o.unit,
-			Target: fmt.Sprintf("≤ %.4g", o.limit), Met: measurement.AtMost(o.value, o.limit)})
+		b.recordObjective(o)
 		if o.value > o.limit {
 			errs = append(errs, fmt.Errorf("missed: %s", o.name))
 		}

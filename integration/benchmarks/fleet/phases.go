@@ -32,7 +32,7 @@ func (b *bench) findPhase(command string) (phase, error) {
 		"kill":        b.measureBridgeKill,
 		"baseline":    b.measureBaseline,
 		"rows":        b.compareRows,
-		"disconnect":  b.stopAgents,
+		"disconnect":  b.stopStubs,
 		"check":       b.checkObjectives,
 		"clouddriver": func(ctx context.Context) error { return b.restartClouddriver(ctx, file, true) },
 		"bridges":     func(ctx context.Context) error { return b.restartBridges(ctx, file) },
@@ -62,6 +62,7 @@ func (b *bench) runPhase(ctx context.Context, name string, run phase) error {
 	defer cancel()
 	runtime.GC()
 	b.Figure = name
+	defer b.printNewObjectives()
 	if err := run(ctx); err != nil {
 		b.Logf("FAILED: %v", err)
 		return fmt.Errorf("%s: %w", name, err)

@@ -54,25 +54,32 @@ func (b *bench) measureReads(ctx context.Context) error {
 		b.record("tiny, five views", times.tiny, "ms")
 	}
 	measure(user, 2*time.Second, controlRequest(c.names[0]))
-	measure(user, 2*time.Second, search(tiny, "securityGroups", c.sizes[tiny].policies))
-	measure(user, 2*time.Second, search(tiny, "serverGroups", c.sizes[tiny].workloads))
-	measure(b.env.REST(), 3*time.Second, b.applicationsRequest("/applications?restricted=false&expand=true"),
-		b.applicationsRequest("/applications?restricted=false&expand=false"))
+	if !b.objectivesOnly {
+		measure(user, 2*time.Second, search(tiny, "securityGroups", c.sizes[tiny].policies))
+		measure(user, 2*time.Second, search(tiny, "serverGroups", c.sizes[tiny].workloads))
+		measure(b.env.REST(), 3*time.Second, b.applicationsRequest("/applications?restricted=false&expand=true"),
+			b.applicationsRequest("/applications?restricted=false&expand=false"))
+	}
 	times.platform = measure(user, 12*time.Second, c.refreshedViews(platform)...)
 	if times.platform > 0 {
 		b.record("platform, two refreshed views", times.platform, "ms")
 		b.record("platform, two refreshed views, per account", times.platform/float64(len(c.names)), "ms")
 	}
-	measure(user, 3*time.Second, c.views(platform, "clusters", "serverGroups")...)
+	if !b.objectivesOnly {
+		measure(user, 3*time.Second, c.views(platform, "clusters", "serverGroups")...)
+	}
 	switch {
 	case b.isDisconnected:
 	case b.isBaseline:
 		b.results.baseline = times
-		b.record("batch, two refreshed views", measure(user, 0, c.refreshedViews(batchName(0))...), "ms")
+		b.results.batchBaseline = measure(user, 0, c.refreshedViews(batchName(0))...)
+		b.record("batch, two refreshed views", b.results.batchBaseline, "ms")
 	case len(c.names) == b.accounts:
 		b.results.full = times
+		measure(user, 0, c.refreshedViews(batchName(0))...) // As in the baseline, the first request does not count.
 		errs = append(errs, b.measureRefreshes(ctx, user))
 	default:
+		b.results.previousAccounts = len(c.names)
 		b.results.previousPerAccount = times.platform / float64(len(c.names))
 		if len(c.names) == referenceAccounts {
 			b.results.reference = times
@@ -85,6 +92,7 @@ func (b *bench) measureReads(ctx context.Context) error {
 // each refresh must then rebuild the accounts that the churn has changed.
 func (b *bench) measureRefreshes(ctx context.Context, user *testenv.REST) error {
 	b.results.refresh = 0
+	b.results.batchRefresh = 0
 	samples := map[string][]float64{platform: make([]float64, minSamples), batchName(0): make([]float64, minSamples)}
 	for i := range minSamples {
 		recordCPU := b.trackCPU("churn")
@@ -103,8 +111,9 @@ func (b *bench) measureRefreshes(ctx context.Context, user *testenv.REST) error 
 		}
 	}
 	b.results.refresh = percentile(samples[platform], 0.5)
+	b.results.batchRefresh = percentile(samples[batchName(0)], 0.5)
 	b.record("platform, two refreshed views, at Deck's interval", b.results.refresh, "ms")
-	b.record("batch, two refreshed views, at Deck's interval", percentile(samples[batchName(0)], 0.5), "ms")
+	b.record("batch, two refreshed views, at Deck's interval", b.results.batchRefresh, "ms")
 	return nil
 }
 
@@ -154,6 +163,7 @@ func (b *bench) measureRequests(ctx context.Context, client *testenv.REST, perio
 // measureBaseline times Clouddriver's own reads of the same rows. It leaves fastReads turned off.
 func (b *bench) measureBaseline(ctx context.Context) error {
 	b.results.baseline = readTimes{}
+	b.results.batchBaseline = 0
 	if err := b.restartClouddriver(ctx, "", false); err != nil {
 		return err
 	}

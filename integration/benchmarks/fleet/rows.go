@@ -35,10 +35,8 @@ type cohort struct {
 
 // compareRows measures reduced and full rows on the same installation. It permanently stops the fleet's agents.
 func (b *bench) compareRows(ctx context.Context) error {
-	if !b.isDisconnected {
-		if err := b.stopAgents(ctx); err != nil {
-			return err
-		}
+	if err := b.stopStubs(ctx); err != nil {
+		return err
 	}
 	// Reduced rows come first, so that they cannot reuse space that the other cohort's switch has freed.
 	reduced, full := &cohort{fields: cachefields.Reduced}, &cohort{fields: cachefields.Full}
@@ -77,9 +75,12 @@ func (b *bench) measureCohort(ctx context.Context, c *cohort) (err error) {
 
 // syncCohort creates a cohort's clusters, and starts an agent for each bridge.
 func (b *bench) syncCohort(ctx context.Context, c *cohort) error {
+	if err := b.awaitDisconnected(ctx); err != nil {
+		return err
+	}
 	c.clusters = &clusters{servers: b.clusters.servers, prefix: fmt.Sprintf("set%02d", len(b.env.Agents)),
 		teamClusters: b.teamClusters, sizes: map[string]applicationSize{}}
-	accounts, err := b.addClusters(c.clusters, cohortAccounts)
+	accounts, err := b.defineAccounts(c.growTo(cohortAccounts))
 	if err != nil {
 		return err
 	}

@@ -28,6 +28,9 @@ func (b *bench) processes() map[string][]int {
 		"front50": {e.Front50.PID}, "database": {e.MySQL.PID}, "bridge-0": {e.Bridges[0].PID},
 		"bridge-1": {e.Bridges[1].PID}, "fakes": {os.Getpid(), e.Network.PID},
 	}
+	if !b.isDisconnected {
+		pids["stubs"] = []int{b.stubs.PID()}
+	}
 	for _, agent := range e.Agents {
 		pids["agents"] = append(pids["agents"], agent.PID)
 	}
@@ -88,8 +91,8 @@ func (b *bench) measureMemory() error {
 		}
 	}
 	b.Logf("resident MiB: %s", formatUsage("%s %.0f", resident))
-	b.record("peak memory of a bridge", max(peaks["bridge-0"], peaks["bridge-1"]), "MiB")
-	b.record(fmt.Sprintf("peak memory of the largest of %d agents", len(b.env.Agents)), peaks["agents"], "MiB")
+	b.results.bridgeMemory = max(b.results.bridgeMemory, peaks["bridge-0"], peaks["bridge-1"])
+	b.record("peak memory of a bridge", b.results.bridgeMemory, "MiB")
 	return nil
 }
 
