@@ -22,6 +22,7 @@ func (b *Bridge) newDirectory() *directory.Directory {
 		BridgeName:    b.cfg.Name,
 		Version:       b.version,
 		AgentsAddress: b.cfg.Agents.Own,
+		Capacity:      func() string { return b.sessionService.Capacity().Encode(b.version) },
 		Metrics:       b.metricsRegistry,
 		Log:           b.log,
 	})

@@ -151,7 +151,8 @@ func (b *Bridge) initFromDatabase(ctx context.Context) (*identity.Authority, err
 
 // serveAgents serves agents until ctx ends, then drains.
 func (b *Bridge) serveAgents(ctx context.Context, drainPlugin func()) error {
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", b.cfg.Agents.Address)
+	// Disable TCP keepalive, which would probe every idle connection between two heartbeats.
+	listener, err := (&net.ListenConfig{KeepAlive: -1}).Listen(ctx, "tcp", b.cfg.Agents.Address)
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil
@@ -200,9 +201,8 @@ func (b *Bridge) agentServerOptions() []grpc.ServerOption {
 		// Use a fixed window that matches the link protocol's window. Dynamic window sizing sends a ping after each
 		// small frame, and after a restart those pings would be larger than the digests themselves.
 		grpc.StaticStreamWindowSize(agentWindowBytes), grpc.StaticConnWindowSize(agentWindowBytes),
-		// Keep the read buffer small, because each connection has its own. Reads that are larger than the buffer bypass
-		// it.
-		grpc.ReadBufferSize(8 << 10),
+		// Each connection would keep its own read buffer, although TLS already buffers a record.
+		grpc.ReadBufferSize(0),
 		grpc.ConnectionTimeout(15 * time.Second),
 		// Make Stop wait for the session handlers. They use the database, which is closed after the server has stopped.
 		grpc.WaitForHandlers(true),

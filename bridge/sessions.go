@@ -7,6 +7,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/session"
+	"github.com/fairlead/fairlead/internal/container"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -62,6 +63,7 @@ func (b *Bridge) newSessions() *session.Service {
 		RejectionTracker:        b.rejectionTracker,
 		MaxSessions:             b.cfg.Agents.MaximumSessions,
 		MaxSessionsPerIdentity:  b.cfg.Agents.MaximumSessionsOfIdentity,
+		MemoryLimitBytes:        container.MemoryLimit(),
 		HeartbeatInterval:       b.cfg.Agents.Heartbeat,
 		MaxSessionAge:           maxSessionAge(b.cfg.Agents.MaximumAge),
 		MaxBodyBytes:            b.cfg.Cache.MaximumBodyBytes,

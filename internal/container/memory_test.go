@@ -34,3 +34,17 @@ func TestReadMemoryLimit_SupportsBothCgroupVersions(t *testing.T) {
 		}
 	}
 }
+
+func TestEffectiveLimit_UsesLowerLimit(t *testing.T) {
+	for _, c := range []struct{ container, soft, want int64 }{
+		{0, unlimitedBytes, 0},
+		{640, unlimitedBytes, 640},
+		{640, 600, 640},
+		{640, 256, 320},
+		{0, 512, 640},
+	} {
+		if got := effectiveLimit(c.container, c.soft); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}

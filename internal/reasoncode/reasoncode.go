@@ -123,6 +123,8 @@ const (
 	Degraded Code = "Degraded"
 	// ReadOnly means that the database accepts no writes.
 	ReadOnly Code = "ReadOnly"
+	// CapacityExceeded means that no bridge has room for more agents.
+	CapacityExceeded Code = "CapacityExceeded"
 	// NearLimit means that a limit is almost reached.
 	NearLimit Code = "NearLimit"
 	// NotYetValid means that a certificate is not valid yet.

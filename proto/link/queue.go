@@ -1,5 +1,8 @@
 package link
 
+// maxIdleQueueCapacity limits the space that an empty queue keeps, because a bridge has several for each session.
+const maxIdleQueueCapacity = 4
+
 // queue is an unbounded FIFO queue. Callers must enforce their own limit.
 type queue[T any] struct {
 	items []T
@@ -21,6 +24,9 @@ func (q *queue[T]) pop() (item T, ok bool) {
 	switch {
 	case q.head == len(q.items):
 		q.items, q.head = q.items[:0], 0
+		if cap(q.items) > maxIdleQueueCapacity {
+			q.items = nil
+		}
 	case q.head > 64 && q.head > len(q.items)/2:
 		n := copy(q.items, q.items[q.head:])
 		clear(q.items[n:])

@@ -33,6 +33,9 @@ func (b Backoff) delay(failures int, wasStable bool) time.Duration {
 
 // nextDelay returns the delay after a closed connection, and the updated number of consecutive failures.
 func (b Backoff) nextDelay(failures int, result connectionResult) (time.Duration, int) {
+	if result.isAdmissionDeferred {
+		return admissionDelay(failures, result.retryAfter), min(failures+1, maxAdmissionSpread)
+	}
 	wasStable := result.drained || result.sessionDuration >= stableSessionPeriod
 	if wasStable || result.sessionDuration >= backoffResetPeriod {
 		failures = 0
@@ -47,6 +50,16 @@ func (b Backoff) nextDelay(failures int, result connectionResult) (time.Duration
 	return delay, failures
 }
 
+// maxAdmissionSpread limits the random part of admissionDelay, in multiples of the delay that the bridge requested.
+const maxAdmissionSpread = 4
+
+// admissionDelay returns the delay after a full or busy bridge has rejected the agent. The response shows that the
+// bridges are running, so the backoff that grew during an outage does not apply.
+func admissionDelay(failures int, requested time.Duration) time.Duration {
+	spread := float64(requested) * float64(min(failures+1, maxAdmissionSpread))
+	return requested + time.Duration(mathrand.Float64()*spread)
+}
+
 // connectionResult describes how a connection ended.
 type connectionResult struct {
 	reason string
@@ -57,4 +70,6 @@ type connectionResult struct {
 	permanentFailure  bool
 	retryAfter        time.Duration
 	redirectAddresses []string
+	// isAdmissionDeferred is set if the bridge was full or busy, and asked the agent to retry after retryAfter.
+	isAdmissionDeferred bool
 }

@@ -146,6 +146,8 @@ func (c *connection) result(parent context.Context) connectionResult {
 		result.permanentFailure, result.retryAfter, result.redirectAddresses = c.disconnectAction.Final,
 			c.disconnectAction.RetryAfter, c.disconnectAction.Addresses
 		result.drained = c.accepted && c.disconnectAction.Code == linkv1.Close_CODE_DRAINED
+		isRetry := c.disconnectAction.Code == linkv1.Close_CODE_RETRY
+		result.isAdmissionDeferred = isRetry && !c.accepted && result.retryAfter > 0
 		result.reason = cmp.Or(c.disconnectAction.Reason, result.reason)
 		if c.disconnectAction.Code == linkv1.Close_CODE_SILENCE {
 			advice := noResponseAdvice

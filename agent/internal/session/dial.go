@@ -63,6 +63,7 @@ func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.Clien
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(link.MaxFrameBytes),
 			grpc.MaxCallSendMsgSize(link.MaxFrameBytes)),
 		grpc.WithDisableServiceConfig(),
+		grpc.WithWriteBufferSize(maxWriteBytes),
 		// Disable gRPC's own proxy support, which sends plain HTTP to every proxy, regardless of the URL's scheme.
 		grpc.WithNoProxy(),
 		grpc.WithUserAgent("fairlead-agent/" + d.cfg.AgentInfo.GetVersion()),
@@ -133,3 +134,7 @@ func (c explainingCredentials) Clone() credentials.TransportCredentials {
 // flowControlWindowBytes is how much unread data a bridge may send, such as an operation's input or a page of requested
 // keys. With a 100 ms round trip, the bridge can send this much ten times per second.
 const flowControlWindowBytes = 1 << 20
+
+// maxWriteBytes limits each write, and therefore each TLS record. For as long as a connection lasts, the bridge keeps a
+// buffer for its largest record.
+const maxWriteBytes = 4 << 10

@@ -102,7 +102,7 @@ var keys = []Key{
 			"Must be shorter than the connection lifetime limit of any proxy or load balancer. 0 means no limit.",
 		func(c *Config) any { return &c.Agents.MaximumAge }},
 	{"agents.maximumSessions", "20000",
-		"Maximum number of agents connected to this bridge. Additional agents are rejected and retry. 0 means no limit.",
+		"Maximum number of agents connected to this bridge. The bridge's memory limit can lower it. Additional agents are rejected and retry. 0 means that only memory counts.",
 		func(c *Config) any { return &c.Agents.MaximumSessions }},
 	{"agents.maximumSessionsOfIdentity", "10000",
 		"Maximum number of agents on this bridge that share one identity, such as an enrollment token. 0 means no limit.",

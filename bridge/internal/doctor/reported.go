@@ -24,6 +24,7 @@ func reportedChecks() []check {
 		reported(CheckKeyFile, "the key file has the key that the database needs"),
 		reported(CheckMetrics, "the metrics address is available"),
 		reported("peers", "no other bridge is unreachable"),
+		reported("bridges-capacity", "the bridges have room for their agents, also if one of several fails"),
 		reported("plugin-settings", "no plugin reports an invalid setting"),
 		reported("clouddriver-accounts", "no plugin reports an account that Clouddriver has not loaded"),
 		reported("clouddriver-authorization", "no plugin reports that Fiat is unavailable"),

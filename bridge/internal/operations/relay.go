@@ -121,7 +121,7 @@ func (rl *Relay) HandleFrame(frame *linkv1.OperationDown) error {
 		delete(s.relayedOps, id)
 	}
 	s.relayedFrameQueue = append(s.relayedFrameQueue, frame)
-	wake.Notify(s.FrameReady)
+	s.notify()
 	return nil
 }
 

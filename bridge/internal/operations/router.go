@@ -135,7 +135,7 @@ func (r *Router) RunTimers(ctx context.Context) error {
 			r.updateTracker(func(now time.Time) {
 				r.operationTracker.Tick(now)
 				for s := range r.delayedStreams {
-					wake.Notify(s.FrameReady)
+					s.notify()
 				}
 				clear(r.delayedStreams)
 			})
@@ -214,7 +214,7 @@ func (r *Router) updateTrackerWithAck(acknowledging *Stream, update func(now tim
 			r.delayedStreams[s] = true
 		default:
 			delete(r.delayedStreams, s)
-			wake.Notify(s.FrameReady)
+			s.notify()
 		}
 	}
 }

@@ -3,13 +3,14 @@ package operations
 import (
 	"time"
 
+	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
 // Stream is the router's end of one session's operations stream. The session handler sends and receives its frames.
 type Stream struct {
-	// FrameReady is signaled when NextFrame may have a frame to return.
+	// FrameReady is signaled when NextFrame may have a frame to return, unless the stream has a writer.
 	FrameReady chan struct{}
 	// OnIgnoredFrame is called for a frame about an operation that is not assigned to this agent. If foreign is true,
 	// the operation belongs to another agent. Otherwise the frame arrived late, and no caller is waiting for it.
@@ -22,6 +23,8 @@ type Stream struct {
 	router                   *Router
 	sessionID, agentInstance string
 	capability               link.Capability
+	// writer is guarded by Router.mu, and may be nil.
+	writer *wake.Worker
 
 	// These fields hold the state of relays through this session (see relay.go). They are guarded by Router.mu.
 	draining          bool
@@ -48,6 +51,23 @@ func (r *Router) OpenStream(session, instance string, capability link.Capability
 		r.operationTracker.Open(now, session, instance)
 	})
 	return s
+}
+
+// SetWriter makes the stream notify a worker instead of FrameReady, so that no goroutine has to wait for frames.
+func (s *Stream) SetWriter(writer *wake.Worker) {
+	s.router.mu.Lock()
+	defer s.router.mu.Unlock()
+	s.writer = writer
+	s.notify()
+}
+
+// notify signals that NextFrame may have a frame to return. The caller holds Router.mu.
+func (s *Stream) notify() {
+	if s.writer != nil {
+		s.writer.Notify()
+		return
+	}
+	wake.Notify(s.FrameReady)
 }
 
 // NextFrame returns the next frame to send to the agent, or nil if there is none.

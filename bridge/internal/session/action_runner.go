@@ -51,7 +51,11 @@ func (a *actionRunner) startAction(action link.Action) {
 	case link.StoreFacts:
 		a.runAsync(func(ctx context.Context) { a.saveClusterInfo(ctx, act.Facts.GetAccount()) })
 	case link.Attach:
-		a.runAsync(func(ctx context.Context) { a.attach(ctx, act) })
+		a.runAsync(func(ctx context.Context) {
+			if a.session.awaitFirstSync() {
+				a.attach(ctx, act)
+			}
+		})
 	case link.Write:
 		a.submitWrite(act)
 	case link.ReadDigest:

@@ -1,65 +1,208 @@
 package session
 
 import (
-	"context"
-	"maps"
-	"sync"
+	"fmt"
+	"time"
 
-	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/fairlead/fairlead/bridge/internal/capacity"
 	"github.com/fairlead/fairlead/internal/limits"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// New sessions are rate limited. When a bridge fails or all bridges restart, all agents reconnect at the same time, and
-// each new session queries the database for all of its accounts. An agent that would wait longer than admissionTimeout
-// is rejected and retries after its own backoff.
-//
-// The limit per identity is close to the total limit, because all agents of an installation may share one identity. It
-// is lower than the total limit, so that an agent in a reconnect loop cannot starve the others.
+// This file admits a session when its Hello arrives, because the accounts in the Hello determine the agent's size, and
+// distinguish agents that share an identity. Until then, the session is pending. A rejected session does not use up the
+// rate limit, and reaches neither the directory nor the registry.
+
 const (
-	maxSessionRate            = limits.SessionRate
-	maxSessionRatePerIdentity = limits.SessionRatePerIdentity
-	admissionTimeout          = limits.SessionQueueTimeout
+	// maxPendingSessions limits the sessions that wait for their Hello or for the rate limit. One identity cannot take
+	// all of them.
+	maxPendingSessions            = 600
+	maxPendingSessionsPerIdentity = 500
+
+	// A rejected agent waits at least redirectRetryDelay if another bridge has room, busyRetryDelay if it will soon be
+	// admitted, and fullRetryDelay otherwise.
+	redirectRetryDelay = time.Second
+	busyRetryDelay     = 3 * time.Second
+	fullRetryDelay     = 15 * time.Second
 )
 
-// sessionRateLimiter limits the rate of new sessions, in total and per identity.
-type sessionRateLimiter struct {
-	global *rate.Limiter
-
-	mu         *sync.Mutex
-	byIdentity map[string]*rate.Limiter // limiterFor deletes the entries of idle identities.
+// retryError rejects a session for now. The agent retries on a new connection, which may reach another bridge.
+type retryError struct {
+	code   codes.Code
+	reason string
+	delay  time.Duration
 }
 
-func newSessionRateLimiter() sessionRateLimiter {
-	return sessionRateLimiter{global: rate.NewLimiter(maxSessionRate, maxSessionRate), mu: &sync.Mutex{},
-		byIdentity: map[string]*rate.Limiter{}}
+var errBusy = &retryError{code: codes.Unavailable, delay: busyRetryDelay,
+	reason: "too many agents are connecting to this bridge; retry later"}
+
+func (e *retryError) Error() string { return e.reason }
+
+// GRPCStatus returns the status of the session stream.
+func (e *retryError) GRPCStatus() *status.Status { return status.New(e.code, e.reason) }
+
+func (e *retryError) closeFrame() *linkv1.SessionDown {
+	return &linkv1.SessionDown{Frame: &linkv1.SessionDown_Close{Close: &linkv1.Close{
+		Code: linkv1.Close_CODE_RETRY, Reason: e.reason, RetryAfterMs: uint32(e.delay.Milliseconds())}}}
 }
 
-// wait blocks until the rate limits allow the identity to open a session.
-func (a sessionRateLimiter) wait(ctx context.Context, subject string) error {
-	ctx, cancel := context.WithTimeout(ctx, admissionTimeout)
-	defer cancel()
-	for _, l := range []*rate.Limiter{a.limiterFor(subject), a.global} {
-		if err := l.Wait(ctx); err != nil {
-			return status.Error(codes.Unavailable,
-				"too many agents are connecting to this bridge; retry later")
+// hasTooManyPending reports whether an identity must wait before it opens a session. The caller holds s.mu.
+func (s *Service) hasTooManyPending(subject string) bool {
+	open, _ := s.ledger.Loads()
+	pending := len(s.sessionsBySecret) - open.Sessions
+	return pending >= maxPendingSessions || s.pendingPerIdentity[subject] >= maxPendingSessionsPerIdentity
+}
+
+// requestAdmission reports whether the session is admitted, and closes the session otherwise.
+func (sess *session) requestAdmission(hello *linkv1.Hello) bool {
+	if sess.ctx.Err() != nil {
+		return false
+	}
+	agent := sizeOfAgent(sess, hello.GetAccounts())
+	if hello.GetAccountsFollow() {
+		agent = sizeOfResumingAgent(sess, hello.GetResumes())
+	}
+	sess.isResuming.Store(len(hello.GetResumes()) > 0)
+
+	rejection := sess.service.admit(sess, agent)
+	if rejection == nil {
+		return true
+	}
+	sess.updateStateMachine(func(now time.Time) {
+		sess.rejection = rejection
+		sess.stateMachine.Close(now, linkv1.Close_CODE_RETRY, rejection.reason, rejection.delay)
+	})
+	return false
+}
+
+func sizeOfAgent(sess *session, accounts []*linkv1.Account) capacity.Agent {
+	accounts = accounts[:min(len(accounts), limits.AccountsPerAgent)] // The state machine rejects more.
+	agent := capacity.Agent{Key: capacity.AgentKey{Subject: sess.identity.Subject()}, Accounts: len(accounts)}
+	for _, account := range accounts {
+		name := account.GetName()
+		isFirst := agent.Key.Account == "" || name < agent.Key.Account
+		if isFirst && len(name) <= limits.AccountNameBytes && sess.identity.Allows(name) {
+			agent.Key.Account = name
 		}
 	}
-	return nil
+	return agent
 }
 
-func (a sessionRateLimiter) limiterFor(subject string) *rate.Limiter {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	l := a.byIdentity[subject]
-	if l == nil {
-		maps.DeleteFunc(a.byIdentity, func(_ string, l *rate.Limiter) bool {
-			return l.Tokens() >= maxSessionRatePerIdentity
-		})
-		l = rate.NewLimiter(maxSessionRatePerIdentity, maxSessionRatePerIdentity)
-		a.byIdentity[subject] = l
+// sizeOfResumingAgent estimates the size of an agent whose accounts do not fit in its Hello.
+func sizeOfResumingAgent(sess *session, resumes []*linkv1.Resume) capacity.Agent {
+	var accounts []*linkv1.Account
+	for _, r := range resumes[:min(len(resumes), limits.AccountsPerAgent)] {
+		accounts = append(accounts, &linkv1.Account{Name: r.GetAccount()})
 	}
-	return l
+	return sizeOfAgent(sess, accounts)
+}
+
+// admit waits for the rate limit, and records the session in the ledger if the bridge has room.
+func (s *Service) admit(sess *session, agent capacity.Agent) *retryError {
+	if !s.hasRoomFor(agent) {
+		return s.rejectForCapacity(sess, agent)
+	}
+	if s.sessionRateLimiter.wait(sess.ctx, agent.Key.Subject) != nil {
+		return errBusy
+	}
+	if s.tryAdmit(sess, agent) {
+		return nil
+	}
+	if sess.ctx.Err() != nil {
+		return errBusy
+	}
+	return s.rejectForCapacity(sess, agent)
+}
+
+func (s *Service) hasRoomFor(agent capacity.Agent) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ledger.CanAdmit(s.limits, agent)
+}
+
+// tryAdmit records a session in the ledger, unless the session has ended or the bridge has no room.
+func (s *Service) tryAdmit(sess *session, agent capacity.Agent) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.sessionsBySecret[sess.secret] == nil || !s.ledger.CanAdmit(s.limits, agent) {
+		return false
+	}
+	sess.ledgerEntry = &agent
+	s.ledger.Add(agent)
+	decrement(s.pendingPerIdentity, agent.Key.Subject)
+	s.openSessionCount.Add(1)
+	s.updateHealth()
+	return true
+}
+
+// resizeSession records that an admitted agent has declared other accounts. The agent stays connected in any case.
+func (s *Service) resizeSession(sess *session, agent capacity.Agent) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if sess.ledgerEntry == nil {
+		return
+	}
+	s.ledger.Remove(*sess.ledgerEntry)
+	s.ledger.Add(agent)
+	sess.ledgerEntry = &agent
+}
+
+// removeFromLedger records the end of a session, and reports whether the session was admitted. The caller holds s.mu.
+func (s *Service) removeFromLedger(sess *session) bool {
+	if sess.ledgerEntry == nil {
+		decrement(s.pendingPerIdentity, sess.identity.Subject())
+		return false
+	}
+	s.ledger.RemoveAndReserve(*sess.ledgerEntry, time.Now())
+	sess.ledgerEntry = nil
+	s.openSessionCount.Add(-1)
+	return true
+}
+
+// rejectForCapacity records that the bridge has no room for an agent, and returns the response.
+func (s *Service) rejectForCapacity(sess *session, agent capacity.Agent) *retryError {
+	rejection := &retryError{code: codes.ResourceExhausted, reason: describeFullBridge(s.Capacity())}
+	if capacity.HasRoom(s.peerCapacities(), agent.Load()) {
+		rejection.reason += ". Another bridge has room, so the agent tries again"
+		rejection.delay = redirectRetryDelay
+	} else {
+		rejection.reason += `. No other bridge has room; run "fairlead status" for the fix`
+		rejection.delay = s.retryDelayWithoutRoom(agent)
+		s.recordNoRoom(agent)
+	}
+
+	s.rejections.WithLabelValues(rejectedCapacity).Inc()
+	if allowed, _ := s.logLimiter.allow(rejectedCapacity, time.Now()); allowed {
+		s.cfg.Log.Warn("agent rejected", "what", rejectedCapacity, "identity", sess.identity.ID(),
+			"account", agent.Key.Account, "remote", sess.remoteAddr, "reason", rejection.reason)
+	}
+	return rejection
+}
+
+func (s *Service) retryDelayWithoutRoom(agent capacity.Agent) time.Duration {
+	mayHaveReservation := time.Since(s.cfg.Directory.LastServedAt(agent.Key.Account)) < capacity.ReservationTTL
+	if mayHaveReservation {
+		return busyRetryDelay
+	}
+	return fullRetryDelay
+}
+
+func describeFullBridge(r capacity.Report) string {
+	sessions := r.Open.Sessions + r.Reserved.Sessions
+	if r.Limits.ExceedsMaxSessions(sessions + 1) {
+		return fmt.Sprintf("bridge %s is full: agents.maximumSessions is %d", r.Bridge, r.Limits.MaxSessions)
+	}
+	return fmt.Sprintf("bridge %s is full: it holds %d agents with a memory limit of %d MiB", r.Bridge, sessions,
+		r.Limits.MemoryBytes>>20)
+}
+
+// decrement lowers a count, and deletes its entry at zero.
+func decrement(counts map[string]int, key string) {
+	counts[key]--
+	if counts[key] == 0 {
+		delete(counts, key)
+	}
 }

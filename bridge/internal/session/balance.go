@@ -13,7 +13,7 @@ import (
 // sessions of all bridges, and drains some of its own sessions if it has many more than its share.
 //
 // A drained agent is redirected to the least loaded bridges if those have their own addresses (destinations.go).
-// Otherwise, the load balancer picks the bridge.
+// Otherwise, the load balancer picks the bridge, so nothing is drained while that could be a full bridge.
 //
 // A bridge that never receives a drained agent is excluded from the calculation. Such a bridge is typically the sidecar
 // of a Clouddriver that the agents' Service does not select, such as clouddriver-ro or clouddriver-caching.
@@ -126,6 +126,7 @@ func (s *Service) runBalancer(ctx context.Context) {
 	b := &balancer{service: s, drainedAt: map[string]time.Time{}, drainBackoff: balanceInterval,
 		roundsWithoutAgents: roundsWithoutAgentsByBridge{}}
 	for now := range wake.Every(ctx, balanceInterval) {
+		s.refreshCapacity(now)
 		b.rebalance(now)
 	}
 }
@@ -138,15 +139,15 @@ func (b *balancer) rebalance(now time.Time) {
 				"bridge", name)
 		}
 	}
-	total, others := len(local), b.service.peerSessionCounts()
-	for _, n := range others {
+	total := len(local)
+	for _, n := range b.service.peerSessionCounts() {
 		total += n
 	}
 	if b.surgeDetector.observe(total, len(b.drainedAt) > 0) || !b.lastDrainAt.IsZero() &&
 		now.Sub(b.lastDrainAt) < b.drainBackoff {
 		return
 	}
-	n := excessSessions(len(local), total, b.roundsWithoutAgents.countEligibleBridges(others))
+	n := b.countSessionsToMove(len(local), b.service.listPeers())
 	if n == 0 {
 		return
 	}
@@ -159,6 +160,29 @@ func (b *balancer) rebalance(now time.Time) {
 		sess.drain(to.next(), "another bridge has fewer agents")
 	}
 	b.service.cfg.Log.Info("moving agents to bridges that have fewer agents", "agents", n, "total", len(local))
+}
+
+// countSessionsToMove returns how many sessions to drain in this round. Only bridges with room share the load.
+func (b *balancer) countSessionsToMove(local int, peers []peerBridge) int {
+	total := local
+	loads := map[string]int{}
+	// Redirected agents can use all of directRoom. A load balancer may pick the bridge with the smallest room.
+	directRoom := 0
+	smallestRoom := local
+	for _, p := range peers {
+		smallestRoom = min(smallestRoom, p.room)
+		if p.room == 0 {
+			continue
+		}
+		total += p.sessionCount
+		loads[p.report.Bridge] = p.sessionCount
+		if p.address != "" {
+			directRoom += min(p.room, local)
+		}
+	}
+
+	excess := excessSessions(local, total, b.roundsWithoutAgents.countEligibleBridges(loads))
+	return min(excess, max(directRoom, smallestRoom))
 }
 
 // checkDrainedAgents checks where drained agents have reconnected, and increases the backoff if most of them returned

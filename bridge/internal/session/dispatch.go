@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/catslink"
-	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
@@ -19,6 +18,7 @@ func (sess *session) updateStateMachine(update func(now time.Time)) {
 	sess.mu.Lock()
 	update(time.Now())
 	sess.dispatchActions()
+	sess.updateBacklog()
 	closed := sess.hangup != nil
 	session, inventory := sess.stateMachine.Waiting()
 	hasActions, hasEvents := len(sess.pendingActions) > 0, len(sess.pendingEvents)+len(sess.assignFailures) > 0
@@ -27,10 +27,10 @@ func (sess *session) updateStateMachine(update func(now time.Time)) {
 		sess.cancel()
 	}
 	if session {
-		wake.Notify(sess.wakeSessionWriter)
+		sess.sessionWriter.Notify()
 	}
-	if inventory {
-		wake.Notify(sess.wakeInventoryWriter)
+	if writer := sess.inventoryWriter.Load(); inventory && writer != nil {
+		writer.Notify()
 	}
 	sess.wakeWorkers(hasActions, hasEvents)
 }

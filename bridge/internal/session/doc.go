@@ -10,11 +10,12 @@
 //   - A session's actions start in the order in which link.Bridge emitted them, so an account's writes stay ordered.
 //     Database reads run with bounded concurrency.
 //   - Ending a session is never blocked by an action, a full cache queue, or an agent that does not read.
+//   - A session is admitted only if the bridge has room for it (admission.go and package capacity).
 //   - When one stream ends, the session ends. Its cleanup does not affect a newer session of the same agent.
 //
 // Each Session call owns and waits for two workers. The action runner accesses the database. The notifier updates the
 // router, the directory and the log without blocking. The Service owns the session ticker and the goroutines that
-// maintain accounts and assign them to replicas. Stream readers and writers exit when the stream's handler returns, and
+// maintain accounts and assign them to replicas. Each stream's handler receives its frames. Writers run on demand, and
 // Service.Close waits for them.
 //
 // Lock order: Service.mu before session.mu. Neither is held while anything is sent, written or logged.

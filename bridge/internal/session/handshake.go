@@ -2,8 +2,11 @@ package session
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net"
+	"runtime"
+	"slices"
 
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
@@ -16,7 +19,8 @@ func (s *Service) TransportCredentials(config *tls.Config) credentials.Transport
 	if config == nil {
 		return trackingCredentials{TransportCredentials: insecure.NewCredentials(), service: s}
 	}
-	return trackingCredentials{TransportCredentials: credentials.NewTLS(config), service: s}
+	return trackingCredentials{TransportCredentials: credentials.NewTLS(config), service: s,
+		handshakeSlots: make(chan struct{}, runtime.GOMAXPROCS(0))}
 }
 
 // WrapListener wraps l so that connections count as unauthenticated as soon as they are accepted, even if they send
@@ -29,15 +33,17 @@ type trackingCredentials struct {
 	credentials.TransportCredentials
 
 	service *Service
+	// handshakeSlots limits the handshakes that compute at the same time. It is nil without TLS.
+	handshakeSlots chan struct{}
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (t trackingCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	tracked := raw
-	if _, isTracked := raw.(*trackedConn); !isTracked {
+	tracked, isTracked := raw.(*trackedConn)
+	if !isTracked {
 		tracked = t.service.unauthenticatedConns.track(raw)
 	}
-	conn, info, err := t.TransportCredentials.ServerHandshake(tracked)
+	conn, info, err := t.handshake(tracked)
 	if reason := explainHandshakeError(err); reason != nil {
 		t.service.recordRejection(rejectedHandshake, raw.RemoteAddr().String(), reason)
 	}
@@ -47,9 +53,55 @@ func (t trackingCredentials) ServerHandshake(raw net.Conn) (net.Conn, credential
 	return conn, info, err
 }
 
+func (t trackingCredentials) handshake(tracked *trackedConn) (net.Conn, credentials.AuthInfo, error) {
+	if t.handshakeSlots == nil {
+		return t.TransportCredentials.ServerHandshake(tracked)
+	}
+	records := &recordConn{Conn: tracked, handshakeSlots: t.handshakeSlots, closed: tracked.untracked}
+	defer records.releaseSlot()
+	conn, info, err := t.TransportCredentials.ServerHandshake(records)
+	if tlsInfo, ok := info.(credentials.TLSInfo); ok {
+		info = newClientChain(tlsInfo)
+	}
+	return conn, info, err
+}
+
+// clientChain replaces credentials.TLSInfo. It holds the client's certificates unparsed, which saves about 5 kB for as
+// long as the connection lasts.
+type clientChain struct {
+	credentials.CommonAuthInfo
+
+	certificates [][]byte
+}
+
+func newClientChain(info credentials.TLSInfo) clientChain {
+	chain := clientChain{CommonAuthInfo: info.CommonAuthInfo}
+	for _, certificate := range info.State.PeerCertificates {
+		chain.certificates = append(chain.certificates, certificate.Raw)
+	}
+	// The TLS connection shares this slice, and a server does not use it after the handshake.
+	clear(info.State.PeerCertificates)
+	return chain
+}
+
+// AuthType implements credentials.AuthInfo.
+func (clientChain) AuthType() string { return "tls" }
+
+// clientCertificates returns the certificates that the client presented in the TLS handshake.
+func clientCertificates(info credentials.AuthInfo) ([]*x509.Certificate, error) {
+	switch info := info.(type) {
+	case clientChain:
+		return x509.ParseCertificates(slices.Concat(info.certificates...))
+	case credentials.TLSInfo:
+		return info.State.PeerCertificates, nil
+	}
+	return nil, nil
+}
+
 // Clone implements credentials.TransportCredentials.
 func (t trackingCredentials) Clone() credentials.TransportCredentials {
-	return trackingCredentials{TransportCredentials: t.TransportCredentials.Clone(), service: t.service}
+	t.TransportCredentials = t.TransportCredentials.Clone()
+	return t
 }
 
 // explainHandshakeError returns an actionable error for a failed TLS handshake. It returns nil if err does not indicate

@@ -68,7 +68,10 @@ func TestHealth_ReportsWhetherSessionsAreAccepted(t *testing.T) {
 	}{
 		{"starting", func() {}, healthv1.HealthCheckResponse_NOT_SERVING},
 		{"ready", s.SetReady, healthv1.HealthCheckResponse_SERVING},
-		{"full", func() { must.NoError(t, s.addSession(sess)) }, healthv1.HealthCheckResponse_NOT_SERVING},
+		{"full", func() {
+			must.NoError(t, s.addSession(sess))
+			s.tryAdmit(sess, sizeOfAgent(sess, nil))
+		}, healthv1.HealthCheckResponse_NOT_SERVING},
 		{"no longer full", func() { s.removeSession(sess) }, healthv1.HealthCheckResponse_SERVING},
 		// The drain must return although the Watch call is open.
 		{"draining", func() { s.Drain(t.Context(), "test"); s.SetReady() }, healthv1.HealthCheckResponse_NOT_SERVING},

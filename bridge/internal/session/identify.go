@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
@@ -66,8 +65,9 @@ func (s *Service) credentialsFromContext(ctx context.Context) (identity.AgentCre
 		creds.Token = token
 	}
 	if p, ok := peer.FromContext(ctx); ok {
-		if info, ok := p.AuthInfo.(credentials.TLSInfo); ok {
-			creds.Certificates = info.State.PeerCertificates
+		var err error
+		if creds.Certificates, err = clientCertificates(p.AuthInfo); err != nil {
+			return creds, status.Error(codes.Unauthenticated, "invalid client certificate: "+err.Error())
 		}
 	}
 	if creds.Token == "" && len(creds.Certificates) == 0 && metadataValue(ctx, proof.NonceMetadata) == "" {

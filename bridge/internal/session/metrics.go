@@ -16,6 +16,7 @@ import (
 const (
 	rejectedHandshake   = "handshake"
 	rejectedSession     = "session"
+	rejectedCapacity    = "capacity"
 	rejectedEnrollment  = "enrolment"
 	rejectedStream      = "stream"
 	rejectedAccount     = "account"
@@ -42,7 +43,7 @@ func newRejectionCounter(r prometheus.Registerer) *prometheus.CounterVec {
 		Help:      "Agent requests that were rejected. The log has the agent and the reason.",
 	}, []string{"what"})
 	for _, kind := range []string{rejectedHandshake, rejectedSession, rejectedEnrollment, rejectedStream,
-		rejectedAccount,
+		rejectedAccount, rejectedCapacity,
 		rejectedRemoval, rejectedClusterInfo, rejectedInventory, rejectedCacheItem, rejectedEpoch, rejectedOperation,
 		rejectedInstanceID, rejectedLateFrame, rejectedProtocol, rejectedRevokedIdentity} {
 		v.WithLabelValues(kind)

@@ -8,7 +8,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
-	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -57,7 +56,7 @@ func (sess *session) receiveProblemReport(report *linkv1.ProblemReport) {
 	if len(served) > 0 || hasRejections {
 		sess.pendingReportResponse = &linkv1.SessionDown{
 			Frame: &linkv1.SessionDown_ServedElsewhere{ServedElsewhere: &linkv1.ServedElsewhere{Accounts: served}}}
-		wake.Notify(sess.wakeSessionWriter)
+		sess.sessionWriter.Notify()
 	}
 }
 

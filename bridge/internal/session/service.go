@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -22,6 +23,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/capacity"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/session/agentmetrics"
@@ -76,6 +78,8 @@ type Config struct {
 	MaxBodyBytes int
 	// MaxSessions and MaxSessionsPerIdentity limit the open sessions. Zero means no limit.
 	MaxSessions, MaxSessionsPerIdentity int
+	// MemoryLimitBytes is the memory limit of the container, which also limits the sessions. Zero means no limit.
+	MemoryLimitBytes int64
 	// HeartbeatInterval and MaxSessionAge apply to every session. Zero selects the default of link.BridgeConfig.
 	HeartbeatInterval, MaxSessionAge time.Duration
 	// AgentMetrics stores the metrics that agents send every MetricsInterval. A zero interval disables agent metrics.
@@ -113,7 +117,8 @@ type Service struct {
 	routeID            string
 	health             *health.Server
 	streamWG           sync.WaitGroup
-	sessionRateLimiter sessionRateLimiter
+	sessionRateLimiter *sessionRateLimiter
+	firstSyncs         *firstSyncGate
 	// unauthenticatedConns tracks the connections that have not authenticated yet.
 	unauthenticatedConns connTracker
 	rejections           *prometheus.CounterVec
@@ -130,13 +135,25 @@ type Service struct {
 	// auditEvidence holds the signs that another program changes the cache tables.
 	auditEvidence auditEvidence
 
-	// openSessionCount is the number of open sessions.
+	// openSessionCount is the number of admitted sessions.
 	openSessionCount atomic.Int64
+	// arePeersFull is true while other bridges have agents, and none of those bridges has room.
+	arePeersFull atomic.Bool
 
 	mu               sync.Mutex
 	sessionsBySecret map[string]*session
-	// sessionsPerIdentity counts the sessions of each identity, by subject.
-	sessionsPerIdentity map[string]int
+	// sessionsPerIdentity counts the sessions of each identity, by subject. pendingPerIdentity counts the sessions that
+	// are not admitted yet.
+	sessionsPerIdentity, pendingPerIdentity map[string]int
+	// ledger tracks the admitted sessions, which must stay within limits.
+	ledger *capacity.Ledger
+	limits capacity.Limits
+	// peerReports and hasRoomElsewhere describe the other bridges at the last refreshCapacity.
+	peerReports      []capacity.Report
+	hasRoomElsewhere bool
+	// noRoomFor is the last agent for which no bridge had room, and noRoomAt is the time of its rejection.
+	noRoomFor capacity.Agent
+	noRoomAt  time.Time
 	// sessionsByProcess holds the newest session of each agent process, keyed by session.processID.
 	sessionsByProcess map[string]*session
 	// sessionsByInstanceID maps each instance ID to a session of the identity that used the ID first. registerProcess
@@ -169,12 +186,17 @@ func New(cfg Config) *Service {
 		unsupportedAgents:    newUnsupportedAgents(),
 		sessionsBySecret:     map[string]*session{},
 		sessionsPerIdentity:  map[string]int{},
+		pendingPerIdentity:   map[string]int{},
+		ledger:               capacity.NewLedger(),
+		limits:               capacity.Limits{MemoryBytes: cfg.MemoryLimitBytes, MaxSessions: cfg.MaxSessions},
+		firstSyncs:           newFirstSyncGate(),
 		sessionsByProcess:    map[string]*session{},
 		sessionsByInstanceID: map[string]*session{},
 		cachingSessions:      map[string]*session{},
 		wakeAssigner:         make(chan struct{}, 1),
 	}
 	s.updateHealth()
+	s.registerLimitMetric(cfg.Metrics)
 	cfg.Accounts.SetRemovalListener(s.RemoveAccount)
 	return s
 }
@@ -253,28 +275,36 @@ func (s *Service) Close() { s.streamWG.Wait() }
 
 // Session implements agentv1.AgentServiceServer.
 func (s *Service) Session(stream agentv1.AgentService_SessionServer) error {
+	var sess *session
+	var err error
+	runOnNewStack(func() { sess, err = s.openSession(stream) })
+	if err != nil {
+		return err
+	}
+	return sess.run()
+}
+
+// openSession authenticates an agent and registers its pending session.
+func (s *Service) openSession(stream agentv1.AgentService_SessionServer) (*session, error) {
 	id, err := s.authenticate(stream)
 	if err != nil {
 		s.recordRejection(rejectedSession, remoteAddr(stream.Context()), err)
-		return authErrorToStatus(err)
+		return nil, authErrorToStatus(err)
 	}
 	s.unauthenticatedConns.markAuthenticated(stream.Context())
-	// Authenticate first, so that unauthenticated callers cannot use up the rate limit.
-	if err := s.sessionRateLimiter.wait(stream.Context(), id.Subject()); err != nil {
-		return err
-	}
+
 	sess, err := newSession(s, stream, id)
 	if err != nil {
-		return status.Error(codes.Internal, err.Error())
+		return nil, status.Error(codes.Internal, err.Error())
 	}
 	if err := s.addSession(sess); err != nil {
 		sess.cancel()
-		return err
+		if errors.Is(err, errBusy) {
+			_ = stream.Send(errBusy.closeFrame()) // The status also has the reason.
+		}
+		return nil, err
 	}
-	s.openSessionCount.Add(1)
-	defer s.openSessionCount.Add(-1)
-	defer s.removeSession(sess)
-	return sess.run()
+	return sess, nil
 }
 
 // Each session buffers the agent's changes until the database accepts them. totalWindowBytes is divided evenly among
@@ -324,7 +354,7 @@ func (s *Service) registerProcess(sess *session) (previous *session, idConflict 
 	return previous, true
 }
 
-// addSession registers a session, unless the bridge is draining or a session limit has been reached.
+// addSession registers a pending session, unless the bridge is draining or a limit has been reached.
 func (s *Service) addSession(sess *session) error {
 	subject := sess.identity.Subject()
 	s.mu.Lock()
@@ -332,49 +362,43 @@ func (s *Service) addSession(sess *session) error {
 	if s.draining {
 		return errShuttingDown
 	}
-	if reason := s.sessionLimitReason(subject); reason != "" {
+	if limit := s.cfg.MaxSessionsPerIdentity; limit > 0 && s.sessionsPerIdentity[subject] >= limit {
+		const advice = "%s has %d sessions on this bridge, the limit set by %s; stop unused agents or raise %[3]s"
+		reason := fmt.Sprintf(advice, subject, limit, "agents.maximumSessionsOfIdentity")
 		err := status.Error(codes.ResourceExhausted, reason)
 		s.recordRejection(rejectedSession, sess.remoteAddr, err)
 		return err
 	}
+	if s.hasTooManyPending(subject) {
+		return errBusy
+	}
 	s.sessionsBySecret[sess.secret] = sess
 	s.sessionsPerIdentity[subject]++
-	s.updateHealth()
+	s.pendingPerIdentity[subject]++
 	return nil
 }
 
-// sessionLimitReason describes the limit that prevents an identity from opening another session, or returns "" if there
-// is none. The caller holds s.mu.
-func (s *Service) sessionLimitReason(subject string) string {
-	const advice = "%s %d sessions on this bridge, the limit set by %s; stop unused agents or raise %[3]s"
-	if limit := s.cfg.MaxSessionsPerIdentity; limit > 0 && s.sessionsPerIdentity[subject] >= limit {
-		return fmt.Sprintf(advice, subject+" has", limit, "agents.maximumSessionsOfIdentity")
-	}
-	if s.isFull() {
-		return fmt.Sprintf(advice, "agents have a total of", s.cfg.MaxSessions, "agents.maximumSessions")
-	}
-	return ""
-}
-
-// isFull reports whether the bridge has reached agents.maximumSessions. The caller holds s.mu.
-func (s *Service) isFull() bool {
-	return s.cfg.MaxSessions > 0 && len(s.sessionsBySecret) >= s.cfg.MaxSessions
-}
-
 func (s *Service) removeSession(sess *session) {
-	subject := sess.identity.Subject()
+	instanceID := sess.instanceID()
+	process := sess.processID()
+
 	s.mu.Lock()
 	delete(s.sessionsBySecret, sess.secret)
+	decrement(s.sessionsPerIdentity, sess.identity.Subject())
+	wasAdmitted := s.removeFromLedger(sess)
 	s.updateHealth()
-	if s.sessionsPerIdentity[subject]--; s.sessionsPerIdentity[subject] == 0 {
-		delete(s.sessionsPerIdentity, subject)
+	if s.sessionsByProcess[process] == sess {
+		delete(s.sessionsByProcess, process)
 	}
-	for _, index := range []map[string]*session{s.sessionsByProcess, s.sessionsByInstanceID} {
-		maps.DeleteFunc(index, func(_ string, other *session) bool { return other == sess })
+	if s.sessionsByInstanceID[instanceID] == sess {
+		delete(s.sessionsByInstanceID, instanceID)
 	}
 	s.mu.Unlock()
-	s.declarers.set(sess, nil)
-	sess.giveUpCaching("")
+
+	if wasAdmitted {
+		s.declarers.set(sess, nil)
+		sess.giveUpCaching("")
+	}
 }
 
 func newSecret() string {

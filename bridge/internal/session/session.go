@@ -10,12 +10,12 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
 
+	"github.com/fairlead/fairlead/bridge/internal/capacity"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/internal/catslink"
 	"github.com/fairlead/fairlead/internal/wake"
@@ -42,7 +42,18 @@ type session struct {
 	// done is closed when run has returned.
 	done chan struct{}
 
-	wakeSessionWriter, wakeInventoryWriter chan struct{}
+	// isAdmitted is set once the bridge has admitted the session. Only handleSessionFrame uses it.
+	isAdmitted bool
+	// ledgerEntry is the session's entry in Service.ledger, if it has one. Service.mu guards it.
+	ledgerEntry *capacity.Agent
+	// isResuming is true if the agent process has cached accounts before. Otherwise the session waits once for the
+	// firstSyncGate.
+	isResuming    atomic.Bool
+	firstSyncOnce sync.Once
+
+	// sessionWriter and inventoryWriter send the frames of their streams. The latter is nil until its stream opens.
+	sessionWriter   *wake.Worker
+	inventoryWriter atomic.Pointer[wake.Worker]
 	// actionWorker runs actionRunner.run, and notifierWorker runs notifier.run. Each worker has a goroutine only while
 	// it has work, because there are many sessions and most are idle.
 	actionWorker, notifierWorker *wake.Worker
@@ -52,6 +63,10 @@ type session struct {
 
 	mu           sync.Mutex
 	stateMachine *link.Bridge
+	// rejection is why the bridge did not admit the session.
+	rejection error
+	// backlogBytes is the session's part of firstSyncGate.backlogBytes.
+	backlogBytes int
 	// pendingActions is the action runner's queue, and pendingEvents is the notifier's queue.
 	pendingActions []link.Action
 	pendingEvents  []link.Note
@@ -96,7 +111,7 @@ type session struct {
 	rowGroupsInSync  map[string]map[cats.Group]bool
 	acceptedAccounts map[string]bool
 	// lastMetricsAt is when the agent's metrics were last accepted. metricsDropLogged is set once dropped metrics have
-	// been logged. Only the reader goroutine uses these fields.
+	// been logged. Only handleSessionFrame uses these fields.
 	lastMetricsAt     time.Time
 	metricsDropLogged bool
 	inventoryOpen     bool
@@ -132,9 +147,8 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 		repairs:              map[string]*cacheRepair{},
 		resyncs:              map[string]*resyncRequest{},
 		handoverResults:      map[uint64]chan *linkv1.HandoverCheckResult{},
-		wakeSessionWriter:    make(chan struct{}, 1),
-		wakeInventoryWriter:  make(chan struct{}, 1),
 	}
+	sess.sessionWriter = newFrameWriter(sess, sess.nextSessionFrame, sess.sendSessionFrame)
 	sess.actionRunner = newActionRunner(sess)
 	sess.actionWorker, sess.notifierWorker = &wake.Worker{ProcessPending: sess.actionRunner.run},
 		&wake.Worker{ProcessPending: (&notifier{session: sess}).run}
@@ -157,6 +171,7 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 		Age:             s.cfg.MaxSessionAge,
 		MaximumBody:     s.cfg.MaxBodyBytes,
 		Share:           s.windowBytes,
+		ShouldStay:      s.arePeersFull.Load,
 	})
 	sess.stateMachine = core
 	return sess, err
@@ -170,43 +185,34 @@ func linkID(account string, l *linkv1.Link) string {
 // run serves the session until it ends, and then cleans up.
 func (sess *session) run() error {
 	defer close(sess.done)
-	defer sess.cancel()
 	sess.service.ticker.add(sess)
-	sess.service.streamWG.Go(sess.readLoop)
-	err := sess.writeLoop()
-	sess.cancel()
+	return receiveFrames(sess, sess.stream, sess.handleSessionFrame, sess.finish)
+}
+
+// finish sends the last frames of a session that has ended, and cleans up. It returns the session stream's status.
+func (sess *session) finish() error {
+	defer sess.service.removeSession(sess)
+	sess.sessionWriter.Notify()
+	isFlushed := sess.stopWriter(sess.sessionWriter)
+
 	sess.service.ticker.remove(sess)
 	sess.actionWorker.Stop()
 	sess.actionRunner.wg.Wait()
-	sess.updateStateMachine(func(now time.Time) { sess.stateMachine.Lost(now, "the session stream was closed") })
+	var rejection error
+	sess.updateStateMachine(func(now time.Time) {
+		sess.stateMachine.Lost(now, "the session stream was closed")
+		rejection = sess.rejection
+	})
 	sess.notifierWorker.Stop()
-	sess.cleanUp()
-	return err
-}
-
-// closeTimeout is how long the agent may take to read the session's final frames.
-const closeTimeout = 2 * time.Second
-
-// withCloseTimeout wraps send so that it returns at most closeTimeout after the session has ended, even if the agent
-// does not read. The gRPC handler then returns, which ends the stream and unblocks the pending send. Each frame is sent
-// from a new goroutine, so that an idle session needs no goroutine for sending.
-func withCloseTimeout[F any](sess *session, send func(*F) error) func(*F) error {
-	send = timedSend(sess.service.metrics.loopBusyTime.writer, send)
-	return func(frame *F) error {
-		sent := make(chan error, 1)
-		sess.service.streamWG.Go(func() { sent <- send(frame) })
-		select {
-		case err := <-sent:
-			return err
-		case <-sess.ctx.Done():
-		}
-		select {
-		case err := <-sent:
-			return err
-		case <-time.After(closeTimeout):
-			return status.Error(codes.Unavailable, "the session has ended")
-		}
+	if rejection != nil {
+		return rejection
 	}
+
+	sess.cleanUp()
+	if !isFlushed {
+		return errSessionEnded
+	}
+	return nil
 }
 
 // cleanUp removes the session from the router and the directory. A newer session of the same agent has its own entries

@@ -21,8 +21,9 @@ func TestSession_EnforcesIdentityAndTotalLimits(t *testing.T) {
 		t.Helper()
 		a := w.open("Bearer " + token)
 		a.listen()
+		_ = a.send(helloFrame("rejected", nil, "z")) // The stream may already have ended.
 		if err := a.awaitEnd(); status.Code(err) != codes.ResourceExhausted ||
-			!strings.Contains(err.Error(), "raise "+key) {
+			!strings.Contains(err.Error(), key) {
 			t.Errorf("%v, want a refusal that names %s", err, key)
 		}
 	}
@@ -43,5 +44,6 @@ func TestSession_EnforcesIdentityAndTotalLimits(t *testing.T) {
 
 	first.disconnect()
 	w.waitFor("a session has ended", func() bool { return len(w.service.Sessions()) == 2 })
-	w.connect("next", "d").awaitAttached("d")
+	expectRejected(other, "agents.maximumSessions") // The room is reserved for the agent of "a".
+	w.connect("next", "a").awaitAttached("a")
 }

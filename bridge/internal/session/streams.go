@@ -1,62 +1,57 @@
 package session
 
 import (
-	"context"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
+	"github.com/fairlead/fairlead/bridge/internal/operations"
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// readLoop receives frames from the session stream until the stream ends.
-func (sess *session) readLoop() {
-	for {
-		frame, err := sess.stream.Recv()
-		if err != nil {
-			sess.cancel()
-			return
-		}
-		start := time.Now()
-		if m := frame.GetMetrics(); m != nil {
-			sess.storeAgentMetrics(m.GetText())
-			sess.service.metrics.loopBusyTime.reader.Since(start)
-			continue
-		}
-		if report := frame.GetProblemReport(); report != nil && sess.agentInfo() != nil {
-			sess.receiveProblemReport(report)
-		}
-		if heartbeat := frame.GetHeartbeat(); heartbeat.GetAgent() != nil {
-			sess.service.cfg.Directory.SetTrustedPins(sess.id, heartbeat.GetAgent().GetTrustedPins())
-			heartbeat.Agent = nil // The reply does not repeat the pins.
-		}
-		if frame.GetHeartbeat() != nil && sess.tryBatchHeartbeat(frame) {
-			sess.service.metrics.loopBusyTime.reader.Since(start)
-			continue
-		}
-		if hello := frame.GetHello(); hello != nil {
-			sess.receiveDatabaseMark(hello)
-		}
-		sess.updateStateMachine(func(now time.Time) {
-			if hello := frame.GetHello(); hello != nil && sess.agent == nil {
-				// Store the agent's details before the registry accepts its accounts, because the operations stream
-				// opens earlier and needs them.
-				sess.agent = hello.GetAgent()
-				if sess.agent != nil {
-					sess.agent.Capability = hello.GetCapability()
-				}
-				sess.service.unsupportedAgents.observeHello(hello, sess.remoteAddr, now)
-			}
-			if frame.GetGoodbye() != nil && !sess.draining {
-				sess.agentStopping = true // A drained agent also sends Goodbye, but is not stopping.
-			}
-			sess.stateMachine.ReceivedSession(now, frame)
-		})
-		sess.service.metrics.loopBusyTime.reader.Since(start)
+// handleSessionFrame processes a frame from the session stream.
+func (sess *session) handleSessionFrame(frame *linkv1.SessionUp) {
+	if !sess.isAdmitted && !sess.requestAdmission(frame.GetHello()) {
+		return
 	}
+	sess.isAdmitted = true
+
+	defer sess.service.metrics.loopBusyTime.reader.Since(time.Now())
+	if m := frame.GetMetrics(); m != nil {
+		sess.storeAgentMetrics(m.GetText())
+		return
+	}
+	if report := frame.GetProblemReport(); report != nil && sess.agentInfo() != nil {
+		sess.receiveProblemReport(report)
+	}
+	if heartbeat := frame.GetHeartbeat(); heartbeat.GetAgent() != nil {
+		sess.service.cfg.Directory.SetTrustedPins(sess.id, heartbeat.GetAgent().GetTrustedPins())
+		heartbeat.Agent = nil // The reply does not repeat the pins.
+	}
+	if frame.GetHeartbeat() != nil && sess.tryBatchHeartbeat(frame) {
+		return
+	}
+	if hello := frame.GetHello(); hello != nil {
+		sess.receiveDatabaseMark(hello)
+	}
+	if declared := frame.GetAccounts(); declared != nil {
+		sess.service.resizeSession(sess, sizeOfAgent(sess, declared.GetAccounts()))
+	}
+	sess.updateStateMachine(func(now time.Time) {
+		if hello := frame.GetHello(); hello != nil && sess.agent == nil {
+			// Store the agent's details before the registry accepts its accounts, because the operations stream
+			// opens earlier and needs them.
+			sess.agent = hello.GetAgent()
+			if sess.agent != nil {
+				sess.agent.Capability = hello.GetCapability()
+			}
+			sess.service.unsupportedAgents.observeHello(hello, sess.remoteAddr, now)
+		}
+		if frame.GetGoodbye() != nil && !sess.draining {
+			sess.agentStopping = true // A drained agent also sends Goodbye, but is not stopping.
+		}
+		sess.stateMachine.ReceivedSession(now, frame)
+	})
 }
 
 // minBatchedHeartbeatInterval is the shortest heartbeat interval at which the replies to heartbeats are batched.
@@ -76,35 +71,6 @@ func (sess *session) tryBatchHeartbeat(heartbeat *linkv1.SessionUp) bool {
 	return true
 }
 
-// writeLoop sends frames on the session stream until the session ends.
-func (sess *session) writeLoop() error {
-	send := withCloseTimeout(sess, sess.sendSessionFrame)
-	for {
-		frame := sess.nextSessionFrame()
-		if frame == nil {
-			select {
-			case <-sess.wakeSessionWriter:
-				continue
-			case <-sess.ctx.Done():
-				return sess.flush(send)
-			}
-		}
-		if err := send(frame); err != nil {
-			return err
-		}
-	}
-}
-
-// flush sends the state machine's remaining frames, in particular its Close.
-func (sess *session) flush(send func(*linkv1.SessionDown) error) error {
-	for frame := sess.nextSessionFrame(); frame != nil; frame = sess.nextSessionFrame() {
-		if err := send(frame); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (sess *session) nextSessionFrame() *linkv1.SessionDown {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -120,55 +86,50 @@ func (sess *session) nextSessionFrame() *linkv1.SessionDown {
 
 // serveInventory moves frames between the inventory stream and the state machine.
 func (sess *session) serveInventory(stream agentv1.AgentService_InventoryServer) error {
-	defer sess.cancel() // The session ends with its inventory stream.
-	sess.service.streamWG.Go(func() {
-		for {
-			frame, err := stream.Recv()
-			if err != nil {
-				sess.cancel()
-				return
-			}
-			start := time.Now()
-			sess.updateStateMachine(func(now time.Time) { sess.stateMachine.ReceivedInventory(now, frame) })
-			sess.service.metrics.loopBusyTime.reader.Since(start)
-		}
+	writer := newFrameWriter(sess, sess.nextInventoryFrame, stream.Send)
+	sess.inventoryWriter.Store(writer)
+	writer.Notify()
+
+	return receiveFrames(sess, stream, sess.handleInventoryFrame, func() error {
+		sess.stopWriter(writer)
+		return errSessionEnded
 	})
-	return sendLoop(sess.ctx, stream.Context(), sess.wakeInventoryWriter, sess.nextInventoryFrame,
-		withCloseTimeout(sess,
-			stream.Send))
+}
+
+func (sess *session) handleInventoryFrame(frame *linkv1.InventoryUp) {
+	defer sess.service.metrics.loopBusyTime.reader.Since(time.Now())
+	sess.updateStateMachine(func(now time.Time) { sess.stateMachine.ReceivedInventory(now, frame) })
 }
 
 // serveOperations moves frames between the operations stream and the router.
 func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServer) error {
-	defer sess.cancel()
-	sess.mu.Lock()
-	capability := link.Capability(sess.agent.GetCapability())
-	sess.mu.Unlock()
-	s := sess.service.cfg.Router.OpenStream(sess.id, sess.processID(), capability)
-	s.OnIgnoredFrame, s.AgentName = sess.recordIgnoredOperation, sess.agentName()
-	relay := sess.service.metrics.loopBusyTime.relay
-	// Close the router's stream here too, because cleanUp may have run before OpenStream.
-	defer sess.service.cfg.Router.CloseStream(sess.id)
-	sess.service.streamWG.Go(func() {
-		for {
-			frame, err := stream.Recv()
-			if err != nil {
-				sess.cancel()
-				return
-			}
-			start := time.Now()
-			err = s.HandleFrame(frame)
-			sess.updateStateMachine(func(now time.Time) {
-				sess.stateMachine.RecordActivity(now)
-				if err != nil {
-					sess.stateMachine.Close(now, linkv1.Close_CODE_PROTOCOL, err.Error(), 0)
-				}
-			})
-			relay.Since(start)
+	router := sess.service.cfg.Router
+	routed := router.OpenStream(sess.id, sess.processID(), link.Capability(sess.agentInfo().GetCapability()))
+	routed.OnIgnoredFrame = sess.recordIgnoredOperation
+	routed.AgentName = sess.agentName()
+
+	writer := newFrameWriter(sess, routed.NextFrame, func(frame *linkv1.OperationDown) error {
+		return stream.Send(sess.withDatabaseMark(frame))
+	})
+	routed.SetWriter(writer)
+
+	handle := func(frame *linkv1.OperationUp) { sess.handleOperationFrame(routed, frame) }
+	return receiveFrames(sess, stream, handle, func() error {
+		sess.stopWriter(writer)
+		router.CloseStream(sess.id) // cleanUp may have run before OpenStream.
+		return errSessionEnded
+	})
+}
+
+func (sess *session) handleOperationFrame(routed *operations.Stream, frame *linkv1.OperationUp) {
+	defer sess.service.metrics.loopBusyTime.relay.Since(time.Now())
+	err := routed.HandleFrame(frame)
+	sess.updateStateMachine(func(now time.Time) {
+		sess.stateMachine.RecordActivity(now)
+		if err != nil {
+			sess.stateMachine.Close(now, linkv1.Close_CODE_PROTOCOL, err.Error(), 0)
 		}
 	})
-	send := func(frame *linkv1.OperationDown) error { return stream.Send(sess.withDatabaseMark(frame)) }
-	return sendLoop(sess.ctx, stream.Context(), s.FrameReady, s.NextFrame, withCloseTimeout(sess, send))
 }
 
 // recordIgnoredOperation counts a frame for an operation that the agent does not own. It logs a warning if the
@@ -180,25 +141,4 @@ func (sess *session) recordIgnoredOperation(operation string, foreign bool) {
 		return
 	}
 	sess.recordRejection(rejectedOperation, "", "the operation is assigned to another agent", "operation", operation)
-}
-
-// sendLoop sends the frames that next returns until the session or the stream ends.
-func sendLoop[F any](session, stream context.Context, wakeup <-chan struct{}, next func() *F,
-	send func(*F) error) error {
-	for {
-		frame := next()
-		if frame != nil {
-			if err := send(frame); err != nil {
-				return err
-			}
-			continue
-		}
-		select {
-		case <-wakeup:
-		case <-session.Done():
-			return status.Error(codes.Unavailable, "the session has ended")
-		case <-stream.Done():
-			return stream.Err()
-		}
-	}
 }

@@ -258,7 +258,7 @@ func testSessionRateLimit(t *testing.T, d *storetest.DB) {
 			wg.Go(func() {
 				a := w.open(bearer)
 				a.listen()
-				_ = a.stream.CloseSend() // End the stream without sending a frame.
+				_ = a.send(helloFrame("", nil)) // An admitted session ends too, because it has no instance ID.
 				err := a.awaitEnd()
 				mu.Lock()
 				defer mu.Unlock()

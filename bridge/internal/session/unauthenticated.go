@@ -84,7 +84,7 @@ func (l trackingListener) Accept() (net.Conn, error) {
 	return l.tracker.track(conn), nil
 }
 
-func (s *connTracker) track(conn net.Conn) net.Conn {
+func (s *connTracker) track(conn net.Conn) *trackedConn {
 	c := &trackedConn{Conn: conn, tracker: s, untracked: make(chan struct{})}
 	s.mu.Lock()
 	c.closeTimer = time.AfterFunc(authenticationTimeout, func() {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/capacity"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/problem"
@@ -20,6 +21,9 @@ func (m *Monitor) BridgeProblems() []problem.Finding { return doctor.Problems(m.
 // omits that the bridge is starting, which is part of every rolling update.
 func (m *Monitor) PeerReport() []problem.Finding {
 	list := slices.DeleteFunc(m.BridgeProblems(), func(f problem.Finding) bool {
+		if f.Check == capacity.CheckName {
+			return true // Every bridge checks the capacity of all bridges.
+		}
 		return f.Code == reasoncode.NotReady && time.Since(m.opts.StartedAt) < startupGracePeriod
 	})
 	for _, f := range *m.fleetProblems.Load() {

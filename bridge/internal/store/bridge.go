@@ -33,6 +33,8 @@ type Bridge struct {
 	StartedAt    int64  `json:"Started"`
 	// HeartbeatAgeMillis is the time since the last heartbeat.
 	HeartbeatAgeMillis int64 `json:"Age"`
+	// CapacityJSON is the capacity.Report of the last heartbeat. Older bridges do not write it.
+	CapacityJSON string `json:"Capacity,omitempty"`
 }
 
 // IsAlive reports whether the bridge's last heartbeat is within BridgeHeartbeatTimeout.
@@ -54,8 +56,8 @@ func (s *Store) RegisterBridge(ctx context.Context, b Bridge) error {
 // RecordBridgeHeartbeat records that the bridge is alive. It updates only the bridge's own row, so it never waits for
 // another bridge's lock.
 func (s *Store) RecordBridgeHeartbeat(ctx context.Context, b Bridge) error {
-	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_bridge (name, version, address, agents, started, heartbeat, logged_heartbeat) VALUES (?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`, `+nowExpression+`)
- ON DUPLICATE KEY UPDATE heartbeat = VALUES(heartbeat), logged_heartbeat = VALUES(heartbeat)`, b.Name, b.Version, b.Address, b.AgentAddress)
+	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_bridge (name, version, address, agents, capacity, started, heartbeat, logged_heartbeat) VALUES (?, ?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`, `+nowExpression+`)
+ ON DUPLICATE KEY UPDATE heartbeat = VALUES(heartbeat), logged_heartbeat = VALUES(heartbeat), capacity = VALUES(capacity)`, b.Name, b.Version, b.Address, b.AgentAddress, b.CapacityJSON)
 	return err
 }
 
@@ -77,13 +79,13 @@ func (s *Store) UnregisterBridge(ctx context.Context, name string) error {
 
 // Bridges lists the registered bridges, sorted by name.
 func (s *Store) Bridges(ctx context.Context) ([]Bridge, error) {
-	rows, err := s.db.QueryContext(ctx, `SELECT name, version, address, agents, started, CAST(`+nowExpression+
+	rows, err := s.db.QueryContext(ctx, `SELECT name, version, address, agents, capacity, started, CAST(`+nowExpression+
 		` AS SIGNED) - heartbeat FROM fairlead_bridge ORDER BY name`)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list bridges: %w", err)
 	}
 	return scanList(rows, func(b *Bridge) []any {
-		return []any{&b.Name, &b.Version, &b.Address, &b.AgentAddress, &b.StartedAt,
+		return []any{&b.Name, &b.Version, &b.Address, &b.AgentAddress, &b.CapacityJSON, &b.StartedAt,
 			&b.HeartbeatAgeMillis}
 	})
 }

@@ -29,6 +29,8 @@ type Options struct {
 	// Version is this bridge's version. AgentsAddress is the address at which agents reach this particular bridge, or
 	// empty if there is none.
 	Version, AgentsAddress string
+	// Capacity returns the store.Bridge.CapacityJSON for the next heartbeat. It may be nil.
+	Capacity func() string
 	// Metrics registers the directory's metrics. It may be nil.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger

@@ -101,7 +101,11 @@ func (d *Directory) register(ctx context.Context) bool {
 }
 
 func (d *Directory) heartbeat(ctx context.Context) error {
-	return d.opts.Store.RecordBridgeHeartbeat(ctx, d.localBridge)
+	row := d.localBridge
+	if d.opts.Capacity != nil {
+		row.CapacityJSON = d.opts.Capacity()
+	}
+	return d.opts.Store.RecordBridgeHeartbeat(ctx, row)
 }
 
 // deregister deletes this bridge's rows, so that other bridges need not wait for its heartbeat to time out.

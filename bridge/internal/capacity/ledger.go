@@ -1,0 +1,100 @@
+package capacity
+
+import "time"
+
+// ReservationTTL is how long a bridge keeps room for an agent after its session has ended. It allows for a pod that is
+// recreated on a new node, and for attempts that reach other bridges.
+const ReservationTTL = 5 * time.Minute
+
+// AgentKey identifies an agent across its sessions and pods. Replicas have the same key.
+type AgentKey struct {
+	// Subject is the authenticated identity, which many agents may share.
+	Subject string
+	// Account is the alphabetically first account that the agent may serve, or empty if there is none.
+	Account string
+}
+
+// Agent is the key and the size of one session's agent.
+type Agent struct {
+	Key      AgentKey
+	Accounts int
+}
+
+// Load returns the load of the agent's session.
+func (a Agent) Load() Load { return Load{Sessions: 1, Accounts: a.Accounts} }
+
+type reservation struct {
+	load      Load
+	expiresAt time.Time
+}
+
+// Ledger tracks the sessions and reservations of one bridge. Reservations count toward the limits, which bounds them.
+type Ledger struct {
+	open, reserved Load
+	sessionCounts  map[AgentKey]int
+	reservations   map[AgentKey]reservation
+}
+
+// NewLedger returns an empty Ledger.
+func NewLedger() *Ledger {
+	return &Ledger{sessionCounts: map[AgentKey]int{}, reservations: map[AgentKey]reservation{}}
+}
+
+// Loads returns the load of the open sessions, and the load that is reserved for disconnected agents.
+func (l *Ledger) Loads() (open, reserved Load) { return l.open, l.reserved }
+
+// CanAdmit reports whether the bridge has room for a new session of an agent.
+func (l *Ledger) CanAdmit(limits Limits, agent Agent) bool {
+	own, isReserved := l.reservations[agent.Key]
+	if isReserved && agent.Accounts <= own.load.Accounts {
+		return true
+	}
+
+	others := l.open.Add(l.reserved).subtract(own.load)
+	// A rolling update stops the old pod only after the new pod has connected.
+	isReplacement := isReserved || l.sessionCounts[agent.Key] > 0
+	if isReplacement {
+		return limits.allowsSurge(others)
+	}
+	return limits.fits(others.Add(agent.Load()))
+}
+
+// Add records a session, which uses up the agent's reservation.
+func (l *Ledger) Add(agent Agent) {
+	l.release(agent.Key)
+	l.sessionCounts[agent.Key]++
+	l.open = l.open.Add(agent.Load())
+}
+
+// Remove reverts Add, without reserving room.
+func (l *Ledger) Remove(agent Agent) {
+	l.open = l.open.subtract(agent.Load())
+	l.sessionCounts[agent.Key]--
+	if l.sessionCounts[agent.Key] == 0 {
+		delete(l.sessionCounts, agent.Key)
+	}
+}
+
+// RemoveAndReserve is like Remove, but keeps the room if the agent has accounts and no other session.
+func (l *Ledger) RemoveAndReserve(agent Agent, now time.Time) {
+	l.Remove(agent)
+	if agent.Key.Account == "" || l.sessionCounts[agent.Key] > 0 {
+		return
+	}
+	l.reservations[agent.Key] = reservation{load: agent.Load(), expiresAt: now.Add(ReservationTTL)}
+	l.reserved = l.reserved.Add(agent.Load())
+}
+
+// Prune releases the reservations that have expired, or whose account no longer waits for its agent.
+func (l *Ledger) Prune(now time.Time, isWaiting func(account string) bool) {
+	for key, r := range l.reservations {
+		if now.After(r.expiresAt) || !isWaiting(key.Account) {
+			l.release(key)
+		}
+	}
+}
+
+func (l *Ledger) release(key AgentKey) {
+	l.reserved = l.reserved.subtract(l.reservations[key].load)
+	delete(l.reservations, key)
+}

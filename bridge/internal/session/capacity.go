@@ -1,0 +1,99 @@
+package session
+
+import (
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/fairlead/fairlead/bridge/internal/capacity"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
+)
+
+// This file tracks the capacity of this bridge and the other bridges.
+
+// noRoomRetention is how long a rejection is reported. It exceeds the default maximum backoff of an agent.
+const noRoomRetention = 3 * time.Minute
+
+// Capacity returns the limits and the load of this bridge.
+func (s *Service) Capacity() capacity.Report {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.capacityLocked()
+}
+
+func (s *Service) capacityLocked() capacity.Report {
+	r := capacity.Report{Bridge: s.cfg.BridgeName, Limits: s.limits}
+	r.Open, r.Reserved = s.ledger.Loads()
+	if time.Since(s.noRoomAt) < noRoomRetention {
+		r.Rejected = s.noRoomFor.Load()
+	}
+	return r
+}
+
+// CapacityFindings returns the result of the capacity check for all bridges. It reads only memory.
+func (s *Service) CapacityFindings() []problem.Finding {
+	return capacity.Check(append(s.peerCapacities(), s.Capacity()))
+}
+
+// recordNoRoom records that no bridge has room for an agent.
+func (s *Service) recordNoRoom(agent capacity.Agent) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.noRoomFor = agent
+	s.noRoomAt = time.Now()
+}
+
+// peerCapacities returns the reports of the other bridges at the last refreshCapacity.
+func (s *Service) peerCapacities() []capacity.Report {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.peerReports)
+}
+
+// refreshCapacity follows the size of the fleet and the reports of other bridges, and releases obsolete reservations.
+func (s *Service) refreshCapacity(now time.Time) {
+	fleetAccounts := s.cfg.Accounts.Len()
+	var reports []capacity.Report
+	for _, p := range s.listPeers() {
+		reports = append(reports, p.report)
+	}
+	serving := capacity.Serving(reports)
+	hasRoomElsewhere := slices.ContainsFunc(serving, func(r capacity.Report) bool { return r.Room() > 0 })
+	s.arePeersFull.Store(len(serving) > 0 && !hasRoomElsewhere)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limits.FleetAccounts = fleetAccounts
+	s.peerReports = reports
+	s.hasRoomElsewhere = hasRoomElsewhere
+	s.ledger.Prune(now, s.isWaitingForAgent)
+	s.updateHealth()
+}
+
+// isWaitingForAgent reports whether an account exists and has not moved to another bridge.
+func (s *Service) isWaitingForAgent(account string) bool {
+	return s.cfg.Accounts.Has(account) && len(s.cfg.Directory.RemoteSessions(account)) == 0
+}
+
+// isFull reports whether load balancers should send new agents elsewhere. If no bridge has memory left, all bridges
+// stay reachable for the agents that return or are replaced. The caller holds s.mu.
+func (s *Service) isFull() bool {
+	r := s.capacityLocked()
+	if r.Limits.ExceedsMaxSessions(r.Open.Sessions + 1) {
+		return true
+	}
+	return s.hasRoomElsewhere && r.Room() == 0
+}
+
+func (s *Service) registerLimitMetric(r prometheus.Registerer) {
+	if r == nil {
+		return
+	}
+	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Namespace: "fairlead",
+		Subsystem: "bridge",
+		Name:      "sessions_limit",
+		Help:      "Agents that this bridge can hold, given its memory limit and agents.maximumSessions. 0 means no limit.",
+	}, func() float64 { return float64(s.Capacity().SessionLimit()) }))
+}

@@ -1,0 +1,32 @@
+package session
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestFirstSyncGate_WaitsForBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gate := newFirstSyncGate()
+		gate.backlogBytes.Store(totalWindowBytes + 1)
+		var started atomic.Int64
+		for range 100 {
+			go func() {
+				gate.wait(t.Context())
+				started.Add(1)
+			}()
+		}
+
+		time.Sleep(firstSyncTimeout * 3 / 2)
+		if n := started.Load(); n != 1 {
+			t.Errorf("%d first syncs started during the backlog, want 1", n)
+		}
+		gate.backlogBytes.Store(0)
+		time.Sleep(2 * time.Second)
+		if n := started.Load(); n != 100 {
+			t.Errorf("%d first syncs started after the backlog, want 100", n)
+		}
+	})
+}
