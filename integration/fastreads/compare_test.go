@@ -154,6 +154,7 @@ func (f *fixture) compareDuringChurn(t *testing.T, churn *churn, rounds int) {
 		for cluster := range f.Clusters {
 			churn.change(t, cluster)
 		}
+		churn.changePod(t, round%len(f.Clusters))
 		f.compareAs(t, testenv.DeveloperUser, applicationPaths(applications[round%len(applications)]))
 	}
 	cancel()

@@ -106,7 +106,14 @@ func TestFastReads_MatchClouddriver(t *testing.T) {
 				t.Errorf("the developer sees the account %s: %s", restrictedAccount, view)
 			}
 		})
+		t.Run("pods in a shared namespace", func(t *testing.T) { f.comparePodChanges(t, churn) })
 		t.Run("churn", func(t *testing.T) { f.compareDuringChurn(t, churn, 40) })
+		t.Run("single tables", func(t *testing.T) {
+			must.NoError(t, f.Stop(t.Context(), "agent", eastCluster, true))
+			f.checkHashesPreventRebuilds(t)
+			f.compareTableRestores(t)
+			must.NoError(t, f.Start(t.Context(), "agent", eastCluster))
+		})
 		t.Run("rows of an older bridge", func(t *testing.T) {
 			f.exec(t, "UPDATE fairlead_fence SET tracked_epoch = 0 WHERE account = 'east'")
 			f.exec(t, "UPDATE cats_v1_clusters SET application = NULL WHERE id LIKE '%:east-1:%'")

@@ -77,8 +77,8 @@ import org.springframework.util.ReflectionUtils;
  *                       and its getManifest), KubernetesManifestContainer (builder, getEvents, getMoniker), Moniker
  *                       (setApp), Manifest.Status (unavailable), SearchController (its field searchProviders),
  *                       SearchProvider (search), SearchResultSet (its accessors), KubernetesCacheUtils (its field
- *                       cache), the Kubernetes view providers (the methods that FastReads lists) and their models
- *                       (getAccount), ModelObjectViewModelPostProcessor, Task (updateOwnerId), ClouddriverHostname (ID)
+ *                       cache), the Kubernetes view providers (the methods that FastReads lists),
+ *                       ModelObjectViewModelPostProcessor, Task (updateOwnerId), ClouddriverHostname (ID)
  *          cats         SqlProviderCache (its field backingStore), SqlCache (its fields jooq and sqlNames), SqlNames
  *                       (resourceTableName, relTableName)
  *          Fiat         FiatStatus (isEnabled, isLegacyFallbackEnabled),

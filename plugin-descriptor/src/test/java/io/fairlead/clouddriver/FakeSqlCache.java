@@ -4,6 +4,10 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.fairlead.clouddriver.reads.CacheDatabase;
+import java.math.BigInteger;
+import java.nio.charset.StandardCharsets;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.PreparedStatement;
@@ -34,7 +38,7 @@ final class FakeSqlCache implements ConnectionProvider, AutoCloseable {
   }
 
   void createTables(String type) {
-    execute("CREATE TABLE " + type + " (id varchar, application varchar, body varchar)");
+    execute("CREATE TABLE " + type + " (id varchar, application varchar, body varchar, body_hash varchar)");
     execute("CREATE TABLE " + type + "_rel (id varchar, rel_type varchar, rel_id varchar)");
   }
 
@@ -55,8 +59,24 @@ final class FakeSqlCache implements ConnectionProvider, AutoCloseable {
   }
 
   void putRow(String id, String indexValue, String state) {
-    execute("MERGE INTO " + id.split(":")[2] + " KEY (id) VALUES (?, ?, ?)", id, indexValue, BridgeClient.JSON
-        .valueToTree(Map.of("id", id, "attributes", Map.of("state", state), "relationships", Map.of())).toString());
+    String body = BridgeClient.JSON
+        .valueToTree(Map.of("id", id, "attributes", Map.of("state", state), "relationships", Map.of())).toString();
+    execute("MERGE INTO " + id.split(":")[2] + " KEY (id) VALUES (?, ?, ?, ?)", id, indexValue, body, sha256(body));
+  }
+
+  private static String sha256(String body) {
+    try {
+      byte[] digest = MessageDigest.getInstance("SHA-256").digest(body.getBytes(StandardCharsets.UTF_8));
+      return String.format("%064x", new BigInteger(1, digest));
+    } catch (NoSuchAlgorithmException e) {
+      throw new IllegalStateException(e);
+    }
+  }
+
+  /** Returns the number of IDs in the recorded queries that start with a prefix. */
+  long countIds(String prefix) {
+    return queries.stream().filter(query -> query.startsWith(prefix)).flatMapToInt(String::chars)
+        .filter(character -> character == '?').count();
   }
 
   void updateRevision(String account, int slot) {

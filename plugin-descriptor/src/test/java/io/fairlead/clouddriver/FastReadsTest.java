@@ -262,13 +262,14 @@ class FastReadsTest {
 
   @Test
   void fallsBackAndKeepsNothingWhenAQueryFails() {
+    sql.putRow(podId("a"), null, "down");
     sql.updateRevision("a", WEB_SLOT);
     sql.execute("ALTER TABLE pod RENAME COLUMN body TO hidden");
     assertEquals(Map.of(), provider.getClusterDetails("shop"));
     interceptor.check();
     assertEquals(ReadInterceptor.ReadPath.FAILING, path);
     sql.execute("ALTER TABLE pod RENAME COLUMN hidden TO body");
-    checkView("{a=[up], b=[up]}", "a");
+    checkView("{a=[down], b=[up]}", "a");
     nowMillis += Duration.ofMinutes(2).toMillis();
     interceptor.check();
     assertEquals(ReadInterceptor.ReadPath.FAST, path);
@@ -293,12 +294,13 @@ class FastReadsTest {
 
   @Test
   void keepsNothingWhileARestoreHasEmptiedOrDroppedATable() {
+    sql.putRow(podId("a"), null, "down");
     sql.updateRevision("a", WEB_SLOT);
     sql.execute("ALTER TABLE pod RENAME TO hidden");
     interceptor.check();
     assertNull(provider.getClusterDetails("shop").get("a"));
     sql.execute("ALTER TABLE hidden RENAME TO pod");
-    checkView("{a=[up], b=[up]}", "a");
+    checkView("{a=[down], b=[up]}", "a");
   }
 
   @Test

@@ -20,6 +20,11 @@ final class Ids {
     return part(id, 4);
   }
 
+  /** Returns the prefix that the IDs of one type, account and scope share. */
+  static String withoutName(String id) {
+    return id.substring(0, id.lastIndexOf(':'));
+  }
+
   private static String part(String id, int index) {
     int start = 0;
     int end = -1;

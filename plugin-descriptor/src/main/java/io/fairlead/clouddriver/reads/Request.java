@@ -8,15 +8,16 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.BiFunction;
+import java.util.stream.Collectors;
 
-/** The database as one request sees it. A request calls a provider repeatedly, and each call gets the same roots. */
+/** The database as one request sees it. A request calls a provider repeatedly, and each call shares these reads. */
 final class Request implements RowSource {
   final SqlSession session;
   final Revisions revisions;
   private final KeySearch keys;
   private final BiFunction<String, String, Collection<String>> clouddriverSearch;
   private final Map<List<String>, Collection<String>> foundIds = new HashMap<>();
-  private final Map<Set<String>, RowBatch> applications = new HashMap<>();
+  private final Map<Set<String>, Collection<CacheData>> applications = new HashMap<>();
 
   Request(SqlSession session, Revisions revisions, KeySearch keys,
       BiFunction<String, String, Collection<String>> clouddriverSearch) {
@@ -41,8 +42,13 @@ final class Request implements RowSource {
   @Override
   public Collection<CacheData> getRows(String type, Collection<String> ids) {
     return type.equals(Ids.APPLICATIONS)
-        ? applications.computeIfAbsent(Set.copyOf(ids), key -> new RowBatch(session, type, key)).rows()
-        : new RowBatch(session, type, ids).rows();
+        ? applications.computeIfAbsent(Set.copyOf(ids), key -> read(type, key))
+        : read(type, ids);
+  }
+
+  private Collection<CacheData> read(String type, Collection<String> ids) {
+    return new RowBatch(session, type, ids, false).rows().stream()
+        .map(row -> new ProviderRow(row.id, row.attributes, row::relatedIds)).collect(Collectors.toList());
   }
 
   /** Returns a source with the same applications and search results, in which a function finds all other rows. */

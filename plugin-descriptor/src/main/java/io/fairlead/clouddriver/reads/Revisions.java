@@ -79,10 +79,13 @@ final class Revisions {
   private void readAccount(ResultSet row, long revision, AccountHandler handler) throws SQLException {
     String account = row.getString(1);
     String epoch = row.getString(2);
-    // Each account has its own offset, so that the results of a fleet do not expire together.
-    long period = (nowMillis + mix(0, account.hashCode()) % RESULT_TTL.toMillis()) / RESULT_TTL.toMillis();
-    handler.handle(account, mix(mix(mix(0, period), Long.parseUnsignedLong(epoch)), revision),
+    handler.handle(account, mix(mix(mix(0, periodOf(account)), Long.parseUnsignedLong(epoch)), revision),
         epoch.equals(row.getString(3)) && isAgentAccount.test(account));
+  }
+
+  /** Returns a value that changes once in each TTL. Accounts have different offsets, so that few expire together. */
+  long periodOf(String account) {
+    return (nowMillis + mix(0, account.hashCode()) % RESULT_TTL.toMillis()) / RESULT_TTL.toMillis();
   }
 
   /** Reads the revisions of each account's slots. The first read of a slot counts, because rows follow it. */
@@ -133,7 +136,7 @@ final class Revisions {
     return version;
   }
 
-  private static long mix(long hash, long value) {
+  static long mix(long hash, long value) {
     return new SplittableRandom(hash ^ value).nextLong();
   }
 }

@@ -1,9 +1,7 @@
 package io.fairlead.clouddriver.reads;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
-import com.netflix.spinnaker.cats.cache.CacheData;
 import java.io.IOException;
-import java.util.AbstractMap;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.HashMap;
@@ -23,12 +21,15 @@ final class RowBatch {
 
   private final SqlSession session;
   private final String type;
+  private final boolean needsHashes;
   private final Map<String, Row> rows = new LinkedHashMap<>();
   private final Set<String> loadedLinkTypes = new HashSet<>();
 
-  RowBatch(SqlSession session, String type, Collection<String> ids) {
+  /** needsHashes must be true if a row may become a {@link Dependency}. */
+  RowBatch(SqlSession session, String type, Collection<String> ids, boolean needsHashes) {
     this.session = session;
     this.type = type;
+    this.needsHashes = needsHashes;
     if (ids.isEmpty() || !session.hasTable(type)) {
       return;
     }
@@ -41,12 +42,13 @@ final class RowBatch {
     });
   }
 
-  Collection<CacheData> rows() {
+  Collection<Row> rows() {
     return Collections.unmodifiableCollection(rows.values());
   }
 
-  /** Adds the IDs of a type that the rows are already known to refer to. */
+  /** Adds the IDs of a type that the rows refer to. */
   void collectRelated(String relatedType, Set<String> ids) {
+    loadLinks(relatedType);
     rows.values().forEach(row -> ids.addAll(row.related.getOrDefault(relatedType, List.of())));
   }
 
@@ -59,6 +61,9 @@ final class RowBatch {
       throw new IllegalStateException("a cached row of type " + type + " is not valid JSON");
     }
     Row row = rows.computeIfAbsent((String) body.get("id"), Row::new);
+    if (needsHashes) {
+      row.hash.addBody(text);
+    }
     ((Map<String, Object>) body.get("attributes")).forEach(row.attributes::putIfAbsent);
     ((Map<String, List<String>>) body.get("relationships"))
         .forEach((key, ids) -> row.relatedOfType(key.split(":", 2)[0]).addAll(ids));
@@ -72,54 +77,45 @@ final class RowBatch {
       session.queryIn(sql, byType ? List.of(relatedType) : List.of(), rows.keySet(), link -> {
         Row row = rows.get(link.getString(1));
         if (row != null) { // The collation also finds IDs that differ in case.
-          row.relatedOfType(link.getString(2)).add(link.getString(3));
+          row.addLink(link.getString(2), link.getString(3));
         }
       });
     }
   }
 
-  private final class Row implements CacheData {
-    private final String id;
-    private final Map<String, Object> attributes = new HashMap<>();
+  final class Row {
+    final String id;
+    final Map<String, Object> attributes = new HashMap<>();
     private final Map<String, Collection<String>> related = new HashMap<>();
+    private final RowHash hash = new RowHash();
 
-    Row(String id) {
+    private Row(String id) {
       this.id = id;
+    }
+
+    RowBatch batch() {
+      return RowBatch.this;
+    }
+
+    /** Returns the IDs of a type that the row refers to, or null if the row has no such relationship. */
+    Collection<String> relatedIds(String relatedType) {
+      loadLinks(relatedType);
+      return related.get(relatedType);
+    }
+
+    Dependency toDependency(Set<String> linkTypes) {
+      return new Dependency(type, id, linkTypes, hash);
+    }
+
+    private void addLink(String relatedType, String relatedId) {
+      relatedOfType(relatedType).add(relatedId);
+      if (needsHashes) {
+        hash.addLink(relatedType, relatedId);
+      }
     }
 
     private Collection<String> relatedOfType(String relatedType) {
       return related.computeIfAbsent(relatedType, key -> new LinkedHashSet<>());
-    }
-
-    @Override
-    public String getId() {
-      return id;
-    }
-
-    @Override
-    public int getTtlSeconds() {
-      throw new UnsupportedOperationException("fast reads have no TTLs");
-    }
-
-    @Override
-    public Map<String, Object> getAttributes() {
-      return attributes;
-    }
-
-    @Override
-    public Map<String, Collection<String>> getRelationships() {
-      return new AbstractMap<>() {
-        @Override
-        public Collection<String> get(Object relatedType) {
-          loadLinks((String) relatedType);
-          return related.get(relatedType);
-        }
-
-        @Override
-        public Set<Entry<String, Collection<String>>> entrySet() {
-          throw new UnsupportedOperationException("fast reads cannot list all relationships of a row");
-        }
-      };
     }
   }
 }

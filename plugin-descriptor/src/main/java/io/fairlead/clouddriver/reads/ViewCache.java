@@ -3,51 +3,37 @@ package io.fairlead.clouddriver.reads;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashMap;
+import java.util.Collection;
+import java.util.Comparator;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.stream.Collectors;
-import org.springframework.util.ReflectionUtils;
 
 /**
- * Keeps the models of each view by account. That is possible because no relationship crosses accounts.
+ * Keeps the models of each view by {@link Root}. That is possible because the providers build each root independently.
  *
- * <p>A request first calls the provider without any resources, to learn the view's roots: the rows that it starts from.
- * It then calls the provider for the accounts whose roots or revisions have changed.
+ * <p>A request first calls the provider without any resources, to learn the roots. It reuses the models of a root if
+ * their revisions are unchanged, or else if the hashes of their rows are. It calls the provider for each other root.
  */
 final class ViewCache {
   /** Limits the rows that a request holds at once. */
-  private static final int MAX_ROOTS_PER_CALL = 200;
+  private static final int MAX_ROOTS_PER_BUILD = 200;
+  /** Limits the hashes that a request holds at once. */
+  private static final int MAX_ROOTS_PER_COMPARISON = 500;
   private static final Duration UNUSED_TTL = Duration.ofMinutes(10);
 
-  /** The key is the view and the account. */
-  private final Map<List<Object>, Entry> entries;
+  /** The key is the view and the root's ID. */
+  private final Map<List<Object>, RootModels> entries;
 
   ViewCache(long maxBytes) {
     entries = Caffeine.newBuilder().maximumWeight(maxBytes)
         .expireAfterAccess(UNUSED_TTL.toSeconds(), TimeUnit.SECONDS).executor(Runnable::run)
-        .<List<Object>, Entry>weigher((key, entry) -> entry.sizeBytes).build().asMap();
-  }
-
-  private static final class Entry {
-    final Set<String> roots;
-    final Set<Integer> slots;
-    final long version;
-    final List<Object> models;
-    final int sizeBytes;
-
-    Entry(Set<String> roots, Set<Integer> slots, long version, List<Object> models, int sizeBytes) {
-      this.roots = Set.copyOf(roots);
-      this.slots = Set.copyOf(slots);
-      this.version = version;
-      this.models = models;
-      this.sizeBytes = sizeBytes;
-    }
+        .<List<Object>, RootModels>weigher((key, entry) -> entry.sizeBytes).build().asMap();
   }
 
   /**
@@ -57,82 +43,88 @@ final class ViewCache {
    * @param bytesPerRow the approximate size of the models for each row that the provider reads
    */
   Object read(Object view, int bytesPerRow, Request request, Function<RowSource, Object> provider) {
-    Map<String, Set<String>> roots = new TreeMap<>();
+    Map<String, Root> pending = new LinkedHashMap<>();
     Object emptyResult = provider.apply(request.withRows((type, ids) -> {
-      ids.forEach(id -> roots.computeIfAbsent(Ids.account(id), key -> new HashSet<>()).add(id));
+      ids.forEach(id -> pending.put(id, new Root(type, id)));
       return List.of();
     }));
-    if (roots.isEmpty()) {
+    if (pending.isEmpty()) {
       return emptyResult;
     }
-    Map<String, List<Object>> models = findUnchanged(view, roots, request.revisions);
-    roots.keySet().removeAll(models.keySet());
-    for (Set<String> accounts : partition(roots)) {
-      AccountRows rows = new AccountRows(request, accounts);
-      Map<String, List<Object>> built = groupByAccount(provider.apply(request.withRows(rows::getRows)));
-      if (!accounts.containsAll(built.keySet())) {
-        throw new IllegalStateException("a provider returned models for an account that it did not read");
-      }
-      models.putAll(built);
-      for (String account : accounts) {
-        if (request.revisions.isTracked(account) && rows.isComplete(account)) {
-          Set<Integer> slots = rows.slotsOf(account);
-          entries.put(List.of(view, account),
-              new Entry(roots.get(account), slots, request.revisions.versionOf(account, slots),
-                  built.getOrDefault(account, List.of()),
-                  (int) Math.min(Integer.MAX_VALUE, (1L + rows.rowCountOf(account)) * bytesPerRow)));
+
+    ViewResult result = new ViewResult(emptyResult instanceof Map);
+    for (RootModels entry : findCurrent(view, pending.values(), request)) {
+      result.add(entry.root, entry.models);
+      pending.remove(entry.root.id);
+    }
+
+    for (List<Root> roots : partition(pending.values(), root -> root.id, MAX_ROOTS_PER_BUILD)) {
+      RowLoader loader = new RowLoader(request, roots);
+      for (Root root : roots) {
+        RootSource source = new RootSource(root, request, loader);
+        List<Object> models = ViewResult.modelsOf(root, provider.apply(source));
+        result.add(root, models);
+        if (source.isCoveredByRevisions()) {
+          entries.put(List.of(view, root.id),
+              new RootModels(root, models, source.dependencies(), request.revisions, bytesPerRow));
         }
       }
     }
-    // Controllers remove what the user cannot read, so each request gets its own collections.
-    models.values().removeIf(List::isEmpty);
-    return emptyResult instanceof Map
-        ? models.entrySet().stream().collect(Collectors.toMap(Map.Entry::getKey, e -> new HashSet<>(e.getValue())))
-        : models.values().stream().flatMap(List::stream).collect(Collectors.toSet());
+    return result.value();
   }
 
-  private Map<String, List<Object>> findUnchanged(Object view, Map<String, Set<String>> roots, Revisions revisions) {
-    revisions.loadAccounts(roots.keySet());
-    Map<String, Entry> candidates = new HashMap<>();
-    Map<String, Set<Integer>> slots = new HashMap<>();
-    roots.forEach((account, ids) -> {
-      Entry entry = entries.get(List.of(view, account));
-      if (entry != null && entry.roots.equals(ids) && revisions.isTracked(account)) {
-        candidates.put(account, entry);
-        slots.put(account, entry.slots);
+  /** Returns the kept models of the roots that have not changed. */
+  private List<RootModels> findCurrent(Object view, Collection<Root> roots, Request request) {
+    List<RootModels> current = new ArrayList<>();
+    List<RootModels> unconfirmed = new ArrayList<>();
+    for (RootModels entry : loadCandidates(view, roots, request.revisions)) {
+      if (entry.isConfirmed(request.revisions)) {
+        current.add(entry);
+      } else {
+        unconfirmed.add(entry);
       }
-    });
+    }
+
+    for (List<RootModels> batch : partition(unconfirmed, entry -> entry.root.id, MAX_ROOTS_PER_COMPARISON)) {
+      StoredHashes hashes = new StoredHashes(request.session,
+          batch.stream().flatMap(entry -> entry.dependencies.stream()).collect(Collectors.toList()));
+      for (RootModels entry : batch) {
+        if (entry.dependencies.stream().allMatch(hashes::isUnchanged)) {
+          entry.confirm(request.revisions);
+          current.add(entry);
+        }
+      }
+    }
+    return current;
+  }
+
+  /** Returns the kept models of the roots that have not expired, and reads their revisions. */
+  private List<RootModels> loadCandidates(Object view, Collection<Root> roots, Revisions revisions) {
+    Map<String, Set<Integer>> slots = new LinkedHashMap<>();
+    roots.forEach(root -> slots.computeIfAbsent(root.account, key -> new HashSet<>()));
+    revisions.loadAccounts(slots.keySet());
+
+    List<RootModels> candidates = new ArrayList<>();
+    for (Root root : roots) {
+      RootModels entry = entries.get(List.of(view, root.id));
+      if (entry != null && !entry.isExpired(revisions)) {
+        candidates.add(entry);
+        slots.get(root.account).addAll(entry.slots);
+      }
+    }
     revisions.loadSlots(slots);
-    Map<String, List<Object>> unchanged = new HashMap<>();
-    candidates.forEach((account, entry) -> {
-      if (entry.version == revisions.versionOf(account, entry.slots)) {
-        unchanged.put(account, entry.models);
-      }
-    });
-    return unchanged;
+    return candidates;
   }
 
-  /** Divides the accounts among calls of the provider. */
-  private static List<Set<String>> partition(Map<String, Set<String>> roots) {
-    List<Set<String>> calls = new ArrayList<>();
-    int rootCount = MAX_ROOTS_PER_CALL;
-    for (Map.Entry<String, Set<String>> account : roots.entrySet()) {
-      if (rootCount >= MAX_ROOTS_PER_CALL) {
-        calls.add(new HashSet<>());
-        rootCount = 0;
-      }
-      calls.get(calls.size() - 1).add(account.getKey());
-      rootCount += account.getValue().size();
-    }
-    return calls;
-  }
+  /** Divides items into batches of adjacent IDs, which share revisions and pages of the database. */
+  private static <T> List<List<T>> partition(Collection<T> items, Function<T, String> idOf, int maxSize) {
+    List<T> sorted = new ArrayList<>(items);
+    sorted.sort(Comparator.comparing(idOf));
 
-  private static Map<String, List<Object>> groupByAccount(Object result) {
-    if (result instanceof Map) {
-      return ((Map<?, ?>) result).entrySet().stream()
-          .collect(Collectors.toMap(e -> (String) e.getKey(), e -> List.copyOf((Set<?>) e.getValue())));
+    List<List<T>> batches = new ArrayList<>();
+    for (int start = 0; start < sorted.size(); start += maxSize) {
+      batches.add(sorted.subList(start, Math.min(start + maxSize, sorted.size())));
     }
-    return ((Set<?>) result).stream().collect(Collectors.groupingBy(model ->
-        (String) ReflectionUtils.invokeMethod(ReflectionUtils.findMethod(model.getClass(), "getAccount"), model)));
+    return batches;
   }
 }

@@ -5,8 +5,8 @@
  * <ul>
  *   <li>Clouddriver builds every model, and its controllers authorize every response. Nothing here knows the user.
  *   <li>A request reuses a result only after it has read the same {@link io.fairlead.clouddriver.reads.Revisions} from
- *       the database. Revisions are read before their rows and in the same transaction, so a result is never older than
- *       the tables, even on a read replica.
+ *       the database, or the same hashes and links for all rows of that result. Revisions are read before their rows
+ *       and in the same transaction, so a result is never older than the tables, even on a read replica.
  *   <li>Nothing is reused for an account whose writer updates no revisions, such as a built-in account.
  *   <li>A failed query throws, so that it is never kept as an empty result. Clouddriver's code then serves the request.
  *   <li>A thread holds at most one connection, so that requests cannot deadlock on the pool.
