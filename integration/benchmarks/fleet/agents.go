@@ -2,9 +2,10 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
+	"slices"
 
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/setup"
 	"github.com/fairlead/fairlead/integration/benchmarks/internal/stubs"
@@ -13,9 +14,28 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// watchCheckInterval keeps the watch checks of real agents out of the measurements. A check lists every resource, with
-// CPU time that real clusters do not share with Spinnaker.
-const watchCheckInterval = 30 * time.Minute
+// startAgents starts a stub agent for each cluster or, with -agents, real agents that share the clusters.
+func (b *bench) startAgents(ctx context.Context, added []*fakekube.Cluster) error {
+	if b.agents == 0 {
+		return b.stubs.Join(ctx, added)
+	}
+	accounts, err := b.defineAccounts(added)
+	if err != nil {
+		return err
+	}
+
+	accountsPerAgent := (b.accounts + b.agents - 1) / b.agents
+	accountsPerBridge := max(len(accounts)/len(b.env.Bridges), 1)
+	for chunk := range slices.Chunk(accounts, min(accountsPerAgent, accountsPerBridge)) {
+		if err := b.advanceLoadBalancer(ctx); err != nil {
+			return err
+		}
+		if _, err := b.startAgent(ctx, b.env.Network.Address, chunk, b.fields); err != nil {
+			b.Logf("an agent is not ready: %v", err) // The next wait fails unless the agent is only slow.
+		}
+	}
+	return ctx.Err()
+}
 
 // defineAccounts prepares clusters for a real agent, and returns the accounts for its configuration.
 func (b *bench) defineAccounts(added []*fakekube.Cluster) (accounts []any, err error) {
@@ -39,14 +59,21 @@ func (b *bench) startAgent(ctx context.Context, address string, accounts []any, 
 	return b.env.JoinConfiguredAgent(ctx, func(config object) {
 		config["clouddriver"].(object)["grpc"] = address
 		config["kubernetes"] = object{"accounts": accounts, "cacheFields": fields,
-			"watchCheckSeconds": int(watchCheckInterval.Seconds())}
+			"watchCheckSeconds": int(b.watchCheckInterval.Seconds())}
 	}, "GOMAXPROCS=1")
 }
 
-// stopStubs kills the stub agents. Their rows remain, so later reads have the CPUs to themselves.
-func (b *bench) stopStubs(context.Context) error {
+// stopAgents kills the agents of the fake clusters. Their rows remain, so later reads have the CPUs to themselves.
+func (b *bench) stopAgents(ctx context.Context) error {
+	if b.isDisconnected {
+		return nil
+	}
 	b.isDisconnected = true
-	return b.stubs.Stop()
+	errs := []error{b.stubs.Stop()}
+	for n := 1; n < len(b.env.Agents); n++ {
+		errs = append(errs, b.env.Stop(ctx, "agent", n, true))
+	}
+	return errors.Join(errs...)
 }
 
 // awaitDisconnected waits until only the account of the pipelines is healthy.

@@ -89,7 +89,8 @@ func (c *clusters) add() *fakekube.Cluster {
 		c.install(cluster, tiny, tinyNamespace, 2, 2)
 	}
 	for team := range teamsPerCluster {
-		c.install(cluster, teamName(n/c.teamClusters*teamsPerCluster+team), team%sharedNamespaces, teamWorkloads, teamPods)
+		name := teamName(n/c.teamClusters*teamsPerCluster + team)
+		c.install(cluster, name, team%sharedNamespaces, teamWorkloads, teamPods)
 	}
 	c.install(cluster, batchName(n/c.teamClusters), batchNamespace, batchWorkloads, batchPods)
 	if n%10 == 0 {

@@ -42,6 +42,7 @@ const baseMemoryBytes, clusterMemoryBytes = 512 << 20, 1536 << 10
 type options struct {
 	// steps has the sizes of the growing fleet, from referenceAccounts to accounts.
 	steps                        []int
+	agents                       int
 	accounts, teamClusters, tabs int
 	heapMiB, databaseMiB         int
 	churnRate                    float64
@@ -49,6 +50,7 @@ type options struct {
 	fields                       cachefields.Mode
 	phases                       []string
 	dir                          string
+	watchCheckInterval           time.Duration
 	keepPeriod                   time.Duration
 }
 
@@ -77,6 +79,9 @@ func parseOptions(arguments []string) (options, error) {
 	o := options{fields: cachefields.Reduced}
 	flags := flag.NewFlagSet("bench fleet", flag.ExitOnError)
 	flags.IntVar(&o.accounts, "accounts", 0, "number of accounts (default 2000, or 50 with -quick)")
+	flags.IntVar(&o.agents, "agents", 0, "approximate number of real agents (default a stub agent for each account)")
+	flags.DurationVar(&o.watchCheckInterval, "watch-check", 30*time.Minute,
+		"interval between the watch checks of real agents, which is 2m in a real installation")
 	steps := flags.String("steps", "100,500", "comma-separated fleet sizes to measure, besides 20 and -accounts")
 	flags.BoolVar(&o.objectivesOnly, "objectives-only", false, "skip the measurements that no objective needs")
 	flags.BoolVar(&o.quick, "quick", false, "use a small fleet, with short warm-ups and measurements")
@@ -110,6 +115,8 @@ func parseOptions(arguments []string) (options, error) {
 		return o, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	case o.accounts <= referenceAccounts:
 		return o, fmt.Errorf("-accounts is %d, but must be more than %d", o.accounts, referenceAccounts)
+	case o.agents < 0 || o.agents > o.accounts:
+		return o, fmt.Errorf("-agents is %d, but must be between 1 and the number of accounts, %d", o.agents, o.accounts)
 	case o.tabs < minTabs:
 		return o, fmt.Errorf("-tabs is %d, but must be at least %d", o.tabs, minTabs)
 	case min(o.teamClusters, o.heapMiB, o.databaseMiB) < 1 || o.churnRate <= 0:

@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// Accounts join in batches. Two batches sync at a time, so that the hub is not idle while one of them finishes.
+// Accounts join in batches. Up to two batches sync at a time, so that the hub is not idle while one of them finishes.
 const (
 	joinBatchSize      = 100
 	maxSyncingAccounts = 2 * joinBatchSize
@@ -45,11 +45,11 @@ func (b *bench) grow(ctx context.Context, size int) error {
 	return b.recordFiatSyncs(began)
 }
 
-// joinClusters starts a stub agent for each of the newest clusters, and waits until all accounts are cached.
+// joinClusters starts the agents of the newest clusters, and waits until all accounts are cached.
 func (b *bench) joinClusters(ctx context.Context, added []*fakekube.Cluster) error {
 	joined := len(b.accountNames()) - len(added)
 	for batch := range slices.Chunk(added, joinBatchSize) {
-		if err := b.stubs.Join(ctx, batch); err != nil {
+		if err := b.startAgents(ctx, batch); err != nil {
 			return err
 		}
 		if err := b.awaitHealthyCount(ctx, b.env.Bridges, joined); err != nil {

@@ -32,7 +32,7 @@ func (b *bench) findPhase(command string) (phase, error) {
 		"kill":        b.measureBridgeKill,
 		"baseline":    b.measureBaseline,
 		"rows":        b.compareRows,
-		"disconnect":  b.stopStubs,
+		"disconnect":  b.stopAgents,
 		"check":       b.checkObjectives,
 		"clouddriver": func(ctx context.Context) error { return b.restartClouddriver(ctx, file, true) },
 		"bridges":     func(ctx context.Context) error { return b.restartBridges(ctx, file) },

@@ -35,7 +35,7 @@ type cohort struct {
 
 // compareRows measures reduced and full rows on the same installation. It permanently stops the fleet's agents.
 func (b *bench) compareRows(ctx context.Context) error {
-	if err := b.stopStubs(ctx); err != nil {
+	if err := b.stopAgents(ctx); err != nil {
 		return err
 	}
 	// Reduced rows come first, so that they cannot reuse space that the other cohort's switch has freed.
