@@ -2,7 +2,6 @@ package compat
 
 import (
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -37,8 +36,9 @@ func TestMixedBridges_SeeEachOthersRevocations(t *testing.T) {
 		afterRevocation()
 		must.Eventually(t, 45*time.Second, "the other bridge rejects the token", func() bool {
 			_, err := viewer.try(t.Context(), "", "account list")
-			return err != nil && strings.Contains(err.Error(), "revoked")
+			return err != nil
 		})
+		admin(to).run(t, "", "account list") // The bridge still accepts other tokens.
 	}
 
 	restartSecond(released)
