@@ -28,7 +28,7 @@ const (
 	joinTimeout      = 3 * time.Minute
 )
 
-// stubAgents runs real sessions for clusters without API servers. Its exported methods are the calls of package stubrpc.
+// stubAgents runs real sessions for clusters without API servers. Its exported methods serve package stubrpc.
 type stubAgents struct {
 	// ctx is the lifetime of the sessions.
 	ctx context.Context

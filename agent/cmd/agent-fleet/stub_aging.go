@@ -19,7 +19,7 @@ const drainBurstPeriod = 15 * time.Second
 const drainGracePeriod = 30 * time.Second
 
 // agingCodec makes a new fleet reconnect as often as an old one, in which every agent is drained once in each
-// agents.maximumAge. At that rate, it replaces a bridge's heartbeat with a Drain frame. Real drains count toward the rate.
+// agents.maximumAge. At that rate, it replaces a bridge's heartbeat with a Drain frame. Real drains also count.
 type agingCodec struct {
 	encoding.CodecV2
 

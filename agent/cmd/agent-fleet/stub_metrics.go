@@ -18,8 +18,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/metrics"
 )
 
-// metricsTemplate is the text that a real agent sends to a bridge, with values that can be replaced. Gathering a registry
-// for each agent would cost more than the rest of an idle session.
+// metricsTemplate is the text that a real agent sends to a bridge, with values that can be replaced. Gathering a
+// registry for each agent would cost more than the rest of an idle session.
 type metricsTemplate struct {
 	lines []metricsLine
 	bytes int

@@ -161,7 +161,7 @@ func (g *Generator) Join(ctx context.Context, clusters []*fakekube.Cluster) erro
 	return g.AwaitConnected(ctx, accounts)
 }
 
-// Offer starts an agent for each cluster, whose name becomes the account. Agents that a bridge turns away keep retrying.
+// Offer starts an agent for each cluster, whose name becomes the account. Refused agents keep retrying.
 func (g *Generator) Offer(ctx context.Context, clusters []*fakekube.Cluster) error {
 	// Create all tokens first, because an agent waits for a token that its bridge has not read yet.
 	agents := make([]stubrpc.Agent, len(clusters))
