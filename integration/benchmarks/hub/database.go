@@ -54,9 +54,9 @@ func openDatabase(ctx context.Context, server testenv.MySQLServer) (*database, e
 
 func (d *database) readCounts(ctx context.Context) (c databaseCounts, err error) {
 	if testenv.IsPostgresDSN(d.DSN) {
-		// tup_returned counts the rows of sequential scans and the entries of index scans.
-		const query = `SELECT (SELECT COALESCE(SUM(calls), 0) FROM pg_stat_statements(false)), tup_returned
-			FROM pg_stat_database WHERE datname = current_database()`
+		// The system catalogs are excluded, because autovacuum and this query scan them.
+		const query = `SELECT (SELECT COALESCE(SUM(calls), 0) FROM pg_stat_statements(false)),
+			(SELECT SUM(seq_tup_read) FROM pg_stat_user_tables) + (SELECT SUM(idx_tup_read) FROM pg_stat_user_indexes)`
 		err = d.db.QueryRowContext(ctx, query).Scan(&c.statements, &c.rows)
 		return c, err
 	}

@@ -69,5 +69,8 @@ func (b *bench) compareSizes(ctx context.Context, i *installation, period time.D
 	b.record("bridge CPU time"+each, 1000*(large.cpu.bridges-small.cpu.bridges)/added, "ms/min")
 	b.record("database CPU time"+each, 1000*(large.cpu.database-small.cpu.database)/added, "ms/min")
 	b.record("live memory"+each, 1024*(large.liveMiB()-small.liveMiB())/added, "KiB")
+	if statements <= 0 || large.database.rows <= small.database.rows {
+		return errors.New("the larger fleet cost no more, so the result is noise; raise -window or -marginal.settle")
+	}
 	return nil
 }
