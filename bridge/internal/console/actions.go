@@ -48,7 +48,7 @@ var accountActions = []accountAction{
 	{
 		Verb: "resync", Label: "Resync", allowedStates: []string{"connected"},
 		Description: "Compares the account's cache, including stored manifests, with the cluster and repairs any differences. " +
-			"Bridges also check the cache automatically every few minutes.",
+			"Bridges also check the cache automatically at regular intervals.",
 		SuccessMessage: "Resync complete. The cache matches the cluster.",
 		run:            resyncAccount,
 	},

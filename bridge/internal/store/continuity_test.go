@@ -150,6 +150,7 @@ func testRestoreOfOlderSchema(t *testing.T, d *storetest.DB) {
 	d.Exec(t, "DELETE FROM fairlead_schema WHERE version_id >= 44")
 	d.Exec(t, "ALTER TABLE fairlead_fence DROP COLUMN repaired")
 	d.Exec(t, "ALTER TABLE fairlead_bridge DROP COLUMN logged_heartbeat")
+	d.Exec(t, "ALTER TABLE fairlead_bridge DROP COLUMN capacity")
 	d.Exec(t, d.Pick("DROP INDEX session_idx ON fairlead_session", "DROP INDEX fairlead_session_session_idx"))
 	d.Exec(t, d.Pick("DROP INDEX rejected_idx ON fairlead_token", "DROP INDEX fairlead_token_rejected_idx"))
 	d.Exec(t, "ALTER TABLE fairlead_refused DROP COLUMN load_failure")

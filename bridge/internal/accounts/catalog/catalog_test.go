@@ -14,7 +14,7 @@ import (
 func TestCatalog_IncludesTypesFromCachePolicy(t *testing.T) {
 	p := Catalog{policyFor: reload.NewPolicies(&config.Config{Cache: config.Cache{Policies: []config.CachePolicy{
 		{Accounts: []string{"some"}, Kinds: []string{"cm", "crontab"}}, {Accounts: []string{"all"}, All: true},
-	}}}).ForAccount}
+	}}}).CachePolicy}
 	facts := &linkv1.Facts{CustomResources: []*linkv1.CustomResource{{KubernetesKind: "CronTab.stable.example.com"},
 		{KubernetesKind: "Other.example.com"}}}
 	for account, want := range map[string][]cats.Type{

@@ -37,8 +37,8 @@ func resyncCommand(o *cmdutil.Options) *cobra.Command {
 comparison includes manifests. The command waits until all differences are repaired. It fails if a
 kind cannot be listed, or if a difference remains.
 
-Agents and bridges also check the cache automatically at regular intervals. Resync is not available in
-polling mode.`,
+Agents and bridges also check the cache automatically at regular intervals. Resync is not available
+in polling mode.`,
 		Example: `  fairlead account resync prod-eu
   fairlead account resync prod-eu --kind pod`,
 		Args: cmdutil.RangeArgs(1, 1),
