@@ -32,9 +32,6 @@ type BridgeConfig struct {
 	// Age (30 min, ±20%) is the maximum age of a session. An older session is drained, so that agents spread evenly
 	// across bridges. A negative Age disables the limit. Grace (30 s) is the timeout for draining a session.
 	Age, Grace time.Duration
-	// ShouldStay reports whether the agent has no other bridge to move to. While that is true, a session may exceed
-	// Age. ShouldStay may be nil.
-	ShouldStay func() bool
 	// HelloWait (10 s) is the timeout for the agent's Hello.
 	HelloWait time.Duration
 	// Window (8 MiB) is the flow control window, which limits the inventory bytes that are in flight or unprocessed.

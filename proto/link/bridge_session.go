@@ -274,22 +274,12 @@ func (b *Bridge) Tick(now time.Time) {
 		b.Close(b.now, linkv1.Close_CODE_DRAINED, "the drain grace period expired", 0)
 		return
 	case !b.draining && !b.expiresAt.IsZero() && !b.now.Before(b.expiresAt):
-		b.expire()
+		b.Drain(b.now, nil, "the session reached its maximum age and is being rebalanced")
 	}
 	if b.declareRetryTimer.isDue(b.now) && !b.declareInProgress {
 		b.emitDeclare()
 	}
 	b.tickAccounts()
-}
-
-// expire drains a session that has reached its maximum age. A postponement is random, so that the sessions do not all
-// end together once another bridge has room.
-func (b *Bridge) expire() {
-	if b.cfg.ShouldStay != nil && b.cfg.ShouldStay() {
-		b.expiresAt = b.now.Add(time.Duration(float64(b.cfg.Age) * b.cfg.Rand.Float64()))
-		return
-	}
-	b.Drain(b.now, nil, "the session reached its maximum age and is being rebalanced")
 }
 
 // UnprocessedBytes returns the size of the inventory frames that were received and still wait for the database.

@@ -446,21 +446,6 @@ func TestBridge_SendsNewSettingsWithoutReattaching(t *testing.T) {
 	}
 }
 
-func TestBridge_OutlastsAgeWhileAgentShouldStay(t *testing.T) {
-	shouldStay := true
-	b := newTestBridge(t, func(c *BridgeConfig) {
-		c.Age = time.Second
-		c.ShouldStay = func() bool { return shouldStay }
-	})
-	if b.Tick(startTime.Add(2 * time.Second)); b.draining {
-		t.Error("the session was drained although the agent should stay")
-	}
-	shouldStay = false
-	if b.Tick(startTime.Add(3 * time.Second)); !b.draining {
-		t.Error("the session was not drained")
-	}
-}
-
 func TestBridge_LimitsCreditToShare(t *testing.T) {
 	share := 1 << 20
 	b := newTestBridge(t, func(c *BridgeConfig) { c.Share = func() int { return share } })

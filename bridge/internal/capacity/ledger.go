@@ -8,7 +8,7 @@ const ReservationTTL = 5 * time.Minute
 
 // AgentKey identifies an agent across its sessions and pods. Replicas have the same key.
 type AgentKey struct {
-	// Subject is the authenticated identity, which many agents may share.
+	// Subject is the authenticated identity. It is set only without an Account, so that a new token keeps the key.
 	Subject string
 	// Account is the alphabetically first account that the agent may serve, or empty if there is none.
 	Account string
@@ -31,13 +31,13 @@ type reservation struct {
 // Ledger tracks the sessions and reservations of one bridge. Reservations count toward the limits, which bounds them.
 type Ledger struct {
 	open, reserved Load
-	sessionCounts  map[AgentKey]int
+	openByKey      map[AgentKey]Load
 	reservations   map[AgentKey]reservation
 }
 
 // NewLedger returns an empty Ledger.
 func NewLedger() *Ledger {
-	return &Ledger{sessionCounts: map[AgentKey]int{}, reservations: map[AgentKey]reservation{}}
+	return &Ledger{openByKey: map[AgentKey]Load{}, reservations: map[AgentKey]reservation{}}
 }
 
 // Loads returns the load of the open sessions, and the load that is reserved for disconnected agents.
@@ -52,7 +52,8 @@ func (l *Ledger) CanAdmit(limits Limits, agent Agent) bool {
 
 	others := l.open.Add(l.reserved).subtract(own.load)
 	// A rolling update stops the old pod only after the new pod has connected.
-	isReplacement := isReserved || l.sessionCounts[agent.Key] > 0
+	replicas, isConnected := l.openByKey[agent.Key]
+	isReplacement := isConnected && agent.Accounts <= replicas.average().Accounts
 	if isReplacement {
 		return limits.allowsSurge(others)
 	}
@@ -62,23 +63,23 @@ func (l *Ledger) CanAdmit(limits Limits, agent Agent) bool {
 // Add records a session, which uses up the agent's reservation.
 func (l *Ledger) Add(agent Agent) {
 	l.release(agent.Key)
-	l.sessionCounts[agent.Key]++
+	l.openByKey[agent.Key] = l.openByKey[agent.Key].Add(agent.Load())
 	l.open = l.open.Add(agent.Load())
 }
 
 // Remove reverts Add, without reserving room.
 func (l *Ledger) Remove(agent Agent) {
 	l.open = l.open.subtract(agent.Load())
-	l.sessionCounts[agent.Key]--
-	if l.sessionCounts[agent.Key] == 0 {
-		delete(l.sessionCounts, agent.Key)
+	l.openByKey[agent.Key] = l.openByKey[agent.Key].subtract(agent.Load())
+	if l.openByKey[agent.Key].Sessions == 0 {
+		delete(l.openByKey, agent.Key)
 	}
 }
 
 // RemoveAndReserve is like Remove, but keeps the room if the agent has accounts and no other session.
 func (l *Ledger) RemoveAndReserve(agent Agent, now time.Time) {
 	l.Remove(agent)
-	if agent.Key.Account == "" || l.sessionCounts[agent.Key] > 0 {
+	if agent.Key.Account == "" || l.openByKey[agent.Key].Sessions > 0 {
 		return
 	}
 	l.reservations[agent.Key] = reservation{load: agent.Load(), expiresAt: now.Add(ReservationTTL)}

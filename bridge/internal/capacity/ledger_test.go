@@ -11,7 +11,7 @@ func providedLimits() Limits {
 }
 
 func newAgent(i, accounts int) Agent {
-	return Agent{Key: AgentKey{Subject: "shared", Account: strconv.Itoa(i)}, Accounts: accounts}
+	return Agent{Key: AgentKey{Account: strconv.Itoa(i)}, Accounts: accounts}
 }
 
 func fullLedger(limits Limits, accounts int) *Ledger {
@@ -82,5 +82,16 @@ func TestLedger_BoundsReplacements(t *testing.T) {
 	}
 	if open, reserved := l.Loads(); open != before || reserved != (Load{}) {
 		t.Errorf("after the old pods have stopped, %v is open and %v is reserved", open, reserved)
+	}
+}
+
+func TestLedger_RejectsLargerReplacement(t *testing.T) {
+	l := fullLedger(providedLimits(), 1)
+	if l.CanAdmit(providedLimits(), newAgent(0, 10_000)) {
+		t.Error("a session with one account admits 10,000 accounts")
+	}
+	l.RemoveAndReserve(newAgent(0, 1), time.Time{})
+	if l.CanAdmit(providedLimits(), newAgent(0, 10_000)) {
+		t.Error("a reservation for one account admits 10,000 accounts")
 	}
 }

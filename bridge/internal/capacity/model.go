@@ -96,7 +96,8 @@ func (l Limits) fits(load Load) bool {
 	return load.Sessions <= 1 || load.bytes() <= l.sessionBudget()
 }
 
-// allowsSurge reports whether a bridge with a load can also hold the replacement of a connected agent.
+// allowsSurge reports whether a bridge with a load can also hold the replacement of a connected agent. The last
+// replacement may cross the bound, because an agent that is larger than the surge could otherwise never be replaced.
 func (l Limits) allowsSurge(load Load) bool {
 	if l.ExceedsMaxSessions(load.Sessions + 1) {
 		return false

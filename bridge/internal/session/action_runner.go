@@ -51,11 +51,9 @@ func (a *actionRunner) startAction(action link.Action) {
 	case link.StoreFacts:
 		a.runAsync(func(ctx context.Context) { a.saveClusterInfo(ctx, act.Facts.GetAccount()) })
 	case link.Attach:
-		a.runAsync(func(ctx context.Context) {
-			if a.session.awaitFirstSync() {
-				a.attach(ctx, act)
-			}
-		})
+		if !a.deferFirstSync(act) {
+			a.runAsync(func(ctx context.Context) { a.attach(ctx, act) })
+		}
 	case link.Write:
 		a.submitWrite(act)
 	case link.ReadDigest:

@@ -64,8 +64,8 @@ func (sess *session) requestAdmission(hello *linkv1.Hello) bool {
 	agent := sizeOfAgent(sess, hello.GetAccounts())
 	if hello.GetAccountsFollow() {
 		agent = sizeOfResumingAgent(sess, hello.GetResumes())
+		sess.isSizeUnknown = agent.Accounts == 0
 	}
-	sess.isResuming.Store(len(hello.GetResumes()) > 0)
 
 	rejection := sess.service.admit(sess, agent)
 	if rejection == nil {
@@ -85,7 +85,7 @@ func sizeOfAgent(sess *session, accounts []*linkv1.Account) capacity.Agent {
 		name := account.GetName()
 		isFirst := agent.Key.Account == "" || name < agent.Key.Account
 		if isFirst && len(name) <= limits.AccountNameBytes && sess.identity.Allows(name) {
-			agent.Key.Account = name
+			agent.Key = capacity.AgentKey{Account: name}
 		}
 	}
 	return agent
@@ -105,7 +105,7 @@ func (s *Service) admit(sess *session, agent capacity.Agent) *retryError {
 	if !s.hasRoomFor(agent) {
 		return s.rejectForCapacity(sess, agent)
 	}
-	if s.sessionRateLimiter.wait(sess.ctx, agent.Key.Subject) != nil {
+	if s.sessionRateLimiter.wait(sess.ctx, sess.identity.Subject()) != nil {
 		return errBusy
 	}
 	if s.tryAdmit(sess, agent) {
@@ -132,22 +132,41 @@ func (s *Service) tryAdmit(sess *session, agent capacity.Agent) bool {
 	}
 	sess.ledgerEntry = &agent
 	s.ledger.Add(agent)
-	decrement(s.pendingPerIdentity, agent.Key.Subject)
+	decrement(s.pendingPerIdentity, sess.identity.Subject())
 	s.openSessionCount.Add(1)
 	s.updateHealth()
 	return true
 }
 
-// resizeSession records that an admitted agent has declared other accounts. The agent stays connected in any case.
-func (s *Service) resizeSession(sess *session, agent capacity.Agent) {
+// requestResize reports whether the session may declare accounts, and closes the session otherwise.
+func (sess *session) requestResize(accounts []*linkv1.Account) bool {
+	agent := sizeOfAgent(sess, accounts)
+	if sess.service.tryResize(sess, agent) {
+		sess.isSizeUnknown = false
+		return true
+	}
+	rejection := sess.service.rejectForCapacity(sess, agent)
+	sess.updateStateMachine(func(now time.Time) {
+		sess.stateMachine.Close(now, linkv1.Close_CODE_RETRY, rejection.reason, rejection.delay)
+	})
+	return false
+}
+
+// tryResize records that an admitted agent has declared other accounts. It fails only if the agent was admitted without
+// a size and does not fit, because a bridge does not evict an agent that grows.
+func (s *Service) tryResize(sess *session, agent capacity.Agent) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if sess.ledgerEntry == nil {
-		return
+		return true
 	}
 	s.ledger.Remove(*sess.ledgerEntry)
-	s.ledger.Add(agent)
-	sess.ledgerEntry = &agent
+	isAllowed := !sess.isSizeUnknown || s.ledger.CanAdmit(s.limits, agent)
+	if isAllowed {
+		sess.ledgerEntry = &agent
+	}
+	s.ledger.Add(*sess.ledgerEntry)
+	return isAllowed
 }
 
 // removeFromLedger records the end of a session, and reports whether the session was admitted. The caller holds s.mu.

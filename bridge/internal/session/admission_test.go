@@ -1,6 +1,7 @@
 package session_test
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -55,4 +56,57 @@ func TestAdmission_FullBridgeKeepsItsAgentsAndRejectsOthers(t *testing.T) {
 		return !isExhausted()
 	})
 	expectRejected("Another bridge has room")
+}
+
+func declarationFrame(names ...string) *linkv1.SessionUp {
+	declared := &linkv1.Accounts{Accounts: helloFrame("", nil, names...).GetHello().GetAccounts()}
+	return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: declared}}
+}
+
+func TestAdmission_ChecksAccountsThatFollowHello(t *testing.T) {
+	t.Parallel()
+	w := newFixtureWith(t, storetest.Migrated(t), "b", cache.Options{}, func(cfg *session.Config) {
+		cfg.MemoryLimitBytes = 2 << 20
+	})
+	w.connect("small", "a")
+	var names []string
+	for i := range 500 {
+		names = append(names, "large-"+strconv.Itoa(i))
+	}
+
+	hello := helloFrame("large", nil)
+	hello.GetHello().AccountsFollow = true
+	large := w.openAuthenticated()
+	large.mustSend(hello)
+	w.waitFor("the Hello is admitted", func() bool { return w.service.Capacity().Open.Sessions == 2 })
+	large.mustSend(declarationFrame(names...))
+	if reason := large.awaitClose(linkv1.Close_CODE_RETRY); !strings.Contains(reason, "is full") {
+		t.Errorf("rejected with %q", reason)
+	}
+}
+
+func TestFirstSync_DoesNotBlockOtherActions(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, storetest.Migrated(t), "b", cache.Options{})
+	resume := w.service.PauseFirstSyncs()
+	a := w.connect("new", "a", "b", "c", "d", "e")
+	a.mustSend(declarationFrame("a", "b", "c", "d", "e", "f"))
+	w.waitFor("the added account is registered", func() bool { return w.registry.Has("f") })
+
+	resume()
+	a.awaitAttached("a")
+}
+
+func TestFirstSync_DoesNotDelayRestartedAgent(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, storetest.Migrated(t), "b", cache.Options{})
+	old := w.connect("old", "a")
+	old.awaitAttached("a")
+	old.disconnect()
+	w.waitFor("the account is cached and has no agent", func() bool {
+		return len(w.service.Sessions()) == 0 && w.service.KnownEpoch("a") > 0
+	})
+
+	defer w.service.PauseFirstSyncs()()
+	w.connect("restarted", "a").awaitAttached("a")
 }

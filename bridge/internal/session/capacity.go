@@ -60,7 +60,6 @@ func (s *Service) refreshCapacity(now time.Time) {
 	}
 	serving := capacity.Serving(reports)
 	hasRoomElsewhere := slices.ContainsFunc(serving, func(r capacity.Report) bool { return r.Room() > 0 })
-	s.arePeersFull.Store(len(serving) > 0 && !hasRoomElsewhere)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,9 +70,9 @@ func (s *Service) refreshCapacity(now time.Time) {
 	s.updateHealth()
 }
 
-// isWaitingForAgent reports whether an account exists and has not moved to another bridge.
+// isWaitingForAgent reports whether an account exists and has no session on any bridge.
 func (s *Service) isWaitingForAgent(account string) bool {
-	return s.cfg.Accounts.Has(account) && len(s.cfg.Directory.RemoteSessions(account)) == 0
+	return s.cfg.Accounts.Has(account) && len(s.cfg.Directory.Sessions(account)) == 0
 }
 
 // isFull reports whether load balancers should send new agents elsewhere. If no bridge has memory left, all bridges
@@ -82,6 +81,9 @@ func (s *Service) isFull() bool {
 	r := s.capacityLocked()
 	if r.Limits.ExceedsMaxSessions(r.Open.Sessions + 1) {
 		return true
+	}
+	if r.Reserved.Sessions > 0 {
+		return false // An agent must be able to reach its reservation.
 	}
 	return s.hasRoomElsewhere && r.Room() == 0
 }

@@ -10,3 +10,12 @@ func (s *Service) PauseAdmission() (remaining int, resume func()) {
 	s.sessionRateLimiter.global.SetLimit(0)
 	return int(s.sessionRateLimiter.global.Tokens()), func() { s.sessionRateLimiter.global.SetLimit(maxSessionRate) }
 }
+
+// PauseFirstSyncs occupies the front of the first-sync queue until resume is called.
+func (s *Service) PauseFirstSyncs() (resume func()) {
+	s.firstSyncs.turn <- struct{}{}
+	return func() { <-s.firstSyncs.turn }
+}
+
+// KnownEpoch returns an account's epoch according to the directory.
+func (s *Service) KnownEpoch(account string) uint64 { return s.cfg.Directory.Fence(account).Epoch }

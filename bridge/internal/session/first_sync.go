@@ -2,15 +2,19 @@ package session
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
 
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 const (
+	// firstSyncQueueTimeout is how long any agent waits in total.
+	firstSyncQueueTimeout = 5 * time.Minute
 	// firstSyncTimeout is how long the first agent in the queue waits, so that a lasting backlog cannot starve it.
 	firstSyncTimeout      = 5 * time.Second
 	firstSyncPollInterval = 50 * time.Millisecond
@@ -18,7 +22,7 @@ const (
 	maxFirstSyncBurst = 20
 )
 
-// firstSyncGate delays the first attach of new agent processes while the database is behind. Flow control alone cannot
+// firstSyncGate delays the first attach of new accounts while the database is behind. Flow control alone cannot
 // bound thousands of first syncs, because every attached agent may send minWindowBytes. Operations need no attach.
 type firstSyncGate struct {
 	// backlogBytes is the size of the inventory that all sessions have received and not yet processed.
@@ -34,6 +38,8 @@ func newFirstSyncGate() *firstSyncGate {
 
 // wait blocks until an agent may start its first sync, or ctx ends.
 func (g *firstSyncGate) wait(ctx context.Context) {
+	ctx, cancelQueue := context.WithTimeout(ctx, firstSyncQueueTimeout)
+	defer cancelQueue()
 	select {
 	case g.turn <- struct{}{}:
 	case <-ctx.Done():
@@ -49,12 +55,32 @@ func (g *firstSyncGate) wait(ctx context.Context) {
 	}
 }
 
-// awaitFirstSync blocks until the session may attach accounts, and reports whether the session is still open.
-func (sess *session) awaitFirstSync() bool {
-	if !sess.isResuming.Load() {
-		sess.firstSyncOnce.Do(func() { sess.service.firstSyncs.wait(sess.ctx) })
+// deferFirstSync sets an attach aside if it must wait for the firstSyncGate, and reports whether it did. The session's
+// other actions continue meanwhile. An account that was cached before sends only differences, and does not wait.
+func (a *actionRunner) deferFirstSync(act link.Attach) bool {
+	sess := a.session
+	wasCached := act.ResumeEpoch > 0 || sess.service.cfg.Directory.Fence(act.Account).Epoch > 0
+
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if wasCached || sess.hasPassedFirstSyncGate {
+		return false
 	}
-	return sess.ctx.Err() == nil
+	if len(sess.deferredAttaches) == 0 {
+		a.wg.Go(sess.awaitFirstSync)
+	}
+	sess.deferredAttaches = append(sess.deferredAttaches, act)
+	return true
+}
+
+// awaitFirstSync waits for the firstSyncGate, and returns the deferred attaches to the front of the action queue.
+func (sess *session) awaitFirstSync() {
+	sess.service.firstSyncs.wait(sess.ctx)
+	sess.updateStateMachine(func(time.Time) {
+		sess.hasPassedFirstSyncGate = true
+		sess.pendingActions = slices.Concat(sess.deferredAttaches, sess.pendingActions)
+		sess.deferredAttaches = nil
+	})
 }
 
 // updateBacklog publishes the size of the session's unprocessed inventory. The caller holds the session lock.

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -27,6 +28,22 @@ func TestFirstSyncGate_WaitsForBacklog(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		if n := started.Load(); n != 100 {
 			t.Errorf("%d first syncs started after the backlog, want 100", n)
+		}
+	})
+}
+
+func TestFirstSyncGate_LimitsTotalWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gate := newFirstSyncGate()
+		gate.backlogBytes.Store(totalWindowBytes + 1)
+		start := time.Now()
+		var agents sync.WaitGroup
+		for range 200 {
+			agents.Go(func() { gate.wait(t.Context()) })
+		}
+		agents.Wait()
+		if waited := time.Since(start); waited > firstSyncQueueTimeout {
+			t.Errorf("the last agent waited %s", waited)
 		}
 	})
 }

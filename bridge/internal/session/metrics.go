@@ -193,4 +193,7 @@ func (sess *session) storeAgentMetrics(text []byte) {
 		sess.metricsDropLogged = true
 		sess.log.Warn("dropped agent metrics", "agent", sess.agentName(), "reason", err.Error())
 	}
+	if sess.ctx.Err() != nil {
+		cfg.AgentMetrics.Drop(sess.id) // The session's cleanup may have run before Put.
+	}
 }

@@ -137,8 +137,6 @@ type Service struct {
 
 	// openSessionCount is the number of admitted sessions.
 	openSessionCount atomic.Int64
-	// arePeersFull is true while other bridges have agents, and none of those bridges has room.
-	arePeersFull atomic.Bool
 
 	mu               sync.Mutex
 	sessionsBySecret map[string]*session

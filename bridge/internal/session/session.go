@@ -46,10 +46,9 @@ type session struct {
 	isAdmitted bool
 	// ledgerEntry is the session's entry in Service.ledger, if it has one. Service.mu guards it.
 	ledgerEntry *capacity.Agent
-	// isResuming is true if the agent process has cached accounts before. Otherwise the session waits once for the
-	// firstSyncGate.
-	isResuming    atomic.Bool
-	firstSyncOnce sync.Once
+	// isSizeUnknown is true from a Hello that omits the agent's accounts until they arrive. Only handleSessionFrame
+	// uses it.
+	isSizeUnknown bool
 
 	// sessionWriter and inventoryWriter send the frames of their streams. The latter is nil until its stream opens.
 	sessionWriter   *wake.Worker
@@ -67,6 +66,9 @@ type session struct {
 	rejection error
 	// backlogBytes is the session's part of firstSyncGate.backlogBytes.
 	backlogBytes int
+	// deferredAttaches wait for the firstSyncGate, which a session passes only once.
+	deferredAttaches       []link.Action
+	hasPassedFirstSyncGate bool
 	// pendingActions is the action runner's queue, and pendingEvents is the notifier's queue.
 	pendingActions []link.Action
 	pendingEvents  []link.Note
@@ -171,7 +173,6 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 		Age:             s.cfg.MaxSessionAge,
 		MaximumBody:     s.cfg.MaxBodyBytes,
 		Share:           s.windowBytes,
-		ShouldStay:      s.arePeersFull.Load,
 	})
 	sess.stateMachine = core
 	return sess, err

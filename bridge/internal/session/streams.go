@@ -34,8 +34,8 @@ func (sess *session) handleSessionFrame(frame *linkv1.SessionUp) {
 	if hello := frame.GetHello(); hello != nil {
 		sess.receiveDatabaseMark(hello)
 	}
-	if declared := frame.GetAccounts(); declared != nil {
-		sess.service.resizeSession(sess, sizeOfAgent(sess, declared.GetAccounts()))
+	if declared := frame.GetAccounts(); declared != nil && !sess.requestResize(declared.GetAccounts()) {
+		return
 	}
 	sess.updateStateMachine(func(now time.Time) {
 		if hello := frame.GetHello(); hello != nil && sess.agent == nil {
