@@ -104,6 +104,9 @@ func (n *nodeInstall) endEnrollmentWindows() {
 	defer db.Close()
 	_, err = db.ExecContext(n.t.Context(), "UPDATE fairlead_token SET expires = created WHERE expires <> 0")
 	must.NoError(n.t, err)
+	_, err = db.ExecContext(n.t.Context(), `INSERT INTO fairlead_change (nonce, created, changed)
+ SELECT 1, MAX(created), '{"token":["*"]}' FROM fairlead_change`)
+	must.NoError(n.t, err)
 }
 
 func (n *nodeInstall) testJoinManifest() {

@@ -114,6 +114,9 @@ func checkNameAndScope(name string, scope Scope) string {
 func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, scope Scope,
 	dynamicAccounts DynamicAccounts, d *linkv1.Account) (reason string, err error) {
 	name, declaredBy := d.GetName(), agentName(agent)
+	if err := r.repairRow(ctx, name); err != nil {
+		return "", err
+	}
 	r.mu.Lock()
 	existing, removing := r.accounts[name], r.removalsInProgress[name]
 	r.mu.Unlock()
@@ -274,6 +277,9 @@ func agentName(agent *linkv1.Agent) string {
 // SetFacts stores the cluster information that an agent reports for an accepted account. It ignores unknown accounts.
 func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 	name := facts.GetAccount()
+	if err := r.repairRow(ctx, name); err != nil {
+		return err
+	}
 	r.mu.Lock()
 	existing := r.accounts[name]
 	r.mu.Unlock()

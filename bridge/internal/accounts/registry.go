@@ -220,6 +220,11 @@ type accountEntry struct {
 	declarationBytes int    // size of the declaration
 	revision         uint64 // revision of the database row
 	lastWriteSeq     uint64 // value of Registry.writeSeq when this bridge last changed the account
+
+	// lostRevision is the revision before a restore reverted the row, or 0. See markRestored.
+	lostRevision uint64
+	// cachedAt is when the entry was stored in memory. Its row was committed before that.
+	cachedAt time.Time
 }
 
 // New returns an empty registry. Run loads the accounts.
@@ -440,6 +445,7 @@ func (r *Registry) putEntry(name string, next *accountEntry) {
 	r.updateUsage(next, 1)
 	r.unconfirmed.Add(name)
 	r.changedNames.Add(name)
+	next.cachedAt = time.Now()
 	r.accounts[name] = next
 	r.setCacheCustomResources(name, next.Declaration)
 	if hasVisibleChange(previous, next) {

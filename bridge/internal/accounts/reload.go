@@ -25,6 +25,7 @@ type accountDiff struct {
 // reload updates the changed accounts from the database, and returns the released accounts. writesBefore is the value
 // of r.writeSeq when the poll started. The caller must hold r.pollMu.
 func (r *Registry) reload(ctx context.Context, changes store.Changes, writesBefore uint64) (map[string]int64, error) {
+	requestedAt := time.Now()
 	headers, err := r.opts.Store.ChangedAccounts(ctx, changes)
 	if err != nil {
 		return nil, err
@@ -35,7 +36,7 @@ func (r *Registry) reload(ctx context.Context, changes store.Changes, writesBefo
 		return nil, err
 	}
 
-	diff := r.applyHeaders(changes, headers)
+	diff := r.applyHeaders(changes, headers, requestedAt)
 	if diff.hasNewAccounts || !r.IsComplete() { // Load the sessions first, or a new account would appear disconnected.
 		if err := r.opts.Directory.Refresh(ctx); err != nil {
 			return nil, err
@@ -62,7 +63,9 @@ func (r *Registry) reload(ctx context.Context, changes store.Changes, writesBefo
 }
 
 // applyHeaders updates the last-seen times and r.removingRows, and returns the remaining differences.
-func (r *Registry) applyHeaders(changes store.Changes, headers []store.AccountHeader) (diff accountDiff) {
+// An entry that was cached after requestedAt can be newer than its header without a restore.
+func (r *Registry) applyHeaders(changes store.Changes, headers []store.AccountHeader,
+	requestedAt time.Time) (diff accountDiff) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	missing := sets.New(changes.Keys...)
@@ -86,6 +89,8 @@ func (r *Registry) applyHeaders(changes store.Changes, headers []store.AccountHe
 			diff.outdated = append(diff.outdated, name)
 		case existing.revision < header.Revision:
 			diff.outdated = append(diff.outdated, name)
+		case existing.revision > header.Revision && existing.cachedAt.Before(requestedAt):
+			r.markRestored(existing, header)
 		case header.LastSeenAt > max(0, existing.LastSeen.UnixMilli()):
 			existing.LastSeen = time.UnixMilli(header.LastSeenAt)
 		}

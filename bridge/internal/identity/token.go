@@ -44,6 +44,8 @@ var (
 const (
 	// tokenPollInterval bounds how long a bridge takes to see tokens that another bridge has created or revoked.
 	tokenPollInterval = 3 * time.Second
+	// tokenPollTimeout ends a poll whose connection has stalled.
+	tokenPollTimeout = 30 * time.Second
 	// Database lookups of uncached tokens are rate limited, so that a client that guesses tokens cannot overload the
 	// database.
 	tokenLookupsPerSecond, tokenLookupBurst = 20, 50
@@ -131,7 +133,30 @@ func (t *TokenManager) Revoke(ctx context.Context, id string) error {
 		return fmt.Errorf("token %q: %w", id, ErrTokenNotFound)
 	}
 	t.unconfirmed.Add(id)
-	return t.refresh(ctx)
+	if t.revokeCachedToken(id) {
+		return nil
+	}
+
+	// Cache the revocation, because a concurrent lookup may have read the token while it was valid.
+	revoked, found, err := t.store.TokenByID(ctx, id)
+	if err != nil || !found {
+		return err
+	}
+	t.updateCache([]store.Token{revoked}, time.Now())
+	return nil
+}
+
+// revokeCachedToken reports whether the token is cached. The next poll replaces RevokedAt with the database's time.
+func (t *TokenManager) revokeCachedToken(id string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	k := t.byID[id]
+	if k == nil {
+		return false
+	}
+	k.RevokedAt = cmp.Or(k.RevokedAt, time.Now().UnixMilli())
+	t.invalidate(k)
+	return true
 }
 
 // Authenticate returns the identity of an enrollment token, or ErrUnauthenticated or ErrUnavailable. It rejects
@@ -334,6 +359,9 @@ func (t *TokenManager) scheduleInvalidation(k *cachedToken, now time.Time) {
 
 // invalidate ends the sessions of a token. The caller holds t.mu.
 func (t *TokenManager) invalidate(k *cachedToken) {
+	if k.expiryTimer != nil {
+		k.expiryTimer.Stop()
+	}
 	if !k.invalidated {
 		k.invalidated = true
 		close(k.done)

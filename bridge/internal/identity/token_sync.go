@@ -38,7 +38,10 @@ func (t *TokenManager) reload(ctx context.Context, changes store.Changes) error 
 	if err != nil {
 		return err
 	}
-	// Load the keys first. An agent whose token is cached without its keys would store its key again.
+	revoked := slices.DeleteFunc(slices.Clone(list), func(token store.Token) bool { return token.RevokedAt == 0 })
+	t.updateCache(revoked, time.Now())
+
+	// Valid tokens wait for their keys. An agent whose token is cached without its keys would store its key again.
 	keysErr := t.reloadKeys(ctx, changes)
 	t.updateCache(list, time.Now())
 	t.evictDeletedTokens(changes, list, start)
@@ -100,6 +103,8 @@ func (t *TokenManager) Run(ctx context.Context) error {
 }
 
 func (t *TokenManager) poll(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, tokenPollTimeout)
+	defer cancel()
 	if err := t.refresh(ctx); err != nil {
 		return err
 	}

@@ -140,7 +140,7 @@ func (s *Service) allSessions() []*session {
 // reevaluateStaleSessions checks a session's accounts against the registry again if the earlier decision to accept or
 // reject one of them is out of date. That is the case if:
 //   - a user has handed the account back to Clouddriver's built-in provider, or has reversed that
-//   - an accepted account is missing from the registry, for example after a database restore
+//   - an accepted account is missing from the registry, or a database restore has reverted its row
 //   - the account's name no longer belongs to another cluster
 //   - an accepted account has moved to another cluster
 func (s *Service) reevaluateStaleSessions() {
@@ -183,7 +183,8 @@ func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
 	if !isDeclared {
 		return false
 	}
-	if sess.acceptedAccounts[account] && !registry.Has(account) {
+	isRowLost := !registry.Has(account) || registry.NeedsRepair(account)
+	if sess.acceptedAccounts[account] && isRowLost {
 		return true
 	}
 	return registry.IsReleased(account) != wasReleased || registry.IsConflictResolved(account, sess.agent.GetInstance())

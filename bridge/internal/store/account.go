@@ -299,6 +299,21 @@ func (s *Store) PutClusterInfo(ctx context.Context, name, clusterInfo string) (r
 	return row, nil
 }
 
+// repairAccountSQL uses the primary key.
+const repairAccountSQL = `UPDATE fairlead_account SET declaration = ?, facts = ?, agent = ?,
+ revision = GREATEST(` + nextRevisionExpression + `, ?) WHERE name = ? AND revision = ? AND NOT removing`
+
+// RepairAccount replaces a row that a restore has reverted, if the row still has a.Revision. The new revision is above
+// lostRevision, so that every bridge loads it even if the database clock has gone back.
+func (s *Store) RepairAccount(ctx context.Context, a Account, lostRevision uint64) error {
+	_, err := s.execLogged(ctx, AccountChanges, []string{a.Name}, repairAccountSQL,
+		a.DeclarationJSON, a.ClusterInfoJSON, a.Agent, lostRevision+1, a.Name, a.Revision)
+	if err != nil {
+		return fmt.Errorf("cannot repair account %q: %w", a.Name, err)
+	}
+	return nil
+}
+
 const markRemovingSQL = `UPDATE fairlead_account SET removing = TRUE, revision = ` + nextRevisionExpression +
 	` WHERE name = ?`
 

@@ -103,6 +103,7 @@ func TestChangeLog_MissesNoChange(t *testing.T) {
 		"a restore that reuses IDs":  testReusedIDs,
 		"a restore of unread writes": testRestoreOfUnreadWrites,
 		"pruning":                    testPrunedLog,
+		"a start after an outage":    testStartAfterOutage,
 		"an older bridge":            testOlderBridge,
 		"a manual edit":              testManualEdit,
 		"a missing log":              testMissingLog,
@@ -201,10 +202,18 @@ func testPrunedLog(r *logReader) {
 	r.putToken("missed")
 	r.ageEntries(time.Hour)
 	must.NoError(r.t, r.store.PruneChanges(r.t.Context()))
-	if n := r.db.CountRows(r.t, "fairlead_change", "TRUE"); n != 1 {
-		r.t.Errorf("%d entries remain, want 1", n)
+	if n := r.db.CountRows(r.t, "fairlead_change", "TRUE"); n != 2 {
+		r.t.Errorf("%d entries remain, want 2", n)
 	}
 	r.expect(everything)
+}
+
+func testStartAfterOutage(r *logReader) {
+	r.ageEntries(time.Hour)
+	r.cursor = store.ChangeCursor{Kind: r.cursor.Kind, Digest: r.cursor.Digest}
+	r.expect(everything)
+	must.NoError(r.t, r.store.PruneChanges(r.t.Context()))
+	r.expectIdle()
 }
 
 // olderHeartbeatSQL is the effect of an older bridge that starts with the name of a current bridge.

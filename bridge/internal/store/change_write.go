@@ -36,8 +36,8 @@ const (
 
 const (
 	appendChangeSQL = `INSERT INTO fairlead_change (nonce, created, changed) VALUES (?, ` + nowExpression + `, ?)`
-	// pruneChangesSQL uses the index created_idx.
-	pruneChangesSQL = `DELETE FROM fairlead_change WHERE created < ` + nowExpression + ` - ? LIMIT ?`
+	// pruneChangesSQL uses the index created_idx or the primary key.
+	pruneChangesSQL = `DELETE FROM fairlead_change WHERE created < ` + nowExpression + ` - ? AND id < ? LIMIT ?`
 )
 
 // changeEntry holds the keys that one transaction has changed.
@@ -103,7 +103,14 @@ func (s *Store) PruneChanges(ctx context.Context) error {
 	if err := appendChange(ctx, s.db, changeEntry{}); err != nil {
 		return fmt.Errorf("cannot write the change log: %w", err)
 	}
-	if _, err := s.db.ExecContext(ctx, pruneChangesSQL, changeRetention.Milliseconds(), maxPrunedChanges); err != nil {
+
+	// Keep the newest expired entry. After a period without bridges, readers start from that entry.
+	retention := changeRetention.Milliseconds()
+	var keptID int64
+	if err := s.db.QueryRowContext(ctx, settledChangeQuery, retention).Scan(&keptID); err != nil {
+		return fmt.Errorf("cannot read the change log: %w", err)
+	}
+	if _, err := s.db.ExecContext(ctx, pruneChangesSQL, retention, keptID, maxPrunedChanges); err != nil {
 		return fmt.Errorf("cannot prune the change log: %w", err)
 	}
 	return nil

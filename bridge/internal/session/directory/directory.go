@@ -48,6 +48,8 @@ type Directory struct {
 	// tableLock is a semaphore that serializes Refresh and writeRows. If they overlapped, the call that started first
 	// could finish last and overwrite newer state.
 	tableLock chan struct{}
+	// hasWriteFailed is true if the last call of writeRows failed. tableLock guards it.
+	hasWriteFailed bool
 	// tableLock guards the cursors.
 	sessionCursor, fenceCursor store.ChangeCursor
 	// unwrittenSessions holds the IDs of this bridge's sessions whose rows may be outdated.

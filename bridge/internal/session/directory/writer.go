@@ -60,10 +60,30 @@ func (d *Directory) writeRows(ctx context.Context) error {
 	defer func() { <-d.tableLock }()
 
 	ids := d.unwrittenSessions.Take()
+	err := d.writeSessions(ctx, ids)
+	d.hasWriteFailed = err != nil
+	if err != nil {
+		d.unwrittenSessions.Add(ids...)
+	}
+	return err
+}
+
+// writeSessions writes the additions first after a failure. The end of a session updates the rows of its accounts, and
+// one locked row must not hide unrelated new sessions from other bridges.
+func (d *Directory) writeSessions(ctx context.Context, ids []string) error {
+	if d.hasWriteFailed {
+		diffAdditions := func(batch []string) rowDiff { return rowDiff{put: d.diffRows(batch).put} }
+		if err := d.writeBatches(ctx, ids, diffAdditions); err != nil {
+			return err
+		}
+	}
+	return d.writeBatches(ctx, ids, d.diffRows)
+}
+
+func (d *Directory) writeBatches(ctx context.Context, ids []string, diffBatch func([]string) rowDiff) error {
 	for batch := range slices.Chunk(ids, writeBatchSize) {
-		diff := d.diffRows(batch)
+		diff := diffBatch(batch)
 		if err := d.writeDiff(ctx, diff); err != nil {
-			d.unwrittenSessions.Add(ids...)
 			return err
 		}
 		d.recordWrite(diff)

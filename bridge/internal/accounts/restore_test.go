@@ -1,0 +1,54 @@
+package accounts_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+func TestRegistry_RepairsRestoredRow(t *testing.T) {
+	t.Parallel()
+	d, ctx := storetest.Migrated(t), t.Context()
+	serving, other := startRegistry(t, d, "serving", nil), startRegistry(t, d, "other", nil)
+	setVersion := func(name, version string) {
+		must.NoError(t, serving.SetFacts(ctx, &linkv1.Facts{Account: name, ServerVersion: version}))
+	}
+	expectVersion := func(r *accounts.Registry, name, version string) {
+		must.NoError(t, r.Refresh(ctx))
+		if a, _ := r.Get(name); a.Facts.GetServerVersion() != version || len(a.Declaration.GetKinds()) != 1 {
+			t.Errorf("got declaration {%v} and facts {%v}, want one kind and %s", a.Declaration, a.Facts, version)
+		}
+	}
+
+	for name, repeat := range map[string]func(string){
+		"declaration": func(name string) { declare(t, serving, prefixScope{""}, name) },
+		"facts":       func(name string) { setVersion(name, "v1") },
+	} {
+		declare(t, serving, prefixScope{""}, name)
+		// The clock of the original database is ahead.
+		d.Exec(t, "UPDATE fairlead_account SET revision = revision + ? WHERE name = ?", time.Hour.Milliseconds(), name)
+		setVersion(name, "v1")
+		expectVersion(other, name, "v1")
+		serving.TakeChangedNames()
+
+		d.Exec(t, "UPDATE fairlead_account SET revision = 1, declaration = '{}', facts = '{}' WHERE name = ?", name)
+		d.Exec(t, `INSERT INTO fairlead_change (nonce, created, changed) VALUES (1, 1, '{"account":["*"]}')`)
+		expectVersion(serving, name, "v1")
+		if !slices.Contains(serving.TakeChangedNames(), name) {
+			t.Errorf("the session of %q is not checked again", name)
+		}
+
+		repeat(name)
+		if serving.NeedsRepair(name) {
+			t.Errorf("the session of %q would declare it forever", name)
+		}
+		expectVersion(startRegistry(t, d, "after-"+name, nil), name, "v1")
+		setVersion(name, "v2")
+		expectVersion(other, name, "v2")
+	}
+}
