@@ -31,7 +31,7 @@ func newAgentsHandler(families iter.Seq[*dto.MetricFamily]) http.Handler {
 		// An error means that the connection is closed, which the first write reports too.
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(agentScrapeTimeout))
 
-		format := expfmt.Negotiate(r.Header)
+		format := expfmt.NegotiateAccept(r.Header, expfmt.DefaultAcceptedFormats()...)
 		w.Header().Set("Content-Type", string(format))
 		encoder := expfmt.NewEncoder(w, format)
 		for family := range families {
