@@ -28,7 +28,7 @@ func (b *Bridge) GroupsInSync(account string) (groups []*linkv1.Group) {
 
 // Audit starts a comparison of each row group whose stored digest differs from the agent's records. The digests may
 // predate recent writes. Audit does nothing if the account is not attached or the agent is not reading, because an
-// agent compares by itself after a missed audit.
+// agent starts its own comparison after a missed audit.
 func (b *Bridge) Audit(now time.Time, account string, stored []*linkv1.Digest) {
 	b.advanceClock(now)
 	acc := b.accounts[account]

@@ -15,7 +15,7 @@ import (
 )
 
 // This file runs the audits that replace the agents' periodic checks in a large fleet. A failed audit is not retried,
-// because the agent then compares by itself.
+// because the agent then starts its own comparison.
 
 // DefaultAuditThreshold is the largest fleet that is checked without audits.
 const DefaultAuditThreshold = 50

@@ -29,7 +29,7 @@ func (c *digestCountingCache) Digest(ctx context.Context, account string, g *lin
 	return c.Cache.Digest(ctx, account, g, mode)
 }
 
-// auditedFleet is a bridge with synced agents, on which no periodic check runs by itself.
+// auditedFleet is a bridge with synced agents, on which no periodic check runs automatically.
 type auditedFleet struct {
 	*fixture
 	agents  []*simulatedAgent
