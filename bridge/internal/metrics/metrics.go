@@ -68,25 +68,6 @@ func Register(registry prometheus.Registerer, src Sources) {
 		}),
 		gauge("config_valid", "Whether the configuration file is valid (1) or not (0). While it is invalid, the previous settings stay in effect.", nil,
 			func() float64 { return boolToFloat(!src.IsConfigInvalid()) }),
-		gauge("sessions", "Agents connected to this bridge.", nil, func() float64 {
-			return float64(len(src.Sessions.Sessions()))
-		}),
-		gauge("agents_outdated",
-			"Agents that should be upgraded, by whether the bridge still accepts them.",
-			prometheus.Labels{"served": "yes"}, func() float64 {
-				outdated := 0
-				for _, s := range src.Sessions.Sessions() {
-					if session.UpgradeReason(s.Agent, src.Version) != "" {
-						outdated++
-					}
-				}
-				return float64(outdated)
-			}),
-		gauge("agents_outdated",
-			"Agents that should be upgraded, by whether the bridge still accepts them.",
-			prometheus.Labels{"served": "no"}, func() float64 {
-				return float64(len(src.Sessions.UnsupportedAgents()))
-			}),
 		gauge("forwarded_agents", "Agents whose metrics this bridge serves at /metrics/agents.", nil, func() float64 {
 			return float64(src.AgentMetrics.AgentCount())
 		}),
@@ -101,7 +82,7 @@ func Register(registry prometheus.Registerer, src Sources) {
 			}),
 		gauge("history_waiting", "Operation history rows queued for the database (at most 4,096).", nil,
 			func() float64 { return float64(src.History.QueueLen()) }),
-		&accountCollector{src}, problemCollector(src.Problems),
+		&accountCollector{src}, &sessionCollector{src}, problemCollector(src.Problems),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/klauspost/compress/gzhttp"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
@@ -53,7 +54,9 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/metrics/agents", newAgentsHandler(s.agentMetrics))
-	mux.Handle("/metrics", promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{Registry: s.registry}))
+	// Both endpoints share gzhttp's compressors, which take about a megabyte each.
+	options := promhttp.HandlerOpts{Registry: s.registry, DisableCompression: true}
+	mux.Handle("/metrics", gzhttp.GzipHandler(promhttp.HandlerFor(s.registry, options)))
 	return admin.Serve(ctx, listener, mux, s.log)
 }
 
