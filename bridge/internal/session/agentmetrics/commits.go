@@ -38,8 +38,15 @@ type commitHistory []minuteHistogram
 
 // add adds the changes that an agent committed between two of its metrics reports to the current minute. It ignores the
 // reports if a restart of the agent has reset the counters.
-func (c *commitHistory) add(now time.Time, before, after []sample) {
-	oldBuckets, newBuckets := commitBuckets(before), commitBuckets(after)
+func (c *commitHistory) add(now time.Time, before, after report) {
+	oldSample := findCommitLatency(before)
+	newSample := findCommitLatency(after)
+	isUnchanged := oldSample.series == newSample.series && slices.Equal(oldSample.values, newSample.values)
+	if isUnchanged {
+		return
+	}
+
+	oldBuckets, newBuckets := commitBuckets(oldSample), commitBuckets(newSample)
 	changes, previous := map[float64]uint64{}, uint64(0)
 	for _, bound := range slices.Sorted(maps.Keys(newBuckets)) {
 		if newBuckets[bound] < oldBuckets[bound] {
@@ -66,16 +73,22 @@ func (c *commitHistory) add(now time.Time, before, after []sample) {
 	}
 }
 
+// findCommitLatency returns the commit latency histogram of a report, or the zero sample.
+func findCommitLatency(r report) sample {
+	for _, f := range r.layout.fields {
+		if f.series.name == commitLatencyMetric && f.series.metricType == dto.MetricType_HISTOGRAM {
+			return r.sample(f)
+		}
+	}
+	return sample{}
+}
+
 // commitBuckets returns the cumulative counts of the commit latency histogram, without invalid bounds.
-func commitBuckets(samples []sample) map[float64]uint64 {
-	index := slices.IndexFunc(samples, func(s sample) bool {
-		return s.series.name == commitLatencyMetric && s.series.metricType == dto.MetricType_HISTOGRAM
-	})
-	if index < 0 {
+func commitBuckets(histogram sample) map[float64]uint64 {
+	if histogram.series == nil {
 		return nil
 	}
 
-	histogram := samples[index]
 	found := make(map[float64]uint64, len(histogram.values))
 	for i, bound := range histogram.series.bounds {
 		if bound > 0 {

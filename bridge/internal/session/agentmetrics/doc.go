@@ -1,8 +1,9 @@
 // Package agentmetrics stores the latest metrics of agents that cannot be scraped, and exposes them to Prometheus:
 // either every series with an agent label, or a summary with a few series for each agent and totals for the others.
 //
-// Agents report nearly the same series, so names and labels are stored once, and a session holds only numbers. A scrape
-// builds one metric family at a time.
+// Agents report nearly the same text apart from the values. That layout is parsed and stored once, and a session holds
+// only numbers. A known layout never changes the result: it is always that of the Prometheus parser. A scrape builds
+// one metric family at a time.
 //
 // Agents are not trusted. Only fairlead_agent_* metrics and a few runtime metrics are accepted. The number of series
 // and the length of labels are limited, and timestamps are removed. Everything else is dropped and counted. An agent's

@@ -25,11 +25,14 @@ func (a *visibleAgent) toMetric(s sample) *dto.Metric {
 
 // familyPart holds one agent's samples of a metric family. There is at least one sample.
 type familyPart struct {
-	agent   *visibleAgent
-	samples []sample
+	agent *visibleAgent
+	// span selects fields of the agent's layout.
+	span
 }
 
-func (p familyPart) metricType() dto.MetricType { return p.samples[0].series.metricType }
+func (p familyPart) fields() []field { return p.agent.layout.fields[p.start:p.end] }
+
+func (p familyPart) metricType() dto.MetricType { return p.fields()[0].series.metricType }
 
 // All returns every series of every agent, sorted by name.
 func (s *Store) All() iter.Seq[*dto.MetricFamily] { return s.families(labelByAgent) }
@@ -46,7 +49,7 @@ func (s *Store) families(toMetrics func([]familyPart) []*dto.Metric) iter.Seq[*d
 			if len(metrics) == 0 {
 				continue
 			}
-			first := parts[0].samples[0].series
+			first := parts[0].fields()[0].series
 			if !yield(&dto.MetricFamily{Name: &name, Help: &first.help, Type: &first.metricType, Metric: metrics}) {
 				return
 			}
@@ -57,8 +60,8 @@ func (s *Store) families(toMetrics func([]familyPart) []*dto.Metric) iter.Seq[*d
 func labelByAgent(parts []familyPart) []*dto.Metric {
 	metrics := make([]*dto.Metric, 0, len(parts))
 	for _, part := range parts {
-		for _, s := range part.samples {
-			metrics = append(metrics, part.agent.toMetric(s))
+		for _, f := range part.fields() {
+			metrics = append(metrics, part.agent.toMetric(part.agent.sample(f)))
 		}
 	}
 	return metrics
@@ -67,13 +70,13 @@ func labelByAgent(parts []familyPart) []*dto.Metric {
 // visibleAgents returns the agents sorted by session ID. Of those with the same name and identity, it returns one.
 func (s *Store) visibleAgents() []*visibleAgent {
 	s.mu.Lock()
-	snapshots := slices.Collect(maps.Values(s.snapshots))
+	snapshots := slices.AppendSeq(make([]agentSnapshot, 0, len(s.snapshots)), maps.Values(s.snapshots))
 	s.mu.Unlock()
 	slices.SortFunc(snapshots, func(a, b agentSnapshot) int { return cmp.Compare(a.SessionID, b.SessionID) })
 
-	var agents []*visibleAgent
-	seen := sets.Set[Agent]{}
-	identitiesPerName := map[string]int{}
+	agents := make([]*visibleAgent, 0, len(snapshots))
+	seen := make(sets.Set[Agent], len(snapshots))
+	identitiesPerName := make(map[string]int, len(snapshots))
 	for _, snapshot := range snapshots {
 		key := Agent{Name: snapshot.Name, Identity: snapshot.Identity}
 		if seen.Has(key) {
@@ -96,18 +99,32 @@ func (s *Store) visibleAgents() []*visibleAgent {
 
 func groupByFamily(agents []*visibleAgent) map[string][]familyPart {
 	parts := map[string][]familyPart{}
+	for name, count := range countByFamily(agents) {
+		parts[name] = make([]familyPart, 0, count)
+	}
 	for _, agent := range agents {
-		for rest := agent.samples; len(rest) > 0; {
-			name := rest[0].series.name
-			end := slices.IndexFunc(rest, func(s sample) bool { return s.series.name != name })
-			if end < 0 {
-				end = len(rest)
-			}
-			parts[name] = append(parts[name], familyPart{agent, rest[:end]})
-			rest = rest[end:]
+		for _, family := range agent.layout.families {
+			name := agent.layout.familyName(family)
+			parts[name] = append(parts[name], familyPart{agent, family})
 		}
 	}
 	return parts
+}
+
+// countByFamily returns the number of agents that report each family.
+func countByFamily(agents []*visibleAgent) map[string]int {
+	agentsPerLayout := map[*layout]int{}
+	for _, agent := range agents {
+		agentsPerLayout[agent.layout]++
+	}
+
+	counts := map[string]int{}
+	for l, count := range agentsPerLayout {
+		for _, family := range l.families {
+			counts[l.familyName(family)] += count
+		}
+	}
+	return counts
 }
 
 // dropTypeConflicts returns the parts with the type that most identities report. The number of agents breaks ties.

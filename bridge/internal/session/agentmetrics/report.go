@@ -1,121 +1,88 @@
 package agentmetrics
 
 import (
-	"bytes"
-	"cmp"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
-	"unicode/utf8"
 
 	dto "github.com/prometheus/client_model/go"
-	"github.com/prometheus/common/expfmt"
-	"github.com/prometheus/common/model"
-
-	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// Limits for the metrics of one agent.
-const (
-	MaxReportBytes = limits.MetricsBytes
-	maxSeries      = limits.MetricSeries
-	maxLabels      = 4
-	maxNameBytes   = 128
-	maxHelpBytes   = 512
-)
+// report holds the accepted metrics that an agent sent at one time. It is immutable.
+type report struct {
+	layout *layout
+	values []float64
+}
 
-// agentLabel is the label that the bridge adds.
-const agentLabel = "agent"
-
-// allowedRuntimeMetrics are accepted in addition to fairlead_agent_*.
-var allowedRuntimeMetrics = []string{"process_resident_memory_bytes", "process_cpu_seconds_total",
-	"process_start_time_seconds", "go_goroutines"}
-
-// parseReport returns the acceptable families of a report, and the number of other families. Families and labels are
-// sorted by name.
-func parseReport(text []byte) (accepted []*dto.MetricFamily, rejected int, err error) {
-	if len(text) > MaxReportBytes {
-		return nil, 0, fmt.Errorf("metrics are too large (%d bytes, maximum %d)", len(text), MaxReportBytes)
-	}
-	parser := expfmt.NewTextParser(model.LegacyValidation)
-	parsed, err := parser.TextToMetricFamilies(bytes.NewReader(text))
-	if err != nil {
-		return nil, 0, fmt.Errorf("cannot parse metrics: %w", err)
-	}
-
-	count := 0
-	for _, name := range slices.Sorted(maps.Keys(parsed)) {
-		family := parsed[name]
+func newReport(accepted, rejected []*dto.MetricFamily) report {
+	l := &layout{rejectedCount: len(rejected)}
+	var values []float64
+	for _, family := range accepted {
+		firstField := len(l.fields)
 		for _, metric := range family.GetMetric() {
-			slices.SortFunc(metric.GetLabel(), compareLabels)
+			firstValue := len(values)
+			values = append(values, valuesOf(metric)...)
+			unshared := &series{descriptor: describe(family, metric)}
+			l.fields = append(l.fields, field{unshared, spanFrom(values, firstValue)})
 		}
-		exceedsLimit := count+seriesCount(family) > maxSeries
-		if exceedsLimit || !isAcceptable(family) {
-			rejected++
-			continue
-		}
-		count += seriesCount(family)
-		accepted = append(accepted, family)
+		l.families = append(l.families, spanFrom(l.fields, firstField))
 	}
-	return accepted, rejected, nil
+	l.valueCount = len(values)
+	return report{l, values}
 }
 
-// seriesCount returns the number of Prometheus series in a family.
-func seriesCount(family *dto.MetricFamily) int {
-	count := len(family.GetMetric())
-	for _, metric := range family.GetMetric() {
-		if histogram := metric.GetHistogram(); histogram != nil {
-			count += len(histogram.GetBucket()) + 1
-		}
+func (r report) sample(f field) sample { return sample{f.series, r.values[f.start:f.end]} }
+
+// valuesIn returns the report's values in the order of another layout. A series that the report lacks is zero.
+func (r report) valuesIn(target *layout) []float64 {
+	if r.layout == target {
+		return r.values
 	}
-	return count
+
+	bySeries := make(map[*series][]float64, len(r.layout.fields))
+	for _, f := range r.layout.fields {
+		bySeries[f.series] = r.sample(f).values
+	}
+	values := make([]float64, target.valueCount)
+	for _, f := range target.fields {
+		copy(values[f.start:f.end], bySeries[f.series])
+	}
+	return values
 }
 
-func isAcceptable(family *dto.MetricFamily) bool {
-	if !isAllowedName(family.GetName()) || !isAllowedType(family.GetType()) {
-		return false
+// parseReport reads a report with the Prometheus parser alone.
+func parseReport(text []byte) (report, error) {
+	accepted, rejected, err := parseFamilies(text)
+	if err != nil {
+		return report{}, err
 	}
-	seen := map[string]bool{}
-	for _, metric := range family.GetMetric() {
-		labels := metric.GetLabel()
-		if len(labels) > maxLabels || slices.ContainsFunc(labels, isInvalidLabel) {
-			return false
-		}
-		key := labelsKey(labels)
-		if seen[key] {
-			return false
-		}
-		seen[key] = true
-	}
-	return true
+	return newReport(accepted, rejected), nil
 }
 
-func isAllowedName(name string) bool {
-	if len(name) > maxNameBytes {
-		return false
+// decodeReport has the result of parseReport, but avoids the parser if a session already reports the same layout.
+func (s *Store) decodeReport(text []byte) (report, error) {
+	if len(text) > MaxReportBytes {
+		return report{}, fmt.Errorf("metrics are too large (%d bytes, maximum %d)", len(text), MaxReportBytes)
 	}
-	return strings.HasPrefix(name, "fairlead_agent_") || slices.Contains(allowedRuntimeMetrics, name)
+	key, scanned, ok := scanReport(s.layoutSeed, text)
+	if !ok {
+		return parseReport(text)
+	}
+
+	l, ok := s.findLayout(key)
+	if !ok {
+		l, ok = parseLayout(key, text)
+	}
+	if !ok || !l.mapping.accepts(scanned) {
+		return parseReport(text)
+	}
+	return report{l, l.mapping.arrange(scanned)}, nil
 }
 
-func isAllowedType(t dto.MetricType) bool {
-	return t == dto.MetricType_COUNTER || t == dto.MetricType_GAUGE || t == dto.MetricType_HISTOGRAM
-}
-
-func isInvalidLabel(label *dto.LabelPair) bool {
-	if label.GetName() == agentLabel {
-		return true
+func (s *Store) findLayout(key layoutKey) (*layout, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	shared, ok := s.layouts.byKey[key]
+	if !ok {
+		return nil, false
 	}
-	return len(label.GetValue()) > limits.AccountNameBytes || !utf8.ValidString(label.GetValue())
-}
-
-func compareLabels(a, b *dto.LabelPair) int { return cmp.Compare(a.GetName(), b.GetName()) }
-
-// labelsKey identifies a sorted list of valid labels. The separator cannot occur in UTF-8.
-func labelsKey(labels []*dto.LabelPair) string {
-	var key strings.Builder
-	for _, label := range labels {
-		key.WriteString(label.GetName() + "\xff" + label.GetValue() + "\xff")
-	}
-	return key.String()
+	return shared.layout, true
 }

@@ -23,12 +23,31 @@ type seriesKey struct {
 	labelsKey, boundsKey string
 }
 
-// series describes a counter, a gauge or a whole histogram. All sessions that report the series share it.
-type series struct {
+// descriptor describes a counter, a gauge or a whole histogram. It is immutable.
+type descriptor struct {
 	seriesKey
 	help   string
 	labels []*dto.LabelPair
 	bounds []float64
+}
+
+func describe(family *dto.MetricFamily, metric *dto.Metric) descriptor {
+	buckets := metric.GetHistogram().GetBucket()
+	d := descriptor{
+		seriesKey: seriesKey{family.GetName(), family.GetType(), labelsKey(metric.GetLabel()), boundsKey(buckets)},
+		help:      truncate.Bytes(family.GetHelp(), maxHelpBytes),
+		labels:    metric.GetLabel(),
+	}
+	for _, bucket := range buckets {
+		d.bounds = append(d.bounds, bucket.GetUpperBound())
+	}
+	return d
+}
+
+// series is shared by all sessions that report it.
+type series struct {
+	descriptor
+	summaryMode summaryMode
 
 	// Store.mu guards the remaining fields.
 	references int
@@ -46,50 +65,20 @@ type sample struct {
 // seriesTable holds the series that at least one session reports.
 type seriesTable map[seriesKey]*series
 
-// acquire converts families to samples. Pass the result to release when it is no longer stored.
-func (t seriesTable) acquire(families []*dto.MetricFamily) []sample {
-	count := 0
-	for _, family := range families {
-		count += len(family.GetMetric())
-	}
-
-	samples := make([]sample, 0, count)
-	for _, family := range families {
-		for _, metric := range family.GetMetric() {
-			shared := t.getOrCreate(family, metric)
-			shared.references++
-			samples = append(samples, sample{shared, valuesOf(metric)})
-		}
-	}
-	return samples
-}
-
-func (t seriesTable) getOrCreate(family *dto.MetricFamily, metric *dto.Metric) *series {
-	buckets := metric.GetHistogram().GetBucket()
-	key := seriesKey{family.GetName(), family.GetType(), labelsKey(metric.GetLabel()), boundsKey(buckets)}
-	if existing := t[key]; existing != nil {
+func (t seriesTable) getOrCreate(d descriptor, valueCount int) *series {
+	if existing := t[d.seriesKey]; existing != nil {
 		return existing
 	}
-
-	created := &series{
-		seriesKey: key,
-		help:      truncate.Bytes(family.GetHelp(), maxHelpBytes),
-		labels:    metric.GetLabel(),
-		increases: make([]float64, len(valuesOf(metric))),
-	}
-	for _, bucket := range buckets {
-		created.bounds = append(created.bounds, bucket.GetUpperBound())
-	}
-	t[key] = created
+	created := &series{descriptor: d, increases: make([]float64, valueCount)}
+	created.summaryMode = created.chooseSummaryMode()
+	t[d.seriesKey] = created
 	return created
 }
 
-func (t seriesTable) release(samples []sample) {
-	for _, s := range samples {
-		s.series.references--
-		if s.series.references == 0 {
-			delete(t, s.series.seriesKey)
-		}
+func (t seriesTable) release(s *series) {
+	s.references--
+	if s.references == 0 {
+		delete(t, s.seriesKey)
 	}
 }
 

@@ -2,12 +2,12 @@ package agentmetrics
 
 import (
 	"fmt"
+	"hash/maphash"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	dto "github.com/prometheus/client_model/go"
 
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/truncate"
@@ -21,11 +21,13 @@ type Store struct {
 	rejectedMetrics, typeConflicts prometheus.Counter
 	maxAgents                      int
 	now                            func() time.Time
+	// layoutSeed is secret, so that an agent cannot choose a text with the key of another layout.
+	layoutSeed maphash.Seed
 
 	mu sync.Mutex
 	// snapshots holds the latest metrics of each session, by session ID.
 	snapshots map[string]agentSnapshot
-	series    seriesTable
+	layouts   layoutTable
 	// sessionsPerIdentity counts the stored sessions of each identity.
 	sessionsPerIdentity map[string]int
 	// commitHistory holds the cache lag that agents have reported, for each recent minute.
@@ -42,8 +44,7 @@ type Agent struct {
 
 type agentSnapshot struct {
 	Agent
-	// samples is sorted by metric name.
-	samples []sample
+	report
 }
 
 // New returns an empty Store. If r is not nil, the store's own metrics are registered with it.
@@ -52,7 +53,8 @@ func New(r prometheus.Registerer) *Store {
 		maxAgents:           maxAgents,
 		now:                 time.Now,
 		snapshots:           map[string]agentSnapshot{},
-		series:              seriesTable{},
+		layoutSeed:          maphash.MakeSeed(),
+		layouts:             newLayoutTable(),
 		sessionsPerIdentity: map[string]int{},
 		rejectedMetrics: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",
@@ -75,26 +77,26 @@ func New(r prometheus.Registerer) *Store {
 
 // Put replaces the metrics of a session's agent. It returns an error if any metrics were dropped.
 func (s *Store) Put(from Agent, text []byte) error {
-	accepted, rejected, err := parseReport(text)
+	latest, err := s.decodeReport(text)
 	if err != nil {
 		s.rejectedMetrics.Inc()
 		return err
 	}
 
 	from.Name = sanitizeName(from.Name)
-	if !s.saveSnapshot(from, accepted) {
+	if !s.saveSnapshot(from, latest) {
 		s.rejectedMetrics.Inc()
 		return fmt.Errorf("the bridge already stores metrics for the maximum of %d agents", s.maxAgents)
 	}
-	if rejected > 0 {
+	if rejected := latest.layout.rejectedCount; rejected > 0 {
 		s.rejectedMetrics.Add(float64(rejected))
-		return fmt.Errorf("%d of %d metrics were rejected", rejected, rejected+len(accepted))
+		return fmt.Errorf("%d of %d metrics were rejected", rejected, rejected+len(latest.layout.families))
 	}
 	return nil
 }
 
 // saveSnapshot stores the latest metrics of a session. It returns false if the store is full.
-func (s *Store) saveSnapshot(from Agent, families []*dto.MetricFamily) bool {
+func (s *Store) saveSnapshot(from Agent, latest report) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before, hasReported := s.snapshots[from.SessionID]
@@ -103,16 +105,18 @@ func (s *Store) saveSnapshot(from Agent, families []*dto.MetricFamily) bool {
 		return false
 	}
 
-	samples := s.series.acquire(families)
-	s.snapshots[from.SessionID] = agentSnapshot{from, samples}
+	if latest.layout != before.layout {
+		latest.layout = s.layouts.acquire(latest.layout)
+		defer s.layouts.release(before.layout)
+	}
+	s.snapshots[from.SessionID] = agentSnapshot{from, latest}
 	if !hasReported {
 		s.sessionsPerIdentity[from.Identity]++
 		return true
 	}
 
-	s.commitHistory.add(s.now(), before.samples, samples)
-	recordIncreases(before.samples, samples)
-	s.series.release(before.samples)
+	s.commitHistory.add(s.now(), before.report, latest)
+	recordIncreases(before.report, latest)
 	return true
 }
 
@@ -144,7 +148,9 @@ func (s *Store) tryEvictSession(identity string) bool {
 // sanitizeName truncates an agent name and replaces its parentheses. Otherwise an agent could imitate the "name
 // (identity)" form that visibleAgents produces.
 func sanitizeName(name string) string {
-	return truncate.Bytes(strings.NewReplacer("(", "[", ")", "]").Replace(name), maxNameBytes)
+	name = strings.ReplaceAll(name, "(", "[")
+	name = strings.ReplaceAll(name, ")", "]")
+	return truncate.Bytes(name, maxNameBytes)
 }
 
 // Drop deletes the metrics of a session.
@@ -160,7 +166,7 @@ func (s *Store) deleteSessionLocked(session string) {
 		return
 	}
 	delete(s.snapshots, session)
-	s.series.release(h.samples)
+	s.layouts.release(h.layout)
 	if s.sessionsPerIdentity[h.Identity]--; s.sessionsPerIdentity[h.Identity] == 0 {
 		delete(s.sessionsPerIdentity, h.Identity)
 	}

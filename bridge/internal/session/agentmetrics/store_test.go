@@ -97,6 +97,7 @@ func TestStore_RejectsInvalidMetrics(t *testing.T) {
 		"a summary":          "# TYPE fairlead_agent_x summary\nfairlead_agent_x_sum 1\nfairlead_agent_x_count 1\n",
 		"series that repeat": "# TYPE fairlead_agent_x gauge\nfairlead_agent_x{l=\"a\"} 1\nfairlead_agent_x{l=\"a\"} 2\n",
 		"no metrics at all":  "<html>",
+		"a parser panic":     "# TYPE h histogram\n# TYPE g gauge\n{h,a=\"b\"} 1\n",
 		"too much":           "# " + strings.Repeat("x", 200<<10),
 	} {
 		s := agentmetrics.New(nil)

@@ -11,6 +11,25 @@ import (
 // maxSummand limits what one report adds to a total. A larger number would round away those of other agents.
 const maxSummand = 1e12
 
+// summaryMode is the form in which the summary exports a series.
+type summaryMode int
+
+const (
+	summaryOmitted summaryMode = iota
+	summaryPerAgent
+	summaryTotal
+)
+
+func (s *series) chooseSummaryMode() summaryMode {
+	if s.isKeptPerAgent() {
+		return summaryPerAgent
+	}
+	if s.hasTotal() {
+		return summaryTotal
+	}
+	return summaryOmitted
+}
+
 // isKeptPerAgent reports whether the summary has the series for each agent. These are the series by which the provided
 // alerts and dashboards name an agent.
 func (s *series) isKeptPerAgent() bool {
@@ -45,23 +64,14 @@ func (s *series) hasLabel(name, value string) bool {
 func isSummand(value float64) bool { return value >= 0 && value <= maxSummand }
 
 // recordIncreases adds the increases between two reports of a session to their series. The caller holds Store.mu.
-func recordIncreases(before, after []sample) {
-	previous := make(map[*series][]float64, len(before))
-	for _, s := range before {
-		previous[s.series] = s.values
-	}
-
-	for _, s := range after {
-		if s.series.metricType == dto.MetricType_GAUGE {
-			continue
-		}
-		previousValues, wasReported := previous[s.series]
-		for i, increase := range s.values {
-			if wasReported {
-				increase -= previousValues[i]
-			}
-			if isSummand(increase) {
-				s.series.increases[i] += increase
+func recordIncreases(before, after report) {
+	previous := before.valuesIn(after.layout)
+	for _, f := range after.layout.fields {
+		for i := f.start; i < f.end; i++ {
+			increase := after.values[i] - previous[i]
+			hasIncreased := increase > 0 && isSummand(increase)
+			if hasIncreased && f.series.metricType != dto.MetricType_GAUGE {
+				f.series.increases[i-f.start] += increase
 			}
 		}
 	}
@@ -72,12 +82,13 @@ func (s *Store) summarize(parts []familyPart) []*dto.Metric {
 	var metrics []*dto.Metric
 	sums := map[*series]float64{}
 	for _, part := range parts {
-		for _, reported := range part.samples {
-			if reported.series.isKeptPerAgent() {
+		for _, f := range part.fields() {
+			reported := part.agent.sample(f)
+			if reported.series.summaryMode == summaryPerAgent {
 				metrics = append(metrics, part.agent.toMetric(reported))
 				continue
 			}
-			if reported.series.hasTotal() && isSummand(reported.values[0]) {
+			if reported.series.summaryMode == summaryTotal && isSummand(reported.values[0]) {
 				sums[reported.series] += reported.values[0]
 			}
 		}
