@@ -33,7 +33,7 @@ The [bridge configuration reference](bridge-configuration.md) lists the defaults
 ## Fixed limits
 
 The following limits are not configurable. Groups have further limits on [their number](rollouts.md#settings),
-[capacity](rollouts.md#capacity), [values](rollouts.md#values), [diffs](comparison.md#limits), and
+[capacity](rollouts.md#capacity), [values](values.md#limits), [diffs](comparison.md#limits), and
 [rollbacks](rollbacks.md#stored-state).
 `
 	// comparisonSection uses ~ in place of the backtick, which a raw string cannot contain.
