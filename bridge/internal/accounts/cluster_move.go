@@ -22,7 +22,19 @@ var ErrNotBound = errors.New("the account is not bound to a cluster")
 // AllowClusterMove allows an account to move once, to the cluster with the given identifier. If that is the account's
 // current cluster, it confirms an unapproved move and withdraws any approval instead.
 func (r *Registry) AllowClusterMove(ctx context.Context, name, cluster string) (isCurrent bool, err error) {
+	err = r.writeWithRepair(ctx, name, func() (err error) {
+		isCurrent, err = r.storeMoveApproval(ctx, name, cluster)
+		return err
+	})
+	return isCurrent, err
+}
+
+func (r *Registry) storeMoveApproval(ctx context.Context, name, cluster string) (isCurrent bool, err error) {
+	minRevision := r.minRevision(name)
 	found, err := r.opts.Store.UpdateDeclaration(ctx, name, func(row store.Account) (string, error) {
+		if err := r.checkNotRestored(row, minRevision); err != nil {
+			return "", err
+		}
 		entry, err := decodeRow(row)
 		if err != nil {
 			return "", err

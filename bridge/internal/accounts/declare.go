@@ -62,7 +62,10 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 			seen[store.FoldAccountName(d.GetName())] = d.GetName()
 			var err error
 			for range maxDeclareAttempts {
-				reason, err = r.storeDeclaration(ctx, agent, scope, dynamicAccounts, d)
+				err = r.writeWithRepair(ctx, d.GetName(), func() (err error) {
+					reason, err = r.storeDeclaration(ctx, agent, scope, dynamicAccounts, d)
+					return err
+				})
 				if !errors.Is(err, store.ErrAccountChanged) {
 					break
 				}
@@ -114,9 +117,7 @@ func checkNameAndScope(name string, scope Scope) string {
 func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, scope Scope,
 	dynamicAccounts DynamicAccounts, d *linkv1.Account) (reason string, err error) {
 	name, declaredBy := d.GetName(), agentName(agent)
-	if err := r.repairRow(ctx, name); err != nil {
-		return "", err
-	}
+	minRevision := r.minRevision(name)
 	r.mu.Lock()
 	existing, removing := r.accounts[name], r.removalsInProgress[name]
 	r.mu.Unlock()
@@ -158,7 +159,11 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 		return fmt.Sprintf("cannot store the declaration of account %q: %v", name, err), nil
 	}
 	var current *accountEntry
+	var restoreErr error
 	checks := store.AccountPreconditions{IsExpected: func(row store.Account) bool {
+		if restoreErr = r.checkNotRestored(row, minRevision); restoreErr != nil {
+			return false
+		}
 		current, _ = decodeRow(row) // A declaration repairs a row that cannot be decoded.
 		return current == nil ||
 			existing != nil && current.owner == existing.owner && proto.Equal(current.Declaration, existing.Declaration)
@@ -168,6 +173,9 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 	}
 	checks.AuditEntry = r.moveAuditEntry(existing, next)
 	row, err := r.opts.Store.PutAccount(ctx, name, text, declaredBy, checks)
+	if restoreErr != nil {
+		return "", restoreErr
+	}
 	if errors.Is(err, store.ErrAccountChanged) {
 		r.recordWrite(name, existing, current)
 	}
@@ -276,10 +284,12 @@ func agentName(agent *linkv1.Agent) string {
 
 // SetFacts stores the cluster information that an agent reports for an accepted account. It ignores unknown accounts.
 func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
+	return r.writeWithRepair(ctx, facts.GetAccount(), func() error { return r.storeFacts(ctx, facts) })
+}
+
+func (r *Registry) storeFacts(ctx context.Context, facts *linkv1.Facts) error {
 	name := facts.GetAccount()
-	if err := r.repairRow(ctx, name); err != nil {
-		return err
-	}
+	minRevision := r.minRevision(name)
 	r.mu.Lock()
 	existing := r.accounts[name]
 	r.mu.Unlock()
@@ -308,10 +318,15 @@ func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 	if err != nil {
 		return fmt.Errorf("cluster information of account %q: %w", name, err)
 	}
-	row, err := r.opts.Store.PutClusterInfo(ctx, name, string(text))
+	row, err := r.opts.Store.PutClusterInfo(ctx, name, string(text), minRevision)
 	if err != nil || row.Revision == 0 {
 		return err
 	}
+	if err := r.checkNotRestored(row, minRevision); err != nil {
+		return err
+	}
+
+	row.ClusterInfoJSON = ""    // The facts are already decoded.
 	next, err := decodeRow(row) // Another bridge may have changed the declaration.
 	if err != nil {
 		return fmt.Errorf("cannot decode account %q: %w", name, err)

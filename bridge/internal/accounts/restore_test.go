@@ -52,3 +52,45 @@ func TestRegistry_RepairsRestoredRow(t *testing.T) {
 		expectVersion(other, name, "v2")
 	}
 }
+
+func TestRegistry_RepairsRestoredRowBeforePoll(t *testing.T) {
+	t.Parallel()
+	d, ctx := storetest.Migrated(t), t.Context()
+	serving := startRegistry(t, d, "serving", nil)
+	restricted := func(name, environment string) []*linkv1.Account {
+		return []*linkv1.Account{{Name: name, Environment: environment, RequiredGroupMembership: []string{"admins"}}}
+	}
+
+	for name, write := range map[string]func(name string) error{
+		"facts": func(name string) error {
+			return serving.SetFacts(ctx, &linkv1.Facts{Account: name, ServerVersion: "v1", Namespaces: []string{"new"}})
+		},
+		"declaration": func(name string) error {
+			_, err := serving.Declare(ctx, testAgent, prefixScope{""}, nil, restricted(name, "new"))
+			return err
+		},
+		"approval": func(name string) error {
+			_, err := serving.AllowClusterMove(ctx, name, "new")
+			return err
+		},
+	} {
+		_, err := serving.Declare(ctx, testAgent, prefixScope{""}, nil, restricted(name, ""))
+		must.NoError(t, err)
+		must.NoError(t, serving.SetFacts(ctx, &linkv1.Facts{Account: name, ServerVersion: "v1"}))
+		must.NoError(t, serving.Refresh(ctx))
+
+		// Without an entry in the change log, no poll notices the restore.
+		d.Exec(t, "UPDATE fairlead_account SET revision = 1, declaration = '{}', facts = '{}' WHERE name = ?", name)
+		must.NoError(t, write(name))
+
+		for _, r := range []*accounts.Registry{serving, startRegistry(t, d, "after-"+name, nil)} {
+			a, _ := r.Get(name)
+			if len(a.Declaration.GetRequiredGroupMembership()) != 1 || a.Facts.GetServerVersion() != "v1" {
+				t.Errorf("%s: got the restored declaration {%v} or facts {%v}", name, a.Declaration, a.Facts)
+			}
+		}
+		if d.CountRows(t, "fairlead_account", "name = '"+name+"' AND CONCAT(declaration, facts) LIKE '%new%'") != 1 {
+			t.Errorf("%s: the write was not stored", name)
+		}
+	}
+}

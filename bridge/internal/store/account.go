@@ -278,12 +278,14 @@ func (s *Store) conflictingName(ctx context.Context, name string) string {
 }
 
 // PutClusterInfo stores the information that an agent reports about an account's cluster, and returns the account's
-// whole row. For a removed account, it stores nothing and returns the zero value.
-func (s *Store) PutClusterInfo(ctx context.Context, name, clusterInfo string) (row Account, err error) {
+// whole row. For a removed account, it stores nothing and returns the zero value. It returns a row below minRevision
+// unchanged.
+func (s *Store) PutClusterInfo(ctx context.Context, name, clusterInfo string,
+	minRevision uint64) (row Account, err error) {
 	err = s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
 		entry.add(AccountChanges, name)
 		if _, err := tx.ExecContext(ctx, `UPDATE fairlead_account SET facts = ?, revision = `+nextRevisionExpression+
-			` WHERE name = ? AND NOT removing`, clusterInfo, name); err != nil {
+			` WHERE name = ? AND revision >= ? AND NOT removing`, clusterInfo, name, minRevision); err != nil {
 			return err
 		}
 		err := tx.QueryRowContext(ctx,

@@ -289,7 +289,7 @@ func testEveryWriteIsLogged(r *logReader) {
 
 	follow(store.AccountChanges)
 	expectLogged(s.PutAccount(ctx, "a", "{}", "agent", store.AccountPreconditions{}))
-	expectLogged(s.PutClusterInfo(ctx, "a", "{}"))
+	expectLogged(s.PutClusterInfo(ctx, "a", "{}", 0))
 	expectLogged(s.UpdateDeclaration(ctx, "a", func(store.Account) (string, error) { return "{}", nil }))
 	must.NoError(r.t, s.BeginReturn(ctx, "a", store.CauseRemoval))
 	returns, err := s.Returns(ctx)

@@ -82,7 +82,7 @@ func faultCases() []faultCase {
 			return s.DeleteAccount(ctx, "a")
 		}, `SELECT name FROM fairlead_account`},
 		{"store facts", put, func(ctx context.Context, s *store.Store) error {
-			_, err := s.PutClusterInfo(ctx, "a", `{"f":1}`)
+			_, err := s.PutClusterInfo(ctx, "a", `{"f":1}`, 0)
 			return err
 		}, `SELECT CONCAT_WS(' ', name, facts) FROM fairlead_account`},
 		{"a bridge restarts", serve, func(ctx context.Context, s *store.Store) error {

@@ -214,7 +214,7 @@ func testDeclareDuringRemoval(t *testing.T, d *storetest.DB) {
 	if revisions, err := s.AccountRevisions(ctx); err != nil || revisions["a"] != 0 {
 		t.Error(revisions, err)
 	}
-	if row, err := s.PutClusterInfo(ctx, "a", `{"serverVersion":"v1"}`); err != nil || row.Revision != 0 {
+	if row, err := s.PutClusterInfo(ctx, "a", `{"serverVersion":"v1"}`, 0); err != nil || row.Revision != 0 {
 		t.Errorf("facts of a removed account: revision %d, %v", row.Revision, err)
 	}
 	if _, err := s.PutAccount(ctx, "a", "{}", "agent", store.AccountPreconditions{}); err != nil {
