@@ -3,6 +3,7 @@ package store_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -98,10 +99,19 @@ func TestMigrate_IgnoresReadTimeout(t *testing.T) {
 	}
 }
 
-// The test simulates a bridge that was interrupted during each migration by running all its statements except the last.
+// The test simulates a bridge that was interrupted during each migration, by running all but its last statements.
 func TestMigrate_CompletesInterruptedMigrations(t *testing.T) {
 	server := storetest.StartMySQL(t)
-	d, reference := server.NewDatabase(t), server.NewDatabase(t)
+	reference := server.NewDatabase(t)
+	reference.Open(t)
+	for remaining := range 4 {
+		t.Run(fmt.Sprint(remaining, " statements remain"), func(t *testing.T) {
+			testInterruptedMigrations(t, server.NewDatabase(t), reference, remaining)
+		})
+	}
+}
+
+func testInterruptedMigrations(t *testing.T, d, reference *storetest.DB, remaining int) {
 	s, err := store.Open(store.Options{DSN: d.DSN, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
@@ -110,7 +120,7 @@ func TestMigrate_CompletesInterruptedMigrations(t *testing.T) {
 	d.Exec(t, `CREATE TABLE fairlead_schema (id bigint(20) unsigned NOT NULL AUTO_INCREMENT, version_id bigint NOT NULL, is_applied boolean NOT NULL, tstamp datetime NULL default CURRENT_TIMESTAMP, PRIMARY KEY(id))`)
 	applied := fstest.MapFS{}
 	for _, m := range store.Migrations() {
-		for _, statement := range m.Up[:max(1, len(m.Up)-1)] {
+		for _, statement := range m.Up[:max(1, len(m.Up)-remaining)] {
 			d.Exec(t, statement)
 		}
 		applied[m.File] = &fstest.MapFile{Data: m.Content}
@@ -124,9 +134,9 @@ func TestMigrate_CompletesInterruptedMigrations(t *testing.T) {
 	if err := s.MigrateWithRetry(t.Context()); err != nil {
 		t.Error(err)
 	}
-	reference.Open(t)
-	const columns = `SELECT CONCAT(table_name, '.', column_name, ' ', column_type) FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead%' ORDER BY 1`
-	if got, want := d.QueryStrings(t, columns), reference.QueryStrings(t, columns); !slices.Equal(got, want) {
+	const schema = `SELECT CONCAT(table_name, '.', column_name, ' ', column_type) FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead%'
+ UNION ALL SELECT CONCAT(table_name, ' ', index_name, ' ', column_name) FROM information_schema.statistics WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead%' ORDER BY 1`
+	if got, want := d.QueryStrings(t, schema), reference.QueryStrings(t, schema); !slices.Equal(got, want) {
 		t.Errorf("the schema differs from an uninterrupted migration:\n%s\nwant\n%s", strings.Join(got, "\n"),
 			strings.Join(want, "\n"))
 	}
