@@ -99,13 +99,12 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	r.mu.Unlock()
 
 	var releases map[string]int64
-	unconfirmed := r.unconfirmed.Take()
+	r.cursor.Recheck(r.unconfirmed.Take())
 	err = r.opts.Store.ApplyChanges(ctx, &r.cursor, func(changes store.Changes) (err error) {
-		releases, err = r.reload(ctx, changes.With(unconfirmed), writesBefore)
+		releases, err = r.reload(ctx, changes, writesBefore)
 		return err
 	})
 	if err != nil {
-		r.unconfirmed.Add(unconfirmed...)
 		return err
 	}
 

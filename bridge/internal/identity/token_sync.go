@@ -22,14 +22,8 @@ func (t *TokenManager) refresh(ctx context.Context) error {
 		return ctx.Err()
 	}
 
-	unconfirmed := t.unconfirmed.Take()
-	err := t.store.ApplyChanges(ctx, &t.cursor, func(changes store.Changes) error {
-		return t.reload(ctx, changes.With(unconfirmed))
-	})
-	if err != nil {
-		t.unconfirmed.Add(unconfirmed...)
-	}
-	return err
+	t.cursor.Recheck(t.unconfirmed.Take())
+	return t.store.ApplyChanges(ctx, &t.cursor, func(changes store.Changes) error { return t.reload(ctx, changes) })
 }
 
 func (t *TokenManager) reload(ctx context.Context, changes store.Changes) error {

@@ -35,7 +35,7 @@ func (c Changes) With(keys []string) Changes {
 // ChangeCursor is the state of one reader of the change log. It is not safe for concurrent use.
 type ChangeCursor struct {
 	Kind ChangeKind
-	// Digest returns a checksum of all rows of the kind. It is called only while the log may be incomplete.
+	// Digest returns a checksum of all rows of the kind. It must change whenever the reader needs a reload.
 	Digest func(context.Context) (string, error)
 
 	position    logPosition
@@ -44,8 +44,19 @@ type ChangeCursor struct {
 	incompleteUntil time.Time
 	// lastDigest is empty if the last poll relied on the log.
 	lastDigest string
+	// hasRecentKeys is true if the reader has reloaded single keys since the last full comparison.
+	hasRecentKeys bool
+	// quietDigest is the checksum before the last full reload. It is empty if the reader has reloaded anything since.
+	quietDigest string
+	// recheckKeys holds the keys that Recheck has added since the last successful poll.
+	recheckKeys []string
 	// polledAt is the end of the last successful poll, and comparedAt is that of the last full comparison.
 	polledAt, comparedAt time.Time
+}
+
+// Recheck adds keys to the next changes. A reader must call it for the rows that it has loaded outside of a poll.
+func (c *ChangeCursor) Recheck(keys []string) {
+	c.recheckKeys = Changes{Keys: c.recheckKeys}.With(keys).Keys
 }
 
 // ApplyChanges calls apply once, with the changes that were committed since the cursor's last successful call. The
@@ -61,34 +72,77 @@ func (s *Store) ApplyChanges(ctx context.Context, cursor *ChangeCursor, apply fu
 	}
 
 	next.polledAt = time.Now()
+	next.recheckKeys = nil
 	if changes.All {
 		next.comparedAt = next.polledAt
+		next.hasRecentKeys = false
 	}
 	*cursor = next
 	return nil
 }
 
 func (s *Store) advanceCursor(ctx context.Context, c *ChangeCursor) (Changes, error) {
-	changes, err := s.followLog(ctx, c)
-	if err != nil { // A revocation must not depend on a readable log.
-		s.log.Debug("failed to read the change log; comparing checksums instead", "error", err)
+	changes, logErr := s.followLog(ctx, c)
+	if logErr == nil {
+		s.reportReadableLog(c.Kind)
 	}
-	if time.Since(c.polledAt) > maxPollInterval || time.Since(c.comparedAt) > fullComparisonInterval {
+	changes = changes.With(c.recheckKeys)
+	if time.Since(c.polledAt) > maxPollInterval {
 		changes.All = true
 	}
-	isLogComplete := err == nil && !c.polledAt.Before(c.incompleteUntil)
+	isLogComplete := logErr == nil && !c.polledAt.Before(c.incompleteUntil)
 	if isLogComplete {
 		c.lastDigest = ""
-		return changes, nil
+		return c.compareIfDue(ctx, changes)
 	}
 
-	// The digest precedes the reader's queries, so that the next poll finds a change between the two.
+	// A revocation must not depend on a readable log. The digest precedes the reader's queries, so that the next poll
+	// finds a change between the two.
 	digest, err := c.Digest(ctx)
-	if digest != c.lastDigest {
+	if err != nil {
+		return Changes{}, err
+	}
+	if logErr != nil { // The digest shows that the database is available.
+		s.reportUnreadableLog(c.Kind, logErr)
+	}
+	if digest != c.lastDigest || c.isComparisonDue() {
 		changes.All = true
 	}
 	c.lastDigest = digest
-	return changes, err
+	c.quietDigest = ""
+	return changes, nil
+}
+
+func (c *ChangeCursor) isComparisonDue() bool {
+	return time.Since(c.comparedAt) > fullComparisonInterval
+}
+
+// compareIfDue adds the periodic full comparison to the changes from a complete log. If the reader has reloaded nothing
+// since the last comparison, an unchanged checksum replaces the reload.
+func (c *ChangeCursor) compareIfDue(ctx context.Context, changes Changes) (Changes, error) {
+	if changes.All {
+		c.quietDigest = ""
+		return changes, nil
+	}
+	if len(changes.Keys) > 0 {
+		c.quietDigest = ""
+		c.hasRecentKeys = true
+	}
+	if !c.isComparisonDue() {
+		return changes, nil
+	}
+	if c.hasRecentKeys {
+		return Changes{All: true}, nil
+	}
+
+	digest, err := c.Digest(ctx)
+	if err != nil {
+		return Changes{}, err
+	}
+	changes.All = digest != c.quietDigest
+	c.quietDigest = digest
+	c.comparedAt = time.Now()
+	return changes, nil
 }
 
 // followLog moves the cursor past the new entries, and records any evidence of writes without an entry.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"database/sql"
@@ -116,6 +117,11 @@ func (p *logPage) addKeys(kind ChangeKind, changed []byte) {
 	if p.keys.Has(allKeys) {
 		return
 	}
+	isForOtherReaders := !bytes.Contains(changed, []byte(kind)) && json.Valid(changed)
+	if isForOtherReaders {
+		return
+	}
+
 	var entry changeEntry
 	err := json.Unmarshal(changed, &entry)
 	if err != nil || len(p.keys) > maxChangedKeys {

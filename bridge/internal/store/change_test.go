@@ -106,6 +106,7 @@ func TestChangeLog_MissesNoChange(t *testing.T) {
 		"a start after an outage":    testStartAfterOutage,
 		"an older bridge":            testOlderBridge,
 		"a manual edit":              testManualEdit,
+		"a quiet table":              testQuietTable,
 		"a missing log":              testMissingLog,
 		"every write":                testEveryWriteIsLogged,
 		"the end of a session":       testSessionEndRevision,
@@ -248,6 +249,30 @@ func testManualEdit(r *logReader) {
 	r.cursor.Age(5*time.Minute, 0)
 	r.expect(everything)
 	r.expectIdle()
+}
+
+func testQuietTable(r *logReader) {
+	compare := func(want ...string) {
+		r.t.Helper()
+		r.cursor.Age(5*time.Minute, 0)
+		r.expect(want...)
+		r.expectIdle()
+	}
+	compare(everything)
+	compare()
+
+	for _, edit := range []string{"revoked = 1", "expires = 1", "uses = 1", "role = 'admin'", `patterns = '["a"]'`} {
+		r.db.Exec(r.t, "UPDATE fairlead_token SET "+edit)
+		compare(everything)
+		compare()
+	}
+	r.db.Exec(r.t, "UPDATE fairlead_token SET hash = ?", slices.Repeat([]byte{0xff}, sha256.Size))
+	compare(everything)
+
+	// The checksum does not show a row that the reader has loaded, and that was then deleted manually.
+	r.cursor.Recheck([]string{"deleted"})
+	r.expect("deleted")
+	compare(everything)
 }
 
 func testMissingLog(r *logReader) {

@@ -36,6 +36,9 @@ const (
 
 const (
 	appendChangeSQL = `INSERT INTO fairlead_change (nonce, created, changed) VALUES (?, ` + nowExpression + `, ?)`
+	// newestExpiredChangeQuery reads one entry of the index created_idx.
+	newestExpiredChangeQuery = `SELECT COALESCE((SELECT id FROM fairlead_change FORCE INDEX (created_idx)
+ WHERE created < ` + nowExpression + ` - ? ORDER BY created DESC, id DESC LIMIT 1), 0)`
 	// pruneChangesSQL uses the index created_idx or the primary key.
 	pruneChangesSQL = `DELETE FROM fairlead_change WHERE created < ` + nowExpression + ` - ? AND id < ? LIMIT ?`
 )
@@ -107,7 +110,7 @@ func (s *Store) PruneChanges(ctx context.Context) error {
 	// Keep the newest expired entry. After a period without bridges, readers start from that entry.
 	retention := changeRetention.Milliseconds()
 	var keptID int64
-	if err := s.db.QueryRowContext(ctx, settledChangeQuery, retention).Scan(&keptID); err != nil {
+	if err := s.db.QueryRowContext(ctx, newestExpiredChangeQuery, retention).Scan(&keptID); err != nil {
 		return fmt.Errorf("cannot read the change log: %w", err)
 	}
 	if _, err := s.db.ExecContext(ctx, pruneChangesSQL, retention, keptID, maxPrunedChanges); err != nil {

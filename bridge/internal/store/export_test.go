@@ -140,7 +140,7 @@ func (s *Store) RowsScanned(ctx context.Context) (total int, err error) {
  + (SELECT SUM(idx_tup_read) FROM pg_stat_user_indexes)`).Scan(&total))
 		return total, err
 	}
-	for _, counter := range []string{"Handler_read_next", "Handler_read_rnd_next"} {
+	for _, counter := range []string{"Handler_read_next", "Handler_read_prev", "Handler_read_rnd_next"} {
 		var rows int
 		err := s.db.QueryRowContext(ctx, "SHOW SESSION STATUS LIKE '"+counter+"'").Scan(&counter, &rows)
 		if err != nil {

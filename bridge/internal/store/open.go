@@ -50,6 +50,8 @@ type Store struct {
 	privilegeCache privilegeCache
 	armoryActivity tableActivity
 	marks          markState
+
+	changeLogHealth changeLogHealth
 }
 
 // lockWaitSeconds bounds how long a statement waits for a row lock. An attach waits for the transactions that hold the

@@ -177,11 +177,13 @@ func (s *Store) queryTokens(ctx context.Context, clause string, args []any) ([]T
 	return list, rows.Err()
 }
 
-// TokensDigest returns a value that changes whenever a token is created, revoked or deleted, its keys change, or a
-// restore is detected.
+// TokensDigest returns a checksum of the tokens, their keys and the last restore. It omits the last use and the last
+// rejection. The query scans both tables.
 func (s *Store) TokensDigest(ctx context.Context) (digest string, err error) {
-	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', COUNT(*), COALESCE(MAX(created), 0), COUNT(NULLIF(revoked, 0)), COALESCE(MAX(revoked), 0),
- (SELECT CONCAT_WS(' ', COUNT(*), COUNT(NULLIF(agent, '')), SUM(first_used)) FROM fairlead_token_use),
+	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', COUNT(*),
+ SUM(CRC32(CONCAT_WS(' ', id, CRC32(CONCAT(hash)), patterns, description, uses, role, created, expires, revoked))),
+ (SELECT CONCAT_WS(' ', COUNT(*), SUM(CRC32(CONCAT_WS(' ', token, CRC32(CONCAT(public_key)), agent, first_used))))
+ FROM fairlead_token_use),
  (SELECT COALESCE(MAX(restored), 0) FROM fairlead_continuity))
  FROM fairlead_token`).Scan(&digest)
 	return digest, err

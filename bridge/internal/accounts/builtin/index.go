@@ -117,11 +117,12 @@ func (x *Index) Refresh(ctx context.Context) error {
 		return err
 	}
 	return x.update(ctx, func() (changed bool, err error) {
+		x.claimsCursor.Recheck(x.cachedNames)
 		err = x.opts.Store.ApplyChanges(ctx, &x.claimsCursor, func(changes store.Changes) (err error) {
 			if changes.All {
 				changed, err = x.reloadAllClaims(ctx)
 			} else {
-				changed, err = x.reloadClaims(ctx, changes.With(x.cachedNames).Keys)
+				changed, err = x.reloadClaims(ctx, changes.Keys)
 			}
 			return err
 		})
