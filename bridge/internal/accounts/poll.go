@@ -83,17 +83,13 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	writesBefore := r.writeSeq
 	r.mu.Unlock()
 	// Read the returns before the accounts, so that an account is not listed again when its return ends.
-	returns, err := r.opts.Store.Returns(ctx)
-	if err != nil {
-		return err
-	}
-	paused, waiting, err := r.opts.Store.PausedAccounts(ctx)
+	suspensions, err := r.opts.Store.AccountSuspensions(ctx)
 	if err != nil {
 		return err
 	}
 	r.mu.Lock()
 	if !r.loaded { // The first list must already omit the unlisted accounts.
-		r.returns = returns
+		r.returns = suspensions.Returns
 		defer wake.Notify(r.returnsChanged)
 	}
 	r.mu.Unlock()
@@ -101,7 +97,7 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	var releases map[string]int64
 	r.cursor.Recheck(r.unconfirmed.Take())
 	err = r.opts.Store.ApplyChanges(ctx, &r.cursor, func(changes store.Changes) (err error) {
-		releases, err = r.reload(ctx, changes, writesBefore)
+		releases, err = r.reload(ctx, changes, suspensions.ReleasedAt, writesBefore)
 		return err
 	})
 	if err != nil {
@@ -110,10 +106,11 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.setReturns(returns)
+	r.setReturns(suspensions.Returns)
 	r.setReleasedAccounts(releases)
 	if r.writeSeq == writesBefore {
-		r.pausedAt, r.waitingForArmory = millisToTimes(paused), millisToTimes(waiting)
+		r.pausedAt = millisToTimes(suspensions.PausedAt)
+		r.waitingForArmory = millisToTimes(suspensions.WaitingForArmory)
 	}
 	if !r.loaded {
 		r.loaded = true

@@ -22,21 +22,28 @@ type accountDiff struct {
 	removing, missing []string
 }
 
-// reload updates the changed accounts from the database, and returns the released accounts. writesBefore is the value
-// of r.writeSeq when the poll started. The caller must hold r.pollMu.
-func (r *Registry) reload(ctx context.Context, changes store.Changes, writesBefore uint64) (map[string]int64, error) {
+func (d accountDiff) isEmpty() bool { return len(d.outdated)+len(d.removing)+len(d.missing) == 0 }
+
+// reload updates the changed accounts from the database, and returns the released accounts. releasesBefore and
+// writesBefore are the released accounts and r.writeSeq when the poll started. The caller must hold r.pollMu.
+func (r *Registry) reload(ctx context.Context, changes store.Changes, releasesBefore map[string]int64,
+	writesBefore uint64) (map[string]int64, error) {
 	requestedAt := time.Now()
 	headers, err := r.opts.Store.ChangedAccounts(ctx, changes)
 	if err != nil {
 		return nil, err
 	}
+	diff := r.applyHeaders(changes, headers, requestedAt)
+	if diff.isEmpty() && r.IsComplete() {
+		return releasesBefore, nil
+	}
+
 	// Read the releases after the accounts, so that a released account is not mistaken for a removed account.
 	releases, err := r.opts.Store.ReleasedAccounts(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	diff := r.applyHeaders(changes, headers, requestedAt)
 	if diff.hasNewAccounts || !r.IsComplete() { // Load the sessions first, or a new account would appear disconnected.
 		if err := r.opts.Directory.Refresh(ctx); err != nil {
 			return nil, err

@@ -31,19 +31,6 @@ func (s *Store) UnpauseCaching(ctx context.Context, account string) (bool, error
 	return n > 0, nil
 }
 
-// PausedAccounts returns when caching was paused for each paused account, in Unix milliseconds. The second result,
-// waiting, holds only the accounts that are paused until the Armory Scale Agent stops serving them.
-func (s *Store) PausedAccounts(ctx context.Context) (paused, waiting map[string]int64, err error) {
-	if paused, err = s.queryAccountTimes(ctx, "list paused accounts", `SELECT account, since FROM fairlead_pause`); err != nil {
-		return nil, nil, err
-	}
-	if len(paused) == 0 {
-		return paused, nil, nil
-	}
-	waiting, err = s.queryAccountTimes(ctx, "list waiting accounts", `SELECT account, since FROM fairlead_pause WHERE why = 'armory'`)
-	return paused, waiting, err
-}
-
 // PauseForArmory pauses caching for a new account that the Armory Scale Agent still serves, and reports whether it did.
 // It does nothing if the account is already stored or paused. It also does nothing if the account belongs to a
 // migration wave, because the wave manages the pause itself.

@@ -41,9 +41,7 @@ func (s *Service) isIdle(ctx context.Context, idle *idleState, now time.Time) bo
 
 // relevantGeneration returns the directory's generation, or 0 if there is no account that an agent could affect.
 func (s *Service) relevantGeneration() uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.rows) == 0 {
+	if !s.hasAccounts() {
 		return 0
 	}
 	return s.opts.Directory.Generation()

@@ -129,6 +129,7 @@ func (s *Service) Run(ctx context.Context) error {
 	failing, ticked := false, false
 	for {
 		registryChanged := s.opts.Registry.Changed()
+		wasRegistryComplete := s.opts.Registry.IsComplete()
 		requeue, err := s.reconcileUnlessIdle(ctx, &idle, ticked)
 		if err != nil && ctx.Err() == nil && !failing {
 			s.opts.Log.Warn("cannot reconcile dynamic accounts: database query failed", "error", err)
@@ -136,6 +137,9 @@ func (s *Service) Run(ctx context.Context) error {
 		failing, ticked = err != nil, false
 		if requeue && err == nil {
 			continue
+		}
+		if wasRegistryComplete && !s.hasAccounts() { // Every agent that joins would cause a reconcile on every bridge.
+			registryChanged = nil
 		}
 		select {
 		case <-ctx.Done():
@@ -161,6 +165,12 @@ func (s *Service) reconcileUnlessIdle(runCtx context.Context, idle *idleState, t
 		s.enterIdle(idle, time.Now())
 	}
 	return requeue, err
+}
+
+func (s *Service) hasAccounts() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.rows) > 0
 }
 
 func (s *Service) triggerReconcile() {
