@@ -53,6 +53,9 @@ func (r *Registry) putEntry(name string, next *accountEntry) {
 	} else if next.ProblemSince.IsZero() {
 		next.ProblemSince = time.Now()
 	}
+	if next.cachedAt.IsZero() { // The copy of a stored entry can have concurrent readers.
+		r.fieldCache.share(&next.Account)
+	}
 	next.customResources = r.resourcePool.acquire(next.Facts)
 	if previous == nil {
 		r.sortedNames = nil

@@ -44,6 +44,7 @@ type Registry struct {
 	// sortedNames caches the sorted keys of accounts. It is nil after the keys have changed.
 	sortedNames  []string
 	resourcePool *resourcePool
+	fieldCache   fieldCache
 	// uncontestedRevision is the last listRevision at which no account had the name of a built-in account.
 	uncontestedRevision uint64
 	// totalUsage is how much of Limits all accounts use. usageByOwner is how much the accounts of each identity use.
