@@ -97,6 +97,7 @@ func New(opts Options) *Registry {
 		waitingForArmory:   map[string]time.Time{},
 		clusterConflicts:   map[clusterConflictKey]*linkv1.Account{},
 	}
+	r.cursor.HasUnloggedColumns = true // A stale last-seen time could expire an account early.
 	index := builtin.Options{Store: opts.Store, GroupNames: opts.GroupNames, IsServedByArmory: r.isServedByArmory,
 		OnChange: func(reconsider bool) {
 			r.NotifyChanged()

@@ -35,8 +35,11 @@ func (c Changes) With(keys []string) Changes {
 // ChangeCursor is the state of one reader of the change log. It is not safe for concurrent use.
 type ChangeCursor struct {
 	Kind ChangeKind
-	// Digest returns a checksum of all rows of the kind. It must change whenever the reader needs a reload.
+	// Digest returns a checksum of all rows of the kind. It replaces the log while the log may be incomplete.
 	Digest func(context.Context) (string, error)
+	// HasUnloggedColumns is true if the reader needs columns that neither the log nor Digest covers. Every full
+	// comparison then reloads the rows.
+	HasUnloggedColumns bool
 
 	position    logPosition
 	lastRestore int64
@@ -131,7 +134,7 @@ func (c *ChangeCursor) compareIfDue(ctx context.Context, changes Changes) (Chang
 	if !c.isComparisonDue() {
 		return changes, nil
 	}
-	if c.hasRecentKeys {
+	if c.hasRecentKeys || c.HasUnloggedColumns {
 		return Changes{All: true}, nil
 	}
 

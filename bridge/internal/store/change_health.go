@@ -17,7 +17,7 @@ func (s *Store) reportUnreadableLog(kind ChangeKind, err error) {
 	health.mu.Lock()
 	defer health.mu.Unlock()
 	if len(health.failingKinds) == 0 {
-		s.log.Warn("cannot read the change log; every poll scans whole tables instead, which increases the database load",
+		s.log.Warn("cannot read the change log; every poll scans whole tables instead, which adds database load",
 			"error", err, "fix", "check that the table fairlead_change exists and that the bridge's user can read it")
 	}
 	if !slices.Contains(health.failingKinds, kind) {

@@ -273,6 +273,10 @@ func testQuietTable(r *logReader) {
 	r.cursor.Recheck([]string{"deleted"})
 	r.expect("deleted")
 	compare(everything)
+
+	compare(everything)
+	r.cursor.HasUnloggedColumns = true
+	compare(everything)
 }
 
 func testMissingLog(r *logReader) {
