@@ -268,7 +268,7 @@ func (a *Agent) endSession(d Disconnect) {
 func (a *Agent) NextSession() *linkv1.SessionUp {
 	s := a.session
 	switch {
-	case s == nil:
+	case !s.hasPendingFrames():
 		return nil
 	case s.helloPending && !s.ended:
 		s.helloPending = false

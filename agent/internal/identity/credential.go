@@ -34,6 +34,8 @@ type Credential struct {
 	loaded    bool
 	// tokenHash is the hash of the enrollment token that the certificate was issued for, or nil if that is unknown.
 	tokenHash []byte
+	// verifiedData is the stored data in which RepairStore last found the key. An enrolled key never changes.
+	verifiedData []byte
 }
 
 // tokenHashPEMType is the type of the PEM block that stores the token hash.

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 
@@ -18,26 +19,47 @@ func (c *Credential) RepairStore(ctx context.Context) (repaired bool, err error)
 		return false, nil
 	}
 	c.mu.Lock()
-	current, err := c.encode()
 	isEnrolled := len(c.certChain) > 0
+	verified := c.verifiedData
 	c.mu.Unlock()
 	if !isEnrolled {
 		return false, nil
 	}
-	if err != nil {
-		return false, err
-	}
+
 	stored, err := c.store.Load(ctx)
-	if repaired = err == nil && len(stored) == 0; repaired {
-		stored, err = restore(ctx, c.store, current)
-	}
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", c.store, err)
+	}
+	if len(stored) > 0 && bytes.Equal(stored, verified) {
+		return false, nil
+	}
+	return c.verifyOrRestore(ctx, stored)
+}
+
+// verifyOrRestore implements RepairStore for stored data that has changed.
+func (c *Credential) verifyOrRestore(ctx context.Context, stored []byte) (repaired bool, err error) {
+	c.mu.Lock()
+	current, err := c.encode()
+	isEnrolled := len(c.certChain) > 0 // A bridge may have rejected the certificate while the store was read.
+	c.mu.Unlock()
+	if err != nil || !isEnrolled {
+		return false, err
+	}
+
+	repaired = len(stored) == 0
+	if repaired {
+		if stored, err = restore(ctx, c.store, current); err != nil {
+			return false, fmt.Errorf("%s: %w", c.store, err)
+		}
 	}
 	if _, err := certfile.Parse(current, stored, nil); err != nil {
 		return false, reasoncode.Mismatch.Wrap(
 			fmt.Errorf("%s: the stored key is not this agent's; delete it to store the agent's key again", c.store))
 	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.verifiedData = stored
 	return repaired, nil
 }
 

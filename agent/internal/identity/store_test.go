@@ -127,7 +127,9 @@ func checkRepair(t *testing.T, c *identity.Credential, store identity.Store) {
 	}
 	must.NoError(t, store.Save(t.Context(), nil))
 	must.NoError(t, identity.NewCredential(store, "other").Load(t.Context()))
-	if _, err := c.RepairStore(t.Context()); reasoncode.FromError(err) != reasoncode.Mismatch {
-		t.Errorf("another key: got %v", err)
+	for range 2 { // Only a successful check may be remembered.
+		if _, err := c.RepairStore(t.Context()); reasoncode.FromError(err) != reasoncode.Mismatch {
+			t.Errorf("another key: got %v", err)
+		}
 	}
 }

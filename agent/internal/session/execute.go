@@ -42,7 +42,7 @@ func (o *outputWriter) Write(p []byte) (int, error) {
 	for written < len(p) {
 		o.session.mu.Lock()
 		available := min(o.session.stateMachine.OutputCapacity(o.id), maxOutputChunkBytes, len(p)-written)
-		changed := o.session.changed
+		changed := o.session.nextChange()
 		if available > 0 {
 			o.session.stateMachine.Output(o.id, append([]byte(nil), p[written:written+available]...))
 		}

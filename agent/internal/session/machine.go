@@ -16,11 +16,22 @@ func (s *Session) feedStateMachine(feed func(now time.Time)) {
 	feed(time.Now())
 	s.collectActions()
 	s.broadcastChange()
+	pending := s.stateMachine.PendingStreams()
+	hasActions := len(s.pendingActions) > 0
 	s.mu.Unlock()
-	wake.Notify(s.wakeSessionWriter)
-	wake.Notify(s.wakeInventoryWriter)
-	wake.Notify(s.wakeOperationWriter)
-	wake.Notify(s.wakeActionLoop)
+
+	if pending.Session {
+		wake.Notify(s.wakeSessionWriter)
+	}
+	if pending.Inventory {
+		wake.Notify(s.wakeInventoryWriter)
+	}
+	if pending.Operations {
+		wake.Notify(s.wakeOperationWriter)
+	}
+	if hasActions {
+		wake.Notify(s.wakeActionLoop)
+	}
 }
 
 // collectActions moves the state machine's actions to the queue of the action loop. Actions for the connection are
@@ -46,9 +57,19 @@ func (s *Session) collectActions() {
 // broadcastChange wakes the goroutines that wait for s.changed, and those whose outbox has space again. The caller
 // must hold s.mu.
 func (s *Session) broadcastChange() {
-	close(s.changed)
-	s.changed = make(chan struct{})
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
 	s.unblockAccounts()
+}
+
+// nextChange returns a channel that the next broadcastChange closes. The caller must hold s.mu.
+func (s *Session) nextChange() <-chan struct{} {
+	if s.changed == nil {
+		s.changed = make(chan struct{})
+	}
+	return s.changed
 }
 
 // nextFrame returns a stream's next frame, or nil if there is none. Building a frame can produce actions and free
@@ -66,6 +87,18 @@ func nextFrame[F any](s *Session, next func() *F) *F {
 		wake.Notify(s.wakeActionLoop)
 	}
 	return frame
+}
+
+// nextInventoryFrame is nextFrame for the inventory stream. Looking for a frame can find empty row groups, which the
+// session stream reports.
+func (s *Session) nextInventoryFrame() *linkv1.InventoryUp {
+	return nextFrame(s, func() *linkv1.InventoryUp {
+		frame := s.stateMachine.NextInventory()
+		if frame == nil && s.stateMachine.PendingStreams().Session {
+			wake.Notify(s.wakeSessionWriter)
+		}
+		return frame
+	})
 }
 
 // nextAction removes and returns the next queued action, or nil if the queue is empty.

@@ -131,8 +131,8 @@ type Session struct {
 	databaseMark []byte
 	// watchCtx is the context of all watches. It is nil before and after Run.
 	watchCtx context.Context
-	// changed is closed and replaced whenever the state machine may have changed. That wakes the goroutines that are
-	// waiting to send operation output.
+	// changed is closed whenever the state machine may have changed. That wakes the goroutines that are
+	// waiting to send operation output. It is nil if none are waiting.
 	changed chan struct{}
 	// admissionSlots is the semaphore of accountSink.Admit. It is acquired before mu.
 	admissionSlots chan struct{}
@@ -203,7 +203,6 @@ func New(cfg Config, accounts []Account) (*Session, error) {
 		dialer:              d,
 		metrics:             newMetrics(),
 		stateMachine:        core,
-		changed:             make(chan struct{}),
 		runningOperations:   map[string]*activeOperation{},
 		wakeSessionWriter:   make(chan struct{}, 1),
 		wakeInventoryWriter: make(chan struct{}, 1),

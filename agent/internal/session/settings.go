@@ -42,7 +42,7 @@ func (s *Session) awaitExecutor(ctx context.Context, account string) Executor {
 			return nil
 		}
 
-		changed := s.changed
+		changed := s.nextChange()
 		s.mu.Unlock()
 		select {
 		case <-changed:

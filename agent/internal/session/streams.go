@@ -134,7 +134,7 @@ func (c *connection) openStreams(secret string) {
 		})
 	})
 	c.wg.Go(func() {
-		next := paceBatches(c.ctx, func() *linkv1.InventoryUp { return nextFrame(s, s.stateMachine.NextInventory) })
+		next := paceBatches(c.ctx, s.nextInventoryFrame)
 		sendLoop(c, inventoryActivity, s.wakeInventoryWriter, next, s.metrics.instrumentSend(inventory.Send))
 	})
 	c.wg.Go(func() {
