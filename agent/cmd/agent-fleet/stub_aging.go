@@ -19,19 +19,36 @@ const drainBurstPeriod = 15 * time.Second
 const drainGracePeriod = 30 * time.Second
 
 // agingCodec makes a new fleet reconnect as often as an old one, in which every agent is drained once in each
-// agents.maximumAge. At that rate, it replaces a bridge's heartbeat with a Drain frame. Real drains also count.
+// agents.maximumAge. At that rate, it replaces a bridge's heartbeat with a Drain frame. Real drains mostly add to
+// that rate.
 type agingCodec struct {
 	encoding.CodecV2
 
-	isEnabled        bool
-	drains           *rate.Limiter
-	agents, sessions atomic.Int64
+	isEnabled                     bool
+	drains                        *rate.Limiter
+	agents, sessions, comparisons atomic.Int64
 }
 
 func registerAgingCodec(isEnabled bool) *agingCodec {
 	c := &agingCodec{CodecV2: encoding.GetCodecV2(grpcproto.Name), isEnabled: isEnabled, drains: rate.NewLimiter(0, 0)}
 	encoding.RegisterCodecV2(c)
 	return c
+}
+
+// Marshal implements encoding.CodecV2. It replaces each Goodbye, which a stub sends only after a Drain. A bridge that
+// did not send the Drain would conclude that the agent is stopping, and the next attach could not resume.
+func (c *agingCodec) Marshal(message any) (mem.BufferSlice, error) {
+	switch frame := message.(type) {
+	case *linkv1.SessionUp:
+		if c.isEnabled && frame.GetGoodbye() != nil {
+			message = &linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{}}}
+		}
+	case *linkv1.InventoryUp:
+		if frame.GetDigest() != nil {
+			c.comparisons.Add(1)
+		}
+	}
+	return c.CodecV2.Marshal(message)
 }
 
 // Unmarshal implements encoding.CodecV2.
