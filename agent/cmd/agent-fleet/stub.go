@@ -18,13 +18,13 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/identity"
 	"github.com/fairlead/fairlead/agent/internal/session"
 	"github.com/fairlead/fairlead/internal/testing/stubrpc"
-	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 const (
-	joinPollInterval = 20 * time.Millisecond
+	// joinPollInterval is how often Add checks for a failure.
+	joinPollInterval = 500 * time.Millisecond
 	joinTimeout      = 3 * time.Minute
 )
 
@@ -112,17 +112,24 @@ func (s *stubAgents) Add(request stubrpc.Agent, _ *stubrpc.None) error {
 
 	ctx, cancel := context.WithTimeout(s.ctx, joinTimeout)
 	defer cancel()
-	for range wake.Every(ctx, joinPollInterval) {
+	for {
+		select {
+		case <-a.cluster.listed:
+			return nil
+		case <-ctx.Done():
+			return fmt.Errorf("account %s was not listed: %w", request.Account, ctx.Err())
+		case <-time.After(joinPollInterval):
+		}
+
 		state := a.session.State()
 		if reason, isRejected := state.RejectedAccounts[request.Account]; isRejected {
 			return fmt.Errorf("the bridge rejected account %s: %s", request.Account, reason)
 		}
 		hasFailed := !state.Connected && state.Problem != initialProblem
-		if hasFailed || a.cluster.isListed.Load() {
+		if hasFailed {
 			return nil
 		}
 	}
-	return fmt.Errorf("account %s was not listed: %w", request.Account, ctx.Err())
 }
 
 func (s *stubAgents) newAgent(request stubrpc.Agent) (stubAgent, error) {
@@ -200,6 +207,7 @@ func (s *stubAgents) Status(_ stubrpc.None, status *stubrpc.Status) error {
 	status.Agents = int(s.aging.agents.Load())
 	status.Connected = len(s.connectedAccounts())
 	status.Sessions = int(s.aging.sessions.Load())
+	status.Comparisons = int(s.aging.comparisons.Load())
 	return nil
 }
 

@@ -9,7 +9,6 @@ import (
 	"net/rpc"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/cluster/kubejson"
@@ -33,8 +32,7 @@ type stubCluster struct {
 	// namespaces is the last reported list. Only Run uses it.
 	namespaces []string
 
-	policyReceived, changed chan struct{}
-	isListed                atomic.Bool
+	policyReceived, changed, listed chan struct{}
 
 	mu sync.Mutex
 	// pending holds the changed objects by plural, so the size of the cluster bounds it.
@@ -45,7 +43,8 @@ func newStubCluster(account string, source *rpc.Client, fields cachefields.Mode,
 	crds []*linkv1.CustomResource) *stubCluster {
 	return &stubCluster{
 		account: account, source: source, fields: fields, crds: crds,
-		policyReceived: wake.New(), changed: wake.New(), pending: map[string]map[stubrpc.Key]bool{},
+		policyReceived: wake.New(), changed: wake.New(), listed: wake.New(),
+		pending: map[string]map[stubrpc.Key]bool{},
 	}
 }
 
@@ -86,7 +85,7 @@ func (c *stubCluster) Run(ctx context.Context, sink cluster.Sink) error {
 		}
 		sink.MarkSynced(kind.catsType())
 	}
-	c.isListed.Store(true)
+	wake.Notify(c.listed)
 
 	for {
 		select {

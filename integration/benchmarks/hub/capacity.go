@@ -17,7 +17,7 @@ const (
 
 // measureCapacity offers one bridge more agents than it can hold. The refused agents keep retrying.
 func (b *bench) measureCapacity(ctx context.Context, period time.Duration) error {
-	i, err := b.startInstallation(ctx, 1, agentOptions())
+	i, err := b.startInstallation(ctx, installationSpec{bridges: 1})
 	if err != nil {
 		return err
 	}
@@ -33,20 +33,26 @@ func (b *bench) overloadBridge(ctx context.Context, i *installation, period time
 	if err != nil {
 		return err
 	}
-	b.recordWindow(w, min(b.offeredAgents, minAgentsPerBridge))
-	b.record("session limit that the bridge reports", w.after["fairlead_bridge_sessions_limit"], "")
-	b.record("refusals in the window", w.increase("fairlead_bridge_agents_refused_total"), "")
+	hasGoals := b.hasGoalMemory() && b.offeredAgents > minAgentsPerBridge
+	b.recordGoal(hasGoals, atLeast("sessions", w.sessions(), minAgentsPerBridge, ""))
+	b.recordWindow(w)
+	b.record("session limit that the bridge reports", w.after.sum("fairlead_bridge_sessions_limit"), "")
+	// Without refusals, the bridge is not full, and -capacity.agents must be higher.
+	b.recordGoal(hasGoals, atLeast("refusals in the window", w.increase("fairlead_bridge_agents_refused_total"), 1, ""))
 	b.record("CPU of the bridge and the database", w.hubCores(), "cores")
-	b.recordAtMost("garbage collection in a full bridge", 100*w.gcShare, maxGCPercent, "%")
+	b.recordGoal(hasGoals, atMost("garbage collection in a full bridge", 100*w.gcShare, maxGCPercent, "%"))
 
 	connected, err := i.generator.ListConnected(ctx)
 	if err != nil {
 		return err
 	}
+	if len(connected) == 0 {
+		return errors.New("no agent is connected")
+	}
 	sample := connected[:min(len(connected), sampledDeploys)]
 	deployed := i.deployToEach(ctx, i.clients, sample)
 	// An agent that reaches its maximum age meanwhile can lose its place to another.
 	b.recordAtMost(fmt.Sprintf("failed deploys to %d connected accounts", len(sample)),
-		float64(len(sample)-len(deployed)), sampledDeploys/100, "")
+		float64(len(sample)-len(deployed)), float64(len(sample)/100), "")
 	return nil
 }

@@ -35,7 +35,7 @@ const requestTimeout = time.Minute
 type bridgeClient struct {
 	bridge                   testenv.Bridge
 	http                     *http.Client
-	plugin                   clouddriverv1connect.ClouddriverServiceClient
+	plugin, watcher          clouddriverv1connect.ClouddriverServiceClient
 	adminToken, pluginSecret string
 	// failures counts the failed scrapes, probes and account watches.
 	failures atomic.Int64
@@ -50,6 +50,8 @@ func newBridgeClient(bridge testenv.Bridge) (*bridgeClient, error) {
 		http:   client,
 		plugin: clouddriverv1connect.NewClouddriverServiceClient(client, bridge.Plugin, connect.WithProtoJSON(),
 			connect.WithAcceptCompression("gzip", nil, nil)), // The plugin uses JSON without compression.
+		watcher: clouddriverv1connect.NewClouddriverServiceClient(client, bridge.Plugin,
+			connect.WithCodec(discardingCodec{}), connect.WithAcceptCompression("gzip", nil, nil)),
 		adminToken:   strings.TrimSpace(string(token)),
 		pluginSecret: strings.TrimSpace(string(secret)),
 	}, errors.Join(tokenErr, secretErr)
@@ -82,10 +84,15 @@ func (c *bridgeClient) agentMetricsURL() string { return c.bridge.Metrics + "/ag
 
 func (c *bridgeClient) poll(ctx context.Context, url string, interval time.Duration) {
 	for range wake.Every(ctx, interval) {
-		if err := c.readLines(ctx, url, func(string) {}); err != nil {
+		if err := c.get(ctx, url, requestTimeout, discard); err != nil {
 			c.failures.Add(1)
 		}
 	}
+}
+
+func discard(body io.Reader) error {
+	_, err := io.Copy(io.Discard, body)
+	return err
 }
 
 // get passes the body of a successful response to read.
@@ -121,19 +128,45 @@ func (c *bridgeClient) readLines(ctx context.Context, url string, each func(line
 	})
 }
 
-// sumMetrics returns the bridges' own metrics by name, summed over all labels and bridges.
-func (i *installation) sumMetrics(ctx context.Context) (sums map[string]float64, err error) {
-	sums = map[string]float64{}
-	add := func(line string) {
+// readMetrics returns the bridge's own metrics by name, summed over all labels.
+func (c *bridgeClient) readMetrics(ctx context.Context) (map[string]float64, error) {
+	sums := map[string]float64{}
+	err := c.readLines(ctx, c.bridge.Metrics, func(line string) {
 		name := line[:max(strings.IndexAny(line, "{ "), 0)]
 		if value, err := strconv.ParseFloat(line[strings.LastIndex(line, " ")+1:], 64); err == nil {
 			sums[name] += value
 		}
-	}
-	for _, c := range i.clients {
-		err = errors.Join(err, c.readLines(ctx, c.bridge.Metrics, add))
-	}
+	})
 	return sums, err
+}
+
+// bridgeMetrics has the result of readMetrics for each bridge.
+type bridgeMetrics []map[string]float64
+
+func (m bridgeMetrics) sum(name string) (sum float64) {
+	for _, values := range m {
+		sum += values[name]
+	}
+	return sum
+}
+
+func (m bridgeMetrics) lowest(name string) float64 {
+	lowest := m[0][name]
+	for _, values := range m {
+		lowest = min(lowest, values[name])
+	}
+	return lowest
+}
+
+func (i *installation) readMetrics(ctx context.Context) (all bridgeMetrics, err error) {
+	for _, c := range i.clients {
+		values, err := c.readMetrics(ctx)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, values)
+	}
+	return all, nil
 }
 
 // countAgentSeries counts all forwarded series, and the average of those that name an agent. The others are totals.

@@ -12,8 +12,11 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// maxListedStatements is the length of each list of top statements.
-const maxListedStatements = 12
+// These are the lengths of the lists of top statements.
+const (
+	maxFrequentStatements  = 30
+	maxExpensiveStatements = 12
+)
 
 // database reads a server's own statistics.
 type database struct {
@@ -31,14 +34,18 @@ type statementCounts struct {
 	calls, rows, milliseconds float64
 }
 
+func (s statementCounts) usesCache() bool { return strings.Contains(s.text, "cats_v1_") }
+
 func databaseArguments(bufferMiB int) []string {
 	if testenv.DefaultDatabase() == testenv.PostgresDatabase {
+		// Each length of a list is another statement, and the calls of an evicted statement are not counted.
 		return []string{fmt.Sprintf("--shared_buffers=%dMB", bufferMiB), "--max_wal_size=2GB",
-			"--shared_preload_libraries=pg_stat_statements"}
+			"--shared_preload_libraries=pg_stat_statements", "--pg_stat_statements.max=100000"}
 	}
 	// Other instruments would add CPU time for each row.
 	return []string{fmt.Sprintf("--innodb-buffer-pool-size=%dM", bufferMiB), "--innodb-log-file-size=512M",
-		"--performance-schema=on", "--performance-schema-instrument=wait/%=OFF"}
+		"--performance-schema=on", "--performance-schema-instrument=wait/%=OFF",
+		"--performance-schema-digests-size=10000"}
 }
 
 func openDatabase(ctx context.Context, server testenv.MySQLServer) (*database, error) {
@@ -102,14 +109,14 @@ func (d *database) listStatements(ctx context.Context) (list []statementCounts, 
 
 // logTopStatements logs the statements with the most calls, rows and elapsed time.
 func (b *bench) logTopStatements(list []statementCounts, minutes float64) {
-	logTop := func(order string, value func(statementCounts) float64) {
+	logTop := func(order string, limit int, value func(statementCounts) float64) {
 		slices.SortFunc(list, func(x, y statementCounts) int { return cmp.Compare(value(y), value(x)) })
 		b.Logf("%9s %9s %9s  top statements by %s", "calls/min", "rows/min", "ms/min", order)
-		for _, s := range list[:min(len(list), maxListedStatements)] {
+		for _, s := range list[:min(len(list), limit)] {
 			b.Logf("%9.1f %9.0f %9.0f  %.260s", s.calls/minutes, s.rows/minutes, s.milliseconds/minutes, s.text)
 		}
 	}
-	logTop("calls", func(s statementCounts) float64 { return s.calls })
-	logTop("rows", func(s statementCounts) float64 { return s.rows })
-	logTop("time", func(s statementCounts) float64 { return s.milliseconds })
+	logTop("calls", maxFrequentStatements, func(s statementCounts) float64 { return s.calls })
+	logTop("rows", maxExpensiveStatements, func(s statementCounts) float64 { return s.rows })
+	logTop("time", maxExpensiveStatements, func(s statementCounts) float64 { return s.milliseconds })
 }

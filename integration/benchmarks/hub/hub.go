@@ -7,7 +7,6 @@ package hub
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 
@@ -69,7 +68,7 @@ func (b *bench) ensureFleet(ctx context.Context) (err error) {
 	if b.fleet != nil {
 		return nil
 	}
-	fleet, err := b.startInstallation(ctx, b.bridges, agentOptions())
+	fleet, err := b.startInstallation(ctx, installationSpec{bridges: b.bridges})
 	if err != nil {
 		return err
 	}
@@ -81,23 +80,4 @@ func (b *bench) ensureFleet(ctx context.Context) (err error) {
 // record prints a measurement without a goal.
 func (b *bench) record(description string, value float64, unit string) {
 	b.Record(measurement.Measurement{Description: description, Value: value, Unit: unit})
-}
-
-// recordAtMost prints a measurement whose goal is an upper limit.
-func (b *bench) recordAtMost(description string, value, limit float64, unit string) {
-	b.Record(measurement.Measurement{
-		Description: description, Value: value, Unit: unit,
-		Target: fmt.Sprintf("≤ %g", limit), Met: measurement.AtMost(value, limit),
-	})
-}
-
-// missedGoals returns an error for each measurement that missed its goal.
-func missedGoals(lines []measurement.Measurement) (err error) {
-	for _, line := range lines {
-		if line.Met != nil && !*line.Met {
-			err = errors.Join(err, fmt.Errorf("missed goal: %s is %.4g, wanted %s", line.Description, line.Value,
-				line.Target))
-		}
-	}
-	return err
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"runtime/pprof"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
@@ -40,5 +41,35 @@ func TestMissedGoals_RejectsUnknownValues(t *testing.T) {
 	b.recordAtMost("series for each agent", math.NaN(), maxSeriesPerAgent, "")
 	if missedGoals(b.Lines) == nil {
 		t.Error("a value that was not measured met its goal")
+	}
+}
+
+func TestRecordIdle_AppliesTheCPUGoalOnlyAtItsSize(t *testing.T) {
+	for name, c := range map[string]struct {
+		agents, bridges, memoryMiB int
+		period                     time.Duration
+		hasGoal                    bool
+	}{
+		"stated size":   {10_000, 4, 640, 5 * time.Minute, true},
+		"fewer agents":  {3600, 4, 640, 5 * time.Minute, false},
+		"fewer bridges": {10_000, 3, 640, 5 * time.Minute, false},
+		"more memory":   {10_000, 4, 2048, 5 * time.Minute, false},
+		"short window":  {10_000, 4, 640, 2 * time.Minute, false},
+	} {
+		b := &bench{
+			options: options{bridges: c.bridges, memoryMiB: c.memoryMiB},
+			fleet:   &installation{accounts: make([]string, c.agents)},
+		}
+		b.recordIdle(&window{after: make(bridgeMetrics, c.bridges)}, c.period)
+
+		hasGoal := false
+		for _, line := range b.Lines {
+			if line.Unit == "cores" {
+				hasGoal = line.Met != nil
+			}
+		}
+		if hasGoal != c.hasGoal {
+			t.Errorf("%s: the goal applies: got %t, want %t", name, hasGoal, c.hasGoal)
+		}
 	}
 }

@@ -38,18 +38,26 @@ type installation struct {
 	recordedKills float64
 }
 
-func agentOptions() stubs.Options { return stubs.Options{Permissions: testenv.DefaultPermissions()} }
+func agentOptions() stubs.Options {
+	return stubs.Options{Permissions: testenv.DefaultPermissions(), UsesOneCore: true}
+}
+
+// installationSpec describes an installation to start.
+type installationSpec struct {
+	bridges                       int
+	withWarmUp, withoutReconnects bool
+}
 
 // startInstallation starts an installation without stub agents. The caller must stop it.
-func (b *bench) startInstallation(ctx context.Context, bridges int, agents stubs.Options) (*installation, error) {
+func (b *bench) startInstallation(ctx context.Context, spec installationSpec) (*installation, error) {
 	dir, err := os.MkdirTemp(b.dir, b.Figure+"-")
 	if err != nil {
 		return nil, err
 	}
-	b.Logf("starting %d bridges on %s; addresses and logs: %s", bridges, testenv.DefaultDatabase(),
+	b.Logf("starting %d bridges on %s; addresses and logs: %s", spec.bridges, testenv.DefaultDatabase(),
 		filepath.Join(dir, "env", "env.json"))
 	i := &installation{bench: b, dir: dir}
-	if err := i.start(ctx, bridges, agents); err != nil {
+	if err := i.start(ctx, spec); err != nil {
 		return nil, errors.Join(err, i.stop())
 	}
 	return i, nil
@@ -57,8 +65,13 @@ func (b *bench) startInstallation(ctx context.Context, bridges int, agents stubs
 
 func (i *installation) stop() error { return i.cleanups.Run() }
 
-func (i *installation) start(ctx context.Context, bridges int, agents stubs.Options) (err error) {
-	launcher, err := i.createLauncher(bridges)
+func (i *installation) start(ctx context.Context, spec installationSpec) (err error) {
+	if spec.withWarmUp {
+		if err := i.enableWarmUp(); err != nil {
+			return err
+		}
+	}
+	launcher, err := i.createLauncher(spec.bridges)
 	if err != nil {
 		return fmt.Errorf("cannot limit the memory of the bridges, which needs root and cgroup v1: %w", err)
 	}
@@ -74,7 +87,7 @@ func (i *installation) start(ctx context.Context, bridges int, agents stubs.Opti
 		return err
 	}
 
-	if i.env, err = testenv.Up(ctx, i.envOptions(bridges, launcher)); err != nil {
+	if i.env, err = testenv.Up(ctx, i.envOptions(spec.bridges, launcher)); err != nil {
 		return err
 	}
 	i.cleanups.Add(func() error { return i.env.Down(context.WithoutCancel(ctx)) })
@@ -90,6 +103,8 @@ func (i *installation) start(ctx context.Context, bridges int, agents stubs.Opti
 	if err := i.awaitCached(ctx); err != nil {
 		return err
 	}
+	agents := agentOptions()
+	agents.WithoutReconnects = spec.withoutReconnects
 	if i.generator, err = stubs.Start(ctx, i.env, agents); err != nil {
 		return err
 	}

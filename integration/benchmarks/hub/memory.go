@@ -31,7 +31,11 @@ func (i *installation) createLauncher(bridges int) (string, error) {
 	}
 
 	// A bridge's working directory has its name.
-	script := fmt.Sprintf("#!/bin/sh\necho $$ >%s\"${PWD##*/}\"/cgroup.procs && exec %s \"$@\"\n",
+	const template = `#!/bin/sh
+if [ -e %s ]; then export %s; fi
+echo $$ >%s"${PWD##*/}"/cgroup.procs && exec %s "$@"
+`
+	script := fmt.Sprintf(template, shell.Quote(i.warmUpFile()), warmUpVariable,
 		shell.Quote(parent.file(prefix)), shell.Quote(i.program(testenv.BridgeProgram)))
 	launcher := filepath.Join(i.dir, "start-bridge")
 	return launcher, os.WriteFile(launcher, []byte(script), 0o700)

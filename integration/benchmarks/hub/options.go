@@ -20,29 +20,29 @@ type options struct {
 	memoryMiB, databaseMiB                    int
 	summarizesMetrics                         bool
 
-	windowPeriod, settleDelay, marginalSettleDelay, keepPeriod time.Duration
+	windowPeriod, settleDelay, keepPeriod time.Duration
 
 	phases                      []string
 	dir, profileDir, programDir string
 }
 
 func parseOptions(arguments []string) (options, error) {
-	// Both sizes are above those at which bridges audit more often.
-	o := options{marginalBridges: []int{2, 6}, marginalSizes: []int{60, 260}}
+	o := options{marginalBridges: []int{2, 6}, marginalSizes: []int{goalSmallFleet, goalLargeFleet}}
 	flags := flag.NewFlagSet("bench hub", flag.ExitOnError)
 	phases := flags.String("phases", "validate,marginal,capacity,idle,kill,restart", "comma-separated phases to run")
-	flags.IntVar(&o.agents, "agents", 10_000, "number of agents in the phases idle, kill and restart")
-	flags.IntVar(&o.bridges, "bridges", 4, "number of bridges in the phases idle, kill and restart")
+	flags.IntVar(&o.agents, "agents", goalAgents, "number of agents in the phases idle, kill and restart")
+	flags.IntVar(&o.bridges, "bridges", goalBridges, "number of bridges in the phases idle, kill and restart")
 	flags.IntVar(&o.resources, "resources", 5, "resources in each cluster, except in the phases marginal and validate")
-	flags.IntVar(&o.fullResources, "full-resources", 501, "resources in each cluster in the phases marginal and validate")
+	flags.IntVar(&o.fullResources, "full-resources", goalFullResources,
+		"resources in each cluster in the phases marginal and validate")
 	flags.IntVar(&o.offeredAgents, "capacity.agents", 6000, "number of agents that are offered to one bridge")
-	flags.IntVar(&o.realAgents, "validate.agents", 200, "number of real agents, and of the stubs to compare with them")
+	flags.IntVar(&o.realAgents, "validate.agents", goalRealAgents,
+		"number of real agents, and of the stubs to compare with them")
 	flags.Func("marginal.bridges", "comma-separated numbers of bridges (default 2,6)", countsFlag(&o.marginalBridges))
 	flags.Func("marginal.agents", "the two fleet sizes to compare (default 60,260)", countsFlag(&o.marginalSizes))
-	flags.DurationVar(&o.marginalSettleDelay, "marginal.settle", 8*time.Minute,
-		"-settle for the smaller fleet, whose first audits would hide the cost of the added clusters")
 	flags.DurationVar(&o.settleDelay, "settle", 90*time.Second, "delay between a first sync or restart and a measurement")
-	flags.DurationVar(&o.windowPeriod, "window", 5*time.Minute, "duration of each idle measurement; use whole minutes")
+	flags.DurationVar(&o.windowPeriod, "window", goalWindowPeriod,
+		"duration of each idle measurement; goals need a multiple of the default")
 	flags.IntVar(&o.memoryMiB, "memory", setup.BridgeMemoryLimitMiB, "memory limit of each bridge, in MiB")
 	flags.IntVar(&o.databaseMiB, "database", 2048, "the database's buffer pool, in MiB")
 	flags.BoolVar(&o.summarizesMetrics, "summarize-metrics", true,

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/internal/wake"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -17,6 +19,20 @@ func pluginRequest[T any](c *bridgeClient, message *T) *connect.Request[T] {
 	request.Header().Set("Authorization", "Bearer "+c.pluginSecret)
 	return request
 }
+
+// discardingCodec requests JSON, and does not parse the responses, which would take CPU time from the bridges.
+type discardingCodec struct{}
+
+// Name implements connect.Codec.
+func (discardingCodec) Name() string { return "json" }
+
+// Marshal implements connect.Codec.
+func (discardingCodec) Marshal(message any) ([]byte, error) {
+	return protojson.Marshal(message.(proto.Message))
+}
+
+// Unmarshal implements connect.Codec.
+func (discardingCodec) Unmarshal([]byte, any) error { return nil }
 
 // runAccountWatch watches the account list until ctx is canceled, also across restarts of the bridge.
 func (c *bridgeClient) runAccountWatch(ctx context.Context) {
@@ -32,12 +48,12 @@ func (c *bridgeClient) watchAccounts(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	request := pluginRequest(c, &clouddriverv1.WatchAccountsRequest{Unchanged: true, Compact: true})
-	stream, err := c.plugin.WatchAccounts(ctx, request)
+	stream, err := c.watcher.WatchAccounts(ctx, request)
 	if err != nil {
 		return err
 	}
 	for stream.Receive() {
-		if _, err := c.plugin.GetStatus(ctx, pluginRequest(c, &clouddriverv1.GetStatusRequest{})); err != nil {
+		if _, err := c.watcher.GetStatus(ctx, pluginRequest(c, &clouddriverv1.GetStatusRequest{})); err != nil {
 			return err
 		}
 	}

@@ -28,7 +28,8 @@ func (i *installation) profileActivity(ctx context.Context) (finish func() error
 		statements, listErr := i.database.listStatements(ctx)
 		i.bench.logTopStatements(statements, time.Since(began).Minutes())
 		_, cpuErr := finishCPU()
-		return errors.Join(resetErr, listErr, cpuErr, i.profileMemory(ctx))
+		_, memoryErr := i.measureLiveMemory(ctx)
+		return errors.Join(resetErr, listErr, cpuErr, memoryErr)
 	}
 }
 
@@ -74,15 +75,32 @@ func (i *installation) startCPUProfiles(ctx context.Context, period time.Duratio
 	}
 }
 
-// profileMemory makes each bridge collect its garbage. With -profiles, it also saves the goroutines and the heap.
-func (i *installation) profileMemory(ctx context.Context) (err error) {
-	for n := range i.clients {
-		if i.bench.profileDir != "" {
-			_, goroutineErr := i.fetchProfile(ctx, n, "goroutine", "goroutine", requestTimeout)
-			err = errors.Join(err, goroutineErr)
+// measureLiveMemory returns the metrics of each bridge right after a garbage collection, and logs its memory.
+func (i *installation) measureLiveMemory(ctx context.Context) (all bridgeMetrics, err error) {
+	for n, c := range i.clients {
+		if err := i.profileMemory(ctx, n); err != nil {
+			return nil, err
 		}
-		_, heapErr := i.fetchProfile(ctx, n, "heap", "heap?gc=1", requestTimeout)
-		err = errors.Join(err, heapErr)
+		m, err := c.readMetrics(ctx)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, m)
+		i.bench.Logf("%s: %.0f sessions, limit %.0f, live heap %.1f MiB, stacks %.1f MiB, resident %.1f MiB",
+			bridgeName(n), m["fairlead_bridge_sessions"], m["fairlead_bridge_sessions_limit"],
+			m["go_memstats_heap_alloc_bytes"]/mebibyte, m["go_memstats_stack_inuse_bytes"]/mebibyte,
+			m["process_resident_memory_bytes"]/mebibyte)
 	}
+	return all, nil
+}
+
+// profileMemory makes the nth bridge collect its garbage. With -profiles, it also saves the goroutines and the heap.
+func (i *installation) profileMemory(ctx context.Context, n int) error {
+	if i.bench.profileDir != "" {
+		if _, err := i.fetchProfile(ctx, n, "goroutine", "goroutine", requestTimeout); err != nil {
+			return err
+		}
+	}
+	_, err := i.fetchProfile(ctx, n, "heap", "heap?gc=1", requestTimeout)
 	return err
 }

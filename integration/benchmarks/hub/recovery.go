@@ -21,6 +21,8 @@ const (
 	// maxFailoverPeriod is the goal for the accounts of a killed bridge.
 	maxFailoverPeriod = time.Minute
 	recoveryTimeout   = 10 * time.Minute
+	// minDisconnectedAccounts is 80% of a bridge's share. A bridge that has just started can have fewer agents.
+	minDisconnectedAccounts = goalAgents / goalBridges * 4 / 5
 )
 
 // measureBridgeKill kills the last bridge, and starts it again after all accounts have deployed through the others.
@@ -47,8 +49,9 @@ func (b *bench) measureBridgeKill(ctx context.Context) error {
 	if err == nil {
 		err = i.measureDeployPass(ctx, survivors)
 	}
+	startErr := i.env.Start(ctx, "bridge", victim)
 	i.changedAt = time.Now()
-	return errors.Join(err, i.env.Start(ctx, "bridge", victim))
+	return errors.Join(err, startErr)
 }
 
 // listAccountsOf returns the accounts whose agents are connected to the nth bridge.
@@ -82,10 +85,7 @@ func (b *bench) measureRestart(ctx context.Context, program string) error {
 	}
 
 	began := time.Now()
-	if err := i.forEachBridge(func(n int) error { return i.env.Stop(ctx, "bridge", n, true) }); err != nil {
-		return err
-	}
-	if err := i.forEachBridge(func(n int) error { return i.env.Start(ctx, "bridge", n) }); err != nil {
+	if err := i.restartBridges(ctx); err != nil {
 		return err
 	}
 	b.record("time until all bridges are ready", time.Since(began).Seconds(), "s")
@@ -93,6 +93,16 @@ func (b *bench) measureRestart(ctx context.Context, program string) error {
 	finishProfiles := i.profileActivity(ctx)
 	err := i.measureRecovery(ctx, i.clients, i.accounts, began, recoveryTimeout)
 	return errors.Join(err, finishProfiles())
+}
+
+// restartBridges kills all bridges, and starts them at the same time.
+func (i *installation) restartBridges(ctx context.Context) error {
+	if err := i.forEachBridge(func(n int) error { return i.env.Stop(ctx, "bridge", n, true) }); err != nil {
+		return err
+	}
+	err := i.forEachBridge(func(n int) error { return i.env.Start(ctx, "bridge", n) })
+	i.changedAt = time.Now()
+	return err
 }
 
 func (i *installation) forEachBridge(run func(n int) error) error {
@@ -112,8 +122,9 @@ func (i *installation) measureRecovery(ctx context.Context, clients []*bridgeCli
 		return err
 	}
 	i.changedAt = time.Now()
-	i.bench.recordAtMost(fmt.Sprintf("time until all %d disconnected accounts have deployed", len(accounts)),
-		time.Since(began).Seconds(), goal.Seconds(), "s")
+	hasGoal := i.bench.hasGoalFleet() && len(accounts) >= minDisconnectedAccounts
+	description := fmt.Sprintf("time until all %d disconnected accounts have deployed", len(accounts))
+	i.bench.recordGoal(hasGoal, atMost(description, time.Since(began).Seconds(), goal.Seconds(), "s"))
 	i.bench.record("deploys that failed and were repeated", float64(failures), "")
 
 	cpu := i.readCPU()

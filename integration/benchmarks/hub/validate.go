@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -22,9 +23,6 @@ const (
 	// realAgentsPerProcess is the number of real agents that start at a time.
 	realAgentsPerProcess = 50
 )
-
-// growFunc adds agents to an installation until it has the given size.
-type growFunc func(i *installation, ctx context.Context, size, resources int) error
 
 // validateStubs compares what real agents and stubs cost one bridge, in two installations with the same clusters.
 func (b *bench) validateStubs(ctx context.Context, period time.Duration) error {
@@ -43,32 +41,55 @@ func (b *bench) validateStubs(ctx context.Context, period time.Duration) error {
 			Unit: unit,
 		}
 	}
+	b.recordSessions(agents, b.realAgents)
+	hasGoals := b.realAgents == goalRealAgents && b.fullResources == goalFullResources && isGoalWindow(period)
 	for _, m := range []measurement.Measurement{
 		compare("sessions", "", (*window).sessions),
 		compare("statements", "/min", func(w *window) float64 { return w.database.statements }),
-		compare("rows examined", "/min", func(w *window) float64 { return w.database.rows }),
+		compare("rows outside the cache", "", (*window).rowsOutsideCache),
+		compare("digest rows for each audit", "", (*window).digestRowsPerAudit),
 		compare("forwarded series", "", func(w *window) float64 { return w.series }),
-		compare("goroutines", "", func(w *window) float64 { return w.after["go_goroutines"] }),
+		compare("goroutines", "", func(w *window) float64 { return w.after.sum("go_goroutines") }),
 		compare("live heap and stacks", "MiB", (*window).liveMiB),
 	} {
 		m.Target = fmt.Sprintf("within %.0f%%", 100*maxStubDeviation)
 		m.Met = measurement.AtMost(math.Abs(m.Value/m.Baseline-1), maxStubDeviation)
-		b.Record(m)
+		b.recordGoal(hasGoals, m)
 	}
+	b.Record(compare("rows examined", "/min", func(w *window) float64 { return w.database.rows }))
 	b.Record(compare("CPU time of the bridge", "s/min", func(w *window) float64 { return w.cpu.bridges }))
 	b.Record(compare("CPU time of the database", "s/min", func(w *window) float64 { return w.cpu.database }))
 	return nil
 }
 
+func (w *window) rowsOutsideCache() (rows float64) {
+	for _, s := range w.statements {
+		if !s.usesCache() {
+			rows += s.rows
+		}
+	}
+	return rows
+}
+
+// digestRowsPerAudit returns the rows of all audits and comparisons, divided by the audited accounts. The total is not
+// comparable, because the time of day selects those accounts, and their number varies by a quarter between windows.
+func (w *window) digestRowsPerAudit() (rows float64) {
+	for _, s := range w.statements {
+		if s.usesCache() && strings.Contains(strings.ToUpper(s.text), "XOR") {
+			rows += s.rows
+		}
+	}
+	return rows / w.increase("fairlead_bridge_cache_audits_total")
+}
+
 func (b *bench) measureAgents(ctx context.Context, grow growFunc, period time.Duration) (_ *window, err error) {
-	options := agentOptions()
-	options.WithoutReconnects = true // New real agents do not reconnect either.
-	i, err := b.startInstallation(ctx, 1, options)
+	// New real agents do not reconnect either.
+	i, err := b.startInstallation(ctx, installationSpec{bridges: 1, withWarmUp: true, withoutReconnects: true})
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, i.stop()) }()
-	if err := grow(i, ctx, b.realAgents, b.fullResources); err != nil {
+	if err := i.growWithWarmUp(ctx, grow, b.realAgents); err != nil {
 		return nil, err
 	}
 	return i.measureWindow(ctx, period)

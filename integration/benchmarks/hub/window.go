@@ -37,23 +37,26 @@ type window struct {
 	// cpu and database are amounts per minute.
 	cpu      cpuSeconds
 	database databaseCounts
-	// before and after are the results of sumMetrics. The bridges collect their garbage before the latter.
-	before, after map[string]float64
+	// before and after are the bridges' metrics. For the latter, each bridge has just collected its garbage.
+	before, after bridgeMetrics
+	// statements and comparisons are totals. Only the comparisons of stubs are counted.
+	statements  []statementCounts
+	comparisons float64
 
 	gcShare, statusSeconds float64
 	series, seriesPerAgent float64
 	failedRequests         float64
 }
 
-func (w *window) increase(metric string) float64 { return w.after[metric] - w.before[metric] }
+func (w *window) increase(metric string) float64 { return w.after.sum(metric) - w.before.sum(metric) }
 
-func (w *window) sessions() float64 { return w.after["fairlead_bridge_sessions"] }
+func (w *window) sessions() float64 { return w.after.sum("fairlead_bridge_sessions") }
 
 func (w *window) hubCores() float64 { return (w.cpu.bridges + w.cpu.database) / time.Minute.Seconds() }
 
 // liveMiB returns the heap and stacks of all bridges.
 func (w *window) liveMiB() float64 {
-	return (w.after["go_memstats_heap_alloc_bytes"] + w.after["go_memstats_stack_inuse_bytes"]) / mebibyte
+	return (w.after.sum("go_memstats_heap_alloc_bytes") + w.after.sum("go_memstats_stack_inuse_bytes")) / mebibyte
 }
 
 // settle waits until the last first sync or restart is as old as delay.
@@ -68,17 +71,18 @@ func (i *installation) measureWindow(ctx context.Context, period time.Duration) 
 	}
 	i.bench.Logf("measuring %d agents on %d bridges for %s", len(i.accounts), len(i.clients), period)
 	w = &window{}
-	if w.before, err = i.sumMetrics(ctx); err != nil {
+	if w.before, err = i.readMetrics(ctx); err != nil {
 		return nil, err
 	}
-	if err := i.measureRates(ctx, w, period); err != nil {
+	stubsBefore, beforeErr := i.generator.Status(ctx)
+	ratesErr := i.measureRates(ctx, w, period)
+	stubsAfter, afterErr := i.generator.Status(ctx)
+	if err := errors.Join(beforeErr, ratesErr, afterErr); err != nil {
 		return nil, err
 	}
+	w.comparisons = float64(stubsAfter.Comparisons - stubsBefore.Comparisons)
 
-	if err := i.profileMemory(ctx); err != nil {
-		return nil, err
-	}
-	if w.after, err = i.sumMetrics(ctx); err != nil {
+	if w.after, err = i.measureLiveMemory(ctx); err != nil {
 		return nil, err
 	}
 	w.series, w.seriesPerAgent, err = i.countAgentSeries(ctx)
@@ -116,6 +120,7 @@ func (i *installation) measureRates(ctx context.Context, w *window, period time.
 	}
 
 	i.bench.logTopStatements(statements, minutes)
+	w.statements = statements
 	w.cpu = cpuSeconds{
 		bridges:   (cpuAfter.bridges - cpuBefore.bridges) / minutes,
 		database:  (cpuAfter.database - cpuBefore.database) / minutes,
@@ -156,14 +161,13 @@ func (i *installation) runStatus(ctx context.Context) error {
 	return nil
 }
 
-// recordWindow records a window in which a number of agents should have been connected.
-func (b *bench) recordWindow(w *window, agents int) {
-	// Some agents are always between two sessions.
-	minSessions := float64(agents - agents/100)
-	b.Record(measurement.Measurement{
-		Description: "sessions", Value: w.sessions(),
-		Target: fmt.Sprintf("≥ %g", minSessions), Met: measurement.AtLeast(w.sessions(), minSessions),
-	})
+// recordSessions records whether a number of agents were connected. Some agents are always between two sessions.
+func (b *bench) recordSessions(w *window, agents int) {
+	b.Record(atLeast("sessions", w.sessions(), float64(agents-agents/100), ""))
+}
+
+// recordWindow records the costs of a window, and the goals that apply at any size.
+func (b *bench) recordWindow(w *window) {
 	b.record("CPU time of the bridges", w.cpu.bridges, "s/min")
 	b.record("CPU time of the database", w.cpu.database, "s/min")
 	b.record("CPU time of the generator", w.cpu.generator, "s/min")
@@ -174,11 +178,11 @@ func (b *bench) recordWindow(w *window, agents int) {
 		b.record("data from the database", w.database.bytes/1e6, "MB/min")
 	}
 	b.record("live heap and stacks of all bridges", w.liveMiB(), "MiB")
-	b.record("goroutines of all bridges", w.after["go_goroutines"], "")
+	b.record("goroutines of all bridges", w.after.sum("go_goroutines"), "")
 	b.record("forwarded series", w.series, "")
 	b.record("sessions opened in the window", w.increase("fairlead_bridge_sessions_opened_total"), "")
 	b.record("accounts audited in the window", w.increase("fairlead_bridge_cache_audits_total"), "")
-	b.record("row groups compared in the window", w.increase("fairlead_bridge_comparisons_total"), "")
+	b.record("row groups compared in the window", w.comparisons, "")
 	b.recordAtMost("failed scrapes, probes and account watches", w.failedRequests, 0, "")
 	b.recordAtMost("fairlead status", w.statusSeconds, statusTimeout.Seconds(), "s")
 }

@@ -51,6 +51,8 @@ type Status struct {
 	Agents, Connected int
 	// Sessions counts the sessions that were ever established.
 	Sessions int
+	// Comparisons counts the digests of row groups that were ever sent.
+	Comparisons int
 }
 
 // CRDCount is the number of CRDs in every cluster.
