@@ -122,7 +122,7 @@ func (sess *session) applyEvent(n link.Note) {
 		sess.setRowGroupInSync(n.Account, n.Group, n.Agreed)
 		return
 	case link.NoteAgreed:
-		if sess.setRowGroupInSync(n.Account, n.Group, true) {
+		if sess.setRowGroupInSync(n.Account, n.Group, true) && sess.mayHavePolledRows(n.Account) {
 			sess.pendingActions = append(sess.pendingActions, n) // Makes the action runner call deletePolledRows.
 		}
 		return

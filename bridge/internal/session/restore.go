@@ -38,6 +38,8 @@ type cacheRepair struct {
 	// restore is the last restore that the database had recorded at the attach.
 	restore   int64
 	isPending bool
+	// hasOnlyOwnRows is true if the attach found no rows and no built-in account, and no row group has differed since.
+	hasOnlyOwnRows bool
 	// storedGroups lists the row groups that had rows after the attach. It is valid once hasStoredGroups is set.
 	storedGroups    []*linkv1.Group
 	hasStoredGroups bool
@@ -178,9 +180,22 @@ func (sess *session) completeRepair(ctx context.Context, account string, r *cach
 
 // recordStoredGroups passes the result of link.ReadGroups to the account's repair. The caller holds the session lock.
 func (sess *session) recordStoredGroups(act link.ReadGroups, groups []*linkv1.Group) {
-	if r := sess.repairs[act.Account]; r != nil && r.isPending && r.epoch == act.Epoch {
-		r.storedGroups, r.hasStoredGroups = groups, true
+	r := sess.repairs[act.Account]
+	if r == nil || r.epoch != act.Epoch {
+		return
 	}
+	r.hasOnlyOwnRows = len(groups) == 0 && !sess.service.cfg.Accounts.BuiltIn().MayReplace(act.Account)
+	if r.isPending {
+		r.storedGroups = groups
+		r.hasStoredGroups = true
+	}
+}
+
+// mayHavePolledRows reports whether a row group that has come into sync needs deletePolledRows. The periodic scan finds
+// rows that appear later. The caller holds the session lock.
+func (sess *session) mayHavePolledRows(account string) bool {
+	r := sess.repairs[account]
+	return r == nil || !r.hasOnlyOwnRows
 }
 
 // updateRepair applies a state machine event to the account's repair. The caller holds the session lock.
@@ -190,6 +205,7 @@ func (sess *session) updateRepair(n link.Note) {
 	case n.What == link.NoteDetached, n.What == link.NoteWithdrawn:
 		delete(sess.repairs, n.Account)
 	case n.What == link.NoteDiffers:
+		r.hasOnlyOwnRows = false
 		r.confirmations, r.confirmingGroup = 0, cats.Group{}
 	case n.What == link.NoteChecked && catslink.GroupFromProto(n.Group) == r.confirmingGroup:
 		r.confirmations, r.confirmingGroup = r.confirmations+1, cats.Group{}

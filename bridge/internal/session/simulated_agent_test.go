@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/metadata"
@@ -22,6 +23,10 @@ import (
 type simulatedAgent struct {
 	w       *fixture
 	account string
+	// bridge is where the agent connects next. The agent does not reconnect while bridge is nil.
+	bridge atomic.Pointer[fixture]
+	// hasCachePolicy is set when a real agent would start its watches.
+	hasCachePolicy atomic.Bool
 
 	mu        sync.Mutex
 	machine   *link.Agent
@@ -41,6 +46,7 @@ func newSimulatedAgent(w *fixture, account string, live ...cats.Type) *simulated
 	w.t.Helper()
 	m := &simulatedAgent{w: w, account: account, inventory: cats.NewInventory(account, cats.Options{}),
 		objects: map[cats.Key]map[string]any{}, changed: make(chan struct{})}
+	m.bridge.Store(w)
 	var err error
 	m.machine, err = link.NewAgent(link.AgentConfig{Agent: &linkv1.Agent{Instance: "mirror of " + account,
 		Name: account},
@@ -131,7 +137,11 @@ func (m *simulatedAgent) connect(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
-	client := agentv1.NewAgentServiceClient(m.w.conn)
+	bridge := m.bridge.Load()
+	if bridge == nil {
+		return
+	}
+	client := agentv1.NewAgentServiceClient(bridge.conn)
 	stream, err := client.Session(metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+m.w.token))
 	if err != nil {
 		return
@@ -158,6 +168,8 @@ func (m *simulatedAgent) connect(ctx context.Context) {
 					inventory.Recv)
 				pumpStream(ctx, cancel, &wg, m, m.machine.NextOperation, m.machine.ReceivedOperation, operations.Send,
 					operations.Recv)
+			case link.CacheBy:
+				m.hasCachePolicy.Store(true)
 			case link.Fetch:
 				m.fetch(act)
 			case link.CatchUp: // The records are always up to date.

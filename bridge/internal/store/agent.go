@@ -49,53 +49,52 @@ func (s *Store) ConnectedAgents(ctx context.Context) ([]Agent, error) {
 	return s.ChangedAgents(ctx, Changes{All: true})
 }
 
-// ChangedAgents is like ConnectedAgents for the changed sessions. The queries use the primary key of fairlead_agent and
-// the index session_idx.
+// ChangedAgents is like ConnectedAgents for the changed sessions. It needs no query for sessions that have only ended.
 func (s *Store) ChangedAgents(ctx context.Context, changes Changes) ([]Agent, error) {
+	changes.Keys = slices.DeleteFunc(slices.Clone(changes.Keys), isEndedSessionKey)
 	return queryChanged(changes, "session", func(condition string, args []any) ([]Agent, error) {
 		return s.queryAgents(ctx, condition, args)
 	})
 }
 
+// agentsQuery returns a row for each agent, and a row for each served account. It uses the primary key of
+// fairlead_agent and the index session_idx.
+const agentsQuery = `SELECT TRUE, '', session, bridge, agent, instance, version, capability, since,
+ zone, place, patterns, closing, COALESCE(described, '') FROM fairlead_agent WHERE {condition}
+ UNION ALL SELECT FALSE, account, session, bridge, agent, instance, version, capability, since,
+ '', '', '', FALSE, '' FROM fairlead_session WHERE {condition}`
+
 func (s *Store) queryAgents(ctx context.Context, condition string, args []any) ([]Agent, error) {
-	// Read fairlead_session before fairlead_agent. A bridge writes the tables in the opposite order, so the second
-	// query finds the agent of each session from the first.
 	bySession := map[string]*Agent{}
-	err := s.eachRow(ctx, `SELECT account, session, bridge, agent, instance, version, capability, since
- FROM fairlead_session WHERE `+condition+` ORDER BY account`, args, func(rows *sql.Rows) error {
+	accountsBySession := map[string][]string{}
+	query := strings.ReplaceAll(agentsQuery, "{condition}", condition)
+	err := s.eachRow(ctx, query, slices.Concat(args, args), func(rows *sql.Rows) error {
 		var a Agent
-		var account string
-		if err := rows.Scan(&account, &a.SessionID, &a.BridgeName, &a.Name, &a.InstanceID, &a.Version, &a.Capability,
-			&a.ConnectedAt); err != nil {
+		var account, patterns string
+		err := rows.Scan(&a.HasAgentRow, &account, &a.SessionID, &a.BridgeName, &a.Name, &a.InstanceID, &a.Version,
+			&a.Capability, &a.ConnectedAt, &a.Zone, &a.Placement, &patterns, &a.DisconnectRequested, &a.DescriptionJSON)
+		if err != nil {
 			return err
 		}
+		if a.HasAgentRow {
+			bySession[a.SessionID] = &a
+			a.AccountPatterns, a.IssuerPatterns, err = decodePatterns(patterns)
+			return err
+		}
+
 		if bySession[a.SessionID] == nil {
 			bySession[a.SessionID] = &a
 		}
-		bySession[a.SessionID].Accounts = append(bySession[a.SessionID].Accounts, account)
+		accountsBySession[a.SessionID] = append(accountsBySession[a.SessionID], account)
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list sessions: %w", err)
 	}
-	err = s.eachRow(ctx, `SELECT session, bridge, agent, instance, zone, place, version, capability, patterns,
- since, closing, COALESCE(described, '') FROM fairlead_agent WHERE `+condition, args, func(rows *sql.Rows) error {
-		a := Agent{HasAgentRow: true}
-		var patterns string
-		if err := rows.Scan(&a.SessionID, &a.BridgeName, &a.Name, &a.InstanceID, &a.Zone, &a.Placement, &a.Version,
-			&a.Capability, &patterns, &a.ConnectedAt, &a.DisconnectRequested, &a.DescriptionJSON); err != nil {
-			return err
-		}
-		if existing := bySession[a.SessionID]; existing != nil {
-			a.Accounts = existing.Accounts
-		}
-		bySession[a.SessionID] = &a
-		var err error
-		a.AccountPatterns, a.IssuerPatterns, err = decodePatterns(patterns)
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("cannot list agents: %w", err)
+
+	for id, accounts := range accountsBySession {
+		slices.Sort(accounts)
+		bySession[id].Accounts = accounts
 	}
 	list := make([]Agent, 0, len(bySession))
 	for _, a := range bySession {
@@ -185,14 +184,10 @@ func (s *Store) ReplaceAgents(ctx context.Context, endedSessions []string, agent
 	}
 	return s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
 		for ids := range slices.Chunk(endedSessions, maxStatementRows) {
-			if err := s.endSessions(ctx, tx, entry, inCondition("s.session", len(ids)), toArgs(ids)...); err != nil {
-				return fmt.Errorf("cannot delete agent accounts: %w", err)
-			}
-			if err := s.deleteAgents(ctx, tx, inCondition("a.session", len(ids)), toArgs(ids)...); err != nil {
-				return fmt.Errorf("cannot delete agent sessions: %w", err)
+			if err := s.deleteSessions(ctx, tx, entry, ids); err != nil {
+				return err
 			}
 		}
-		entry.add(SessionChanges, endedSessions...)
 		for _, a := range agents {
 			entry.add(SessionChanges, a.SessionID)
 		}

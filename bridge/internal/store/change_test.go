@@ -314,7 +314,8 @@ func testEveryWriteIsLogged(r *logReader) {
 	expectLogged(nil, s.PutAgents(ctx, []store.Agent{{SessionID: "a", BridgeName: "b", Accounts: []string{"x", "y"}}}))
 	expectLogged(nil, s.DeleteSessionAccounts(ctx, "a", []string{"x"}))
 	expectLogged(nil, s.RegisterBridge(ctx, store.Bridge{Name: "b"}))
-	expectLogged(nil, s.ReplaceAgents(ctx, []string{"a"}, nil))
+	must.NoError(r.t, s.ReplaceAgents(ctx, []string{"a"}, nil))
+	r.expect("ended:a")
 
 	follow(store.AccountChanges)
 	expectLogged(s.PutAccount(ctx, "a", "{}", "agent", store.AccountPreconditions{}))

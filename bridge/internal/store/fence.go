@@ -72,44 +72,14 @@ func (s *Store) AttachUnlessHeld(ctx context.Context, req AttachRequest) (Attach
 }
 
 func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) (result AttachResult, err error) {
-	err = s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
-		result = AttachResult{}
-		fence, err := lockOrCreateFence(ctx, tx, req.Account)
-		if err != nil {
-			return err
+	err = s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) (err error) {
+		result, err = advanceOwnFence(ctx, tx, req)
+		if err == nil && result.Epoch == 0 {
+			result, err = s.acquireFence(ctx, tx, req, unlessHeld)
 		}
-		lastRestore, err := checkAttachable(ctx, tx, req.Account, req.Instance)
-		if err != nil {
-			return err
+		if result.Epoch != 0 {
+			entry.add(FenceChanges, req.Account)
 		}
-		stored, holder, repaired := fence.epoch, fence.holder, fence.repaired
-		heldByOther := holder != "" && (holder != req.Instance || req.IsReattach && stored > req.ResumeEpoch)
-		if unlessHeld && heldByOther && (req.TakeoverEpoch == 0 || stored != req.TakeoverEpoch) {
-			if result.HolderBridge, err = findHolderBridge(ctx, tx, req.Account, holder, req.Bridge); err != nil ||
-				result.HolderBridge != "" {
-				return err
-			}
-		}
-		if err := s.checkNewAccountAllowed(ctx, tx, max(stored, req.ResumeEpoch)); err != nil {
-			return err
-		}
-		result.LastRestore = lastRestore
-		if req.IsPolling || max(stored, req.ResumeEpoch) == 0 { // A polled or new account has no rows to repair.
-			repaired = result.LastRestore
-		}
-		result.NeedsRepair = repaired < result.LastRestore
-		result.Resumed = req.Instance != "" && holder == req.Instance && req.ResumeEpoch > 0 &&
-			stored == req.ResumeEpoch && fence.isPolling == req.IsPolling && !result.NeedsRepair
-		result.Epoch = max(stored, req.ResumeEpoch) + 1
-		// Revisions cover an epoch only if Clouddriver does not write the account's rows itself.
-		var trackedEpoch uint64
-		if req.Instance != "" && !req.IsPolling {
-			trackedEpoch = result.Epoch
-		}
-		entry.add(FenceChanges, req.Account)
-		_, err = tx.ExecContext(ctx,
-			`UPDATE fairlead_fence SET epoch = ?, tracked_epoch = ?, holder = ?, polling = ?, repaired = ?
- WHERE account = ?`, result.Epoch, trackedEpoch, req.Instance, req.IsPolling, repaired, req.Account)
 		return err
 	})
 	if err != nil {
@@ -118,20 +88,97 @@ func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) 
 	return result, nil
 }
 
+// advanceOwnFenceSQL uses the primary key. The cast makes trailing spaces significant.
+const advanceOwnFenceSQL = `UPDATE fairlead_fence SET epoch = ?, tracked_epoch = ?
+ WHERE account = ? AND epoch = ? AND CAST(holder AS BINARY) = CAST(? AS BINARY) AND NOT polling`
+
+// advanceOwnFence attaches an account whose fence is unchanged since the requesting process last attached it. For any
+// other fence, it changes nothing and returns the epoch 0. After an error, the transaction must be rolled back.
+func advanceOwnFence(ctx context.Context, tx *sql.Tx, req AttachRequest) (AttachResult, error) {
+	if req.Instance == "" || req.ResumeEpoch == 0 || req.IsPolling {
+		return AttachResult{}, nil
+	}
+	epoch := req.ResumeEpoch + 1
+	updated, err := execRowsAffected(ctx, tx, advanceOwnFenceSQL, epoch, epoch, req.Account, req.ResumeEpoch,
+		req.Instance)
+	if err != nil || updated == 0 {
+		return AttachResult{}, err
+	}
+
+	lastRestore, repaired, err := checkAttachable(ctx, tx, req.Account, req.Instance)
+	needsRepair := repaired < lastRestore
+	return AttachResult{Epoch: epoch, Resumed: !needsRepair, LastRestore: lastRestore, NeedsRepair: needsRepair}, err
+}
+
+// acquireFence attaches an account in any state. It returns the epoch 0 if the account stays with its holder.
+func (s *Store) acquireFence(ctx context.Context, tx *sql.Tx, req AttachRequest, unlessHeld bool) (result AttachResult,
+	err error) {
+	fence, err := lockOrCreateFence(ctx, tx, req.Account)
+	if err != nil {
+		return result, err
+	}
+	lastRestore, repaired, err := checkAttachable(ctx, tx, req.Account, req.Instance)
+	if err != nil {
+		return result, err
+	}
+	isTakeover := req.TakeoverEpoch != 0 && fence.epoch == req.TakeoverEpoch
+	if unlessHeld && fence.isHeldByOther(req) && !isTakeover {
+		result.HolderBridge, err = findHolderBridge(ctx, tx, req.Account, fence.holder, req.Bridge)
+		if err != nil || result.HolderBridge != "" {
+			return result, err
+		}
+	}
+	previousEpoch := max(fence.epoch, req.ResumeEpoch)
+	if err := s.checkNewAccountAllowed(ctx, tx, previousEpoch); err != nil {
+		return result, err
+	}
+
+	if req.IsPolling || previousEpoch == 0 { // A polled or new account has no rows to repair.
+		repaired = lastRestore
+	}
+	result = AttachResult{Epoch: previousEpoch + 1, LastRestore: lastRestore, NeedsRepair: repaired < lastRestore}
+	result.Resumed = fence.isResumableBy(req) && !result.NeedsRepair
+
+	// Revisions cover an epoch only if Clouddriver does not write the account's rows itself.
+	var trackedEpoch uint64
+	if req.Instance != "" && !req.IsPolling {
+		trackedEpoch = result.Epoch
+	}
+	_, err = tx.ExecContext(ctx,
+		`UPDATE fairlead_fence SET epoch = ?, tracked_epoch = ?, holder = ?, polling = ?, repaired = ?
+ WHERE account = ?`, result.Epoch, trackedEpoch, req.Instance, req.IsPolling, repaired, req.Account)
+	return result, err
+}
+
 // fenceRow has the columns of fairlead_fence that an attach depends on.
 type fenceRow struct {
 	epoch     uint64
 	holder    string
 	isPolling bool
-	repaired  int64
+}
+
+// isHeldByOther reports whether another process, or a newer session of the requesting process, holds the fence.
+func (f fenceRow) isHeldByOther(req AttachRequest) bool {
+	if f.holder == "" {
+		return false
+	}
+	hasNewerSession := req.IsReattach && f.epoch > req.ResumeEpoch
+	return f.holder != req.Instance || hasNewerSession
+}
+
+func (f fenceRow) isResumableBy(req AttachRequest) bool {
+	if req.Instance == "" || req.ResumeEpoch == 0 {
+		return false
+	}
+	return f == fenceRow{epoch: req.ResumeEpoch, holder: req.Instance, isPolling: req.IsPolling}
 }
 
 // lockOrCreateFence returns an account's fence, and locks it until the transaction ends. It uses the primary key.
 func lockOrCreateFence(ctx context.Context, tx *sql.Tx, account string) (row fenceRow, err error) {
 	lock := func() error {
 		return tx.QueryRowContext(ctx,
-			`SELECT epoch, holder, polling, repaired FROM fairlead_fence WHERE account = ? FOR UPDATE`,
-			account).Scan(&row.epoch, &row.holder, &row.isPolling, &row.repaired)
+			`SELECT epoch, holder, polling FROM fairlead_fence WHERE account = ? FOR UPDATE`,
+			account).Scan(&row.epoch, &row.holder, &row.isPolling)
 	}
 	if err := lock(); !errors.Is(err, sql.ErrNoRows) {
 		return row, err
@@ -182,29 +229,34 @@ func findHolderBridge(ctx context.Context, tx *sql.Tx, account, holder, self str
 const attachableQuery = `SELECT EXISTS (SELECT 1 FROM fairlead_release WHERE account = ?),
  EXISTS (SELECT 1 FROM fairlead_pause WHERE account = ?)
  OR EXISTS (SELECT 1 FROM fairlead_return WHERE account = ? AND ` + pendingReturnCondition + `),
- EXISTS (SELECT 1 FROM fairlead_account WHERE name = ? AND removing), (` + lastRestoreQuery + `)`
+ EXISTS (SELECT 1 FROM fairlead_account WHERE name = ? AND removing), ` + repairColumns
 
-// checkAttachable returns the last restore, or an error if the account is paused, is being removed, or was handed back
-// to Clouddriver's built-in provider. An empty instance is always allowed, because such an attach only blocks the
-// current writer.
-func checkAttachable(ctx context.Context, tx *sql.Tx, account, instance string) (lastRestore int64, err error) {
+const repairColumns = `(` + lastRestoreQuery + `), repaired FROM fairlead_fence WHERE account = ?`
+
+// checkAttachable returns the last restore, and the last restore after which the account was repaired. It returns an
+// error if the account is paused, is being removed, or was handed back to Clouddriver's built-in provider. An empty
+// instance is always allowed, because such an attach only blocks the current writer.
+//
+// An earlier statement must have locked the fence, so that the check sees what the previous lock holder committed.
+func checkAttachable(ctx context.Context, tx *sql.Tx, account, instance string) (lastRestore, repaired int64,
+	err error) {
 	if instance == "" {
-		err = tx.QueryRowContext(ctx, lastRestoreQuery).Scan(&lastRestore)
-		return lastRestore, err
+		err = tx.QueryRowContext(ctx, `SELECT `+repairColumns, account).Scan(&lastRestore, &repaired)
+		return lastRestore, repaired, err
 	}
 
 	var isReleased, isPaused, isRemoving bool
-	err = tx.QueryRowContext(ctx, attachableQuery, account, account, account, account).
-		Scan(&isReleased, &isPaused, &isRemoving, &lastRestore)
+	err = tx.QueryRowContext(ctx, attachableQuery, account, account, account, account, account).
+		Scan(&isReleased, &isPaused, &isRemoving, &lastRestore, &repaired)
 	switch {
 	case isReleased:
-		return 0, ErrAccountReleased
+		return 0, 0, ErrAccountReleased
 	case isPaused:
-		return 0, ErrCachingPaused
+		return 0, 0, ErrCachingPaused
 	case isRemoving:
-		return 0, ErrAccountRemoving
+		return 0, 0, ErrAccountRemoving
 	}
-	return lastRestore, err
+	return lastRestore, repaired, err
 }
 
 // ErrAccountRemoving means that an account is being removed and its cached rows are being deleted. The account can be

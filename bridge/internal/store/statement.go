@@ -32,9 +32,11 @@ func (s statement) render(table, item string, n int) string {
 // underscores.
 func quoteIdentifier(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 
+var likeEscaper = strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`)
+
 // likePrefix returns the LIKE pattern that matches all strings that start with prefix.
 func likePrefix(prefix string) string {
-	return strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`).Replace(prefix) + "%"
+	return likeEscaper.Replace(prefix) + "%"
 }
 
 // nowExpression is the SQL for the database's current time in Unix milliseconds. Connections use UTC.

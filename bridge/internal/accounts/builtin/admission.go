@@ -76,6 +76,17 @@ func (x *Index) Check(ctx context.Context, r Request) (reason string, err error)
 	if err != nil || len(found) == 0 {
 		return "", err
 	}
+	return x.checkConflicts(ctx, r, found)
+}
+
+// IsFree reports whether no built-in account conflicts with a name.
+func (x *Index) IsFree(ctx context.Context, name string) (bool, error) {
+	found, err := x.find(ctx, name)
+	return err == nil && len(found) == 0, err
+}
+
+// checkConflicts is like Check for a name that conflicts with the found accounts.
+func (x *Index) checkConflicts(ctx context.Context, r Request, found []Account) (reason string, err error) {
 	if r.IsMigration { // Cached rows show no permissions, so the migrated definition is the only record of them.
 		if found, err = x.findDefined(ctx, r.Name); err != nil {
 			return "", err
@@ -118,7 +129,11 @@ func (x *Index) Admit(ctx context.Context, identity string, d, current *linkv1.A
 		}
 	}
 	check := func() (string, error) {
-		if reason, err := x.Check(ctx, r); reason != "" || err != nil {
+		found, err := x.find(ctx, r.Name)
+		if err != nil || len(found) == 0 {
+			return "", err
+		}
+		if reason, err := x.checkConflicts(ctx, r, found); reason != "" || err != nil {
 			return reason, err
 		}
 		return x.checkHandover(ctx, r, identity, d, current)

@@ -75,6 +75,12 @@ func (h *ReplacementHandler) PrepareJoin(ctx context.Context, r *adminv1.CreateT
 			errors.New("declared_permissions requires exactly one account"))
 	}
 	name := r.GetAccounts()[0]
+	if h.Registry.IsComplete() && !h.Registry.Has(name) {
+		if isFree, err := h.Registry.BuiltIn().IsFree(ctx, name); isFree || err != nil {
+			return "", handoverError(err)
+		}
+	}
+
 	settings, err := h.inheritedSettings(ctx, name, r)
 	if err != nil {
 		return "", err

@@ -54,6 +54,8 @@ type Directory struct {
 	sessionCursor, fenceCursor store.ChangeCursor
 	// unwrittenSessions holds the IDs of this bridge's sessions whose rows may be outdated.
 	unwrittenSessions dirty.Set
+	// unreadFences holds the accounts that got a local session since the last refresh.
+	unreadFences dirty.Set
 	// deferrableWrites limits the writes that only markChangedDeferrable has requested.
 	deferrableWrites *rate.Limiter
 
@@ -70,7 +72,7 @@ type Directory struct {
 	remoteSessions  map[string]*store.Agent
 	remoteCounts    map[string]int
 	remoteByAccount map[string][]*store.Agent
-	// fences holds the fences by account, as of the last refresh.
+	// fences holds the fences by account. See Fence.
 	fences   map[string]store.Fence
 	watchers []*dirty.Set
 	// generation increases whenever the sessions or their accounts change.
@@ -164,7 +166,7 @@ func (d *Directory) AddSession(id string, agent *linkv1.Agent, identity Identity
 		DescriptionJSON: description,
 		HasAgentRow:     true,
 	}, description: description, writtenDescription: description}
-	d.markChangedDeferrable(id) // The accounts usually follow immediately.
+	d.markChangedDeferrable(id, newSessionWriteDelay)
 }
 
 // encodeDescription returns an agent's description as JSON, or "" if it is too large. The other columns of the agent's
@@ -206,6 +208,7 @@ func (d *Directory) AddSessionAccount(id, account string) {
 		d.localByAccount[account] = map[string]*localSession{}
 	}
 	d.localByAccount[account][id] = s
+	d.unreadFences.Add(account)
 	d.notifyWatchers(account)
 	d.markChanged(id)
 }
@@ -242,7 +245,7 @@ func (d *Directory) RemoveSession(id string) {
 		d.removeSessionAccountLocked(s, account)
 	}
 	delete(d.localSessions, id)
-	d.markChangedDeferrable(id)
+	d.markChangedDeferrable(id, 0)
 }
 
 // Generation returns a counter that increases whenever the result of Agents may have changed.

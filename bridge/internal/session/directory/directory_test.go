@@ -184,6 +184,9 @@ func TestDirectory_ReconnectAffectsOnlyItsAccount(t *testing.T) {
 	if got := two.Sessions("account-1"); len(got) != 1 || got[0].SessionID != "next" {
 		t.Errorf("got the sessions %+v", got)
 	}
+	two.AddSession("standby", &linkv1.Agent{}, identity.Identity{}, func(string) {})
+	two.AddSessionAccount("standby", "account-1") // The refresh must read the fence that it has skipped.
+	must.NoError(t, two.Refresh(t.Context()))
 	if epoch, count := two.Fence("account-1").Epoch, two.SessionCounts()["one"]; epoch != 2 || count != 3 {
 		t.Errorf("got epoch %d and %d sessions, want 2 and 3", epoch, count)
 	}

@@ -81,7 +81,10 @@ func (d *Directory) setBridges(bridges []store.Bridge) {
 
 // dropMissingSessions removes the changed sessions that are not stored. The caller holds d.mu.
 func (d *Directory) dropMissingSessions(changes store.Changes, stored []store.Agent) {
-	missing := sets.New(changes.Keys...)
+	missing := sets.New[string]()
+	for _, key := range changes.Keys {
+		missing.Insert(store.SessionIDOfKey(key))
+	}
 	if changes.All {
 		missing = sets.KeySet(d.remoteSessions).Union(sets.KeySet(d.localRows))
 	}

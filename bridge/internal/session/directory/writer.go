@@ -18,6 +18,8 @@ const (
 	// A bridge with few reconnects stays within this rate, and so writes every change immediately.
 	deferrableWriteInterval = time.Minute
 	deferrableWriteBurst    = 20
+	// newSessionWriteDelay lets a new session share a transaction with its accounts, which usually follow immediately.
+	newSessionWriteDelay = 50 * time.Millisecond
 )
 
 // markChanged records a change of a local session, and wakes the writer. The caller holds d.mu.
@@ -28,12 +30,13 @@ func (d *Directory) markChanged(id string) {
 }
 
 // markChangedDeferrable is like markChanged for a change that no operation waits for. A busy bridge stores it with the
-// next write or after the next refresh, so that a reconnect takes one transaction instead of three.
-func (d *Directory) markChangedDeferrable(id string) {
+// next write or after the next refresh, so that a reconnect takes one transaction instead of three. Other bridges store
+// it within delay.
+func (d *Directory) markChangedDeferrable(id string, delay time.Duration) {
 	d.generation++
 	d.unwrittenSessions.Add(id)
 	if d.deferrableWrites.Allow() {
-		wake.Notify(d.wakeWriter)
+		time.AfterFunc(delay, func() { wake.Notify(d.wakeWriter) })
 	}
 }
 
