@@ -25,6 +25,11 @@ const (
 	maxHelpBytes   = 512
 )
 
+// maxParsedLabels bounds the Prometheus parser's time, which is quadratic in the labels of a line.
+const maxParsedLabels = 32
+
+var errTooManyLabels = fmt.Errorf("a line has more than %d labels", maxParsedLabels)
+
 // agentLabel is the label that the bridge adds.
 const agentLabel = "agent"
 
@@ -59,6 +64,12 @@ func parseFamilies(text []byte) (accepted, rejected []*dto.MetricFamily, err err
 
 // parseText runs the Prometheus parser, which panics on some histograms whose name is inside the braces.
 func parseText(text []byte) (families map[string]*dto.MetricFamily, err error) {
+	for line := range bytes.Lines(text) {
+		if bytes.Count(line, []byte("=")) > maxParsedLabels {
+			return nil, errTooManyLabels
+		}
+	}
+
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("parser failed: %v", cause)
