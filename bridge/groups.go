@@ -16,13 +16,21 @@ import (
 
 // buildGroups creates the circuit breaker, the group definitions and the group runner.
 func (b *Bridge) buildGroups() {
-	b.circuitBreaker = registry.NewCircuitBreaker(b.store, b.policies.CircuitBreakerPercent, b.metricsRegistry, b.log)
+	b.circuitBreaker = registry.NewCircuitBreaker(b.store, b.circuitBreakerPercent, b.metricsRegistry, b.log)
 	b.groupRegistry = registry.New(b.store, b.policies.Groups, config.ParseGroup, func() {
 		b.accountRegistry.NotifyChanged()
 		b.sessionService.ReevaluateRejectedAccounts() // A deleted group frees its name.
 	}, b.log)
 	b.groupRegistry.CheckBuiltInName = b.accountRegistry.BuiltIn().CheckGroup
 	b.groups = b.newGroups()
+}
+
+// circuitBreakerPercent disables the circuit breaker, and so its periodic query, while there is no group to block.
+func (b *Bridge) circuitBreakerPercent() int {
+	if len(b.groupRegistry.Specs()) == 0 {
+		return 0
+	}
+	return b.policies.CircuitBreakerPercent()
 }
 
 // loadGroups returns the definitions of all groups, including those that another bridge has just stored.

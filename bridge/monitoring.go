@@ -17,6 +17,7 @@ func (b *Bridge) buildMonitoring() {
 	}
 	b.metricsServer = metrics.NewServer(b.cfg.Metrics.Address, b.metricsRegistry, agentMetrics, b.log)
 	b.statusMonitor = status.NewMonitor(status.Options{
+		Directory:       b.directory,
 		Config:          b.cfg,
 		Version:         b.version,
 		StartedAt:       b.startedAt,

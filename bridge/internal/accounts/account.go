@@ -24,6 +24,8 @@ type Account struct {
 	LocalSessionIDs []string
 	// OtherBridges holds the sorted names of the other bridges with a session that serves the account.
 	OtherBridges []string
+	// IsReconnecting is true if the account has no session, but had one within ReconnectTimeout.
+	IsReconnecting bool
 }
 
 // CacheFields returns the setting of the agent that last reported the cluster. isKnown is false if no agent has.

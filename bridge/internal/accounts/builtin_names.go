@@ -58,19 +58,15 @@ func (r *Registry) removeContested(ctx context.Context) error {
 }
 
 // contestedNames returns the accounts that lack a claim on the name of a built-in account. New accounts, claims and
-// reports all change the list's revision, so an empty result stays valid until then.
+// reports all change the list's revision, so only the names that changed after an empty result are checked.
 func (r *Registry) contestedNames() (contested []string) {
 	r.mu.Lock()
 	revision := r.listRevision
-	isUnchanged := revision == r.uncontestedRevision
-	names := r.namesLocked()
+	names, _ := r.namesChangedSinceLocked(r.uncontestedRevision)
 	r.mu.Unlock()
-	if isUnchanged {
-		return nil
-	}
 
 	for _, name := range names {
-		if r.builtIn.IsContested(store.ClaimKey{Name: name}) {
+		if r.builtIn.IsContested(store.ClaimKey{Name: name}) && r.Has(name) {
 			contested = append(contested, name)
 		}
 	}

@@ -70,7 +70,7 @@ func (r *Registry) putEntry(name string, next *accountEntry) {
 	r.accounts[name] = next
 	r.setCacheCustomResources(name, next.Declaration)
 	if hasVisibleChange(previous, next) {
-		r.notifyChangedLocked()
+		r.notifyAccountChangedLocked(name)
 	}
 }
 
@@ -84,7 +84,7 @@ func (r *Registry) deleteEntry(name string) {
 		r.changedNames.Add(name)
 		delete(r.accounts, name)
 		r.setCacheCustomResources(name, nil)
-		r.notifyChangedLocked()
+		r.notifyAccountChangedLocked(name)
 	}
 }
 

@@ -24,6 +24,7 @@ func (r *Registry) accountWithSessions(a *accountEntry) Account {
 		view.ConnectedSince = time.UnixMilli(slices.Min(starts))
 	}
 	view.LastSeen, view.LocalSessionIDs, view.OtherBridges = r.lastSeen(a), sessions, slices.Compact(bridges)
+	view.IsReconnecting = !view.IsConnected() && r.wasRecentlyServed(name)
 	return view
 }
 
@@ -67,19 +68,6 @@ func (r *Registry) namesLocked() []string {
 	return r.sortedNames
 }
 
-// Count returns the number of accounts, and how many of them an agent serves.
-func (r *Registry) Count() (total, connected int) {
-	r.mu.Lock()
-	names := r.namesLocked()
-	r.mu.Unlock()
-	for _, name := range names {
-		if len(r.opts.Directory.RemoteSessions(name)) > 0 || len(r.opts.Directory.LocalSessions(name)) > 0 {
-			connected++
-		}
-	}
-	return len(names), connected
-}
-
 // Get returns the account with the given name.
 func (r *Registry) Get(name string) (Account, bool) {
 	r.mu.Lock()
@@ -98,7 +86,7 @@ func (r *Registry) Has(name string) bool {
 	return r.accounts[name] != nil
 }
 
-// Len returns the number of accounts. Unlike Count, it takes constant time.
+// Len returns the number of accounts.
 func (r *Registry) Len() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -53,6 +53,8 @@ type Registry struct {
 	loaded       bool
 	listRevision uint64
 	changed      chan struct{}
+	// recentChanges has the changed name for each of the latest revisions, ending with listRevision.
+	recentChanges []string
 	// writeSeq increases with every change that this bridge makes, so that a poll can detect changes made after it
 	// started.
 	writeSeq uint64
@@ -100,7 +102,7 @@ func New(opts Options) *Registry {
 	r.cursor.HasUnloggedColumns = true // A stale last-seen time could expire an account early.
 	index := builtin.Options{Store: opts.Store, GroupNames: opts.GroupNames, IsServedByArmory: r.isServedByArmory,
 		OnChange: func(reconsider bool) {
-			r.NotifyChanged()
+			r.notifyBuiltInChanged()
 			if reconsider && opts.Reconsider != nil {
 				opts.Reconsider()
 			}
@@ -148,11 +150,4 @@ func (r *Registry) NotifyChanged() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.notifyChangedLocked()
-}
-
-// notifyChangedLocked increments the revision and wakes watchers. The caller must hold r.mu.
-func (r *Registry) notifyChangedLocked() {
-	r.listRevision++
-	close(r.changed)
-	r.changed = make(chan struct{})
 }

@@ -162,7 +162,8 @@ func (c *Console) handleAccounts(req *pageRequest) error {
 // account that has both an unhealthy application and a problem of its own matches two.
 func healthFilters() []string {
 	return []string{string(accounthealth.Disconnected), string(accounthealth.Degraded), unhealthyApplicationsState,
-		partlyCachedState, string(accounthealth.Paused), string(accounthealth.Frozen), string(accounthealth.Healthy)}
+		partlyCachedState, string(accounthealth.Paused), string(accounthealth.Frozen),
+		string(accounthealth.Reconnecting), string(accounthealth.Healthy)}
 }
 
 // ownHealth returns the value of healthFilters for an account's agent and cache, without regard to its applications.
@@ -188,7 +189,12 @@ func healthStates(a *adminv1.Account) []string {
 }
 
 // displayedHealth returns the most severe value of healthFilters that matches an account.
-func displayedHealth(a *adminv1.Account) string { return healthStates(a)[0] }
+func displayedHealth(a *adminv1.Account) string {
+	if !hasUnhealthyApplications(a) {
+		return ownHealth(a) // Avoid an allocation for each account of a large fleet.
+	}
+	return healthStates(a)[0]
+}
 
 // matchesState reports whether an account matches the state filter. The filter is one of the following:
 //   - "unwell", which matches all accounts that need attention;
@@ -199,8 +205,12 @@ func displayedHealth(a *adminv1.Account) string { return healthStates(a)[0] }
 func matchesState(a *adminv1.Account, state string) bool {
 	switch {
 	case state == "unwell":
-		return displayedHealth(a) != string(accounthealth.Healthy)
+		health := accounthealth.Health(displayedHealth(a))
+		return health != accounthealth.Healthy && health != accounthealth.Reconnecting
 	case slices.Contains(healthFilters(), state):
+		if !hasUnhealthyApplications(a) {
+			return ownHealth(a) == state
+		}
 		return slices.Contains(healthStates(a), state)
 	}
 	return state == "" || a.GetState() == state

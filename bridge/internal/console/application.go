@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -53,7 +54,9 @@ type applicationAccount struct {
 }
 
 // IsDisconnected reports whether the account's agent is disconnected, in which case the data is stale.
-func (a applicationAccount) IsDisconnected() bool { return a.AccountStatus.GetState() == "stale" }
+func (a applicationAccount) IsDisconnected() bool {
+	return a.AccountStatus.GetState() == "stale" && !accounthealth.IsReconnecting(a.AccountStatus)
+}
 
 // spinnakerCluster is a cluster in Spinnaker's sense: a Deployment or other workload with its server groups.
 type spinnakerCluster struct {

@@ -18,7 +18,6 @@ import (
 	"fmt"
 	"html/template"
 	"io"
-	"io/fs"
 	"log/slog"
 	"net/http"
 	"net/url"
@@ -70,7 +69,8 @@ type Console struct {
 	opts          Options
 	backend       admin.ConsoleBackend
 	api           adminclient.Client
-	pageTemplates map[string]*template.Template
+	pageTemplates map[string]func() *template.Template
+	fleetPages    admin.ListLimiter
 	assets        assets
 	actions       []accountAction
 	// cachedAccounts is the most recent list of all accounts.
@@ -80,18 +80,11 @@ type Console struct {
 
 // New returns a Console that uses backend for authentication and API calls.
 func New(opts Options, backend admin.ConsoleBackend) *Console {
-	c := &Console{opts: opts, backend: backend, api: backend.API(), pageTemplates: map[string]*template.Template{}}
+	c := &Console{opts: opts, backend: backend, api: backend.API(),
+		fleetPages: make(admin.ListLimiter, maxConcurrentFleetPages)}
 	c.assets = newAssets(embeddedFiles)
 	c.actions = accountActionsForMode(opts.Polling)
-	names, _ := fs.Glob(embeddedFiles, "templates/*.html")
-	for _, name := range names {
-		name = strings.TrimSuffix(strings.TrimPrefix(name, "templates/"), ".html")
-		if name != "layout" && name != "partials" {
-			c.pageTemplates[name] = template.Must(template.New("layout.html").Funcs(templateFuncs).
-				Funcs(inventoryFuncs).Funcs(c.cacheModeFuncs()).ParseFS(embeddedFiles, "templates/shared/*.html",
-				"templates/layout.html", "templates/partials.html", "templates/"+name+".html"))
-		}
-	}
+	c.pageTemplates = c.newPageTemplates()
 	return c
 }
 
@@ -123,9 +116,9 @@ func (c *Console) Handler() http.Handler {
 // routes returns the handlers that require a login, by pattern.
 func (c *Console) routes() map[string]func(*pageRequest) error {
 	return map[string]func(*pageRequest) error{
-		"GET {$}":                       c.handleFleet,
-		"GET accounts":                  c.handleAccounts,
-		"GET accounts/{name}":           c.handleAccount,
+		"GET {$}":                       c.limitConcurrency(c.handleFleet),
+		"GET accounts":                  c.limitConcurrency(c.handleAccounts),
+		"GET accounts/{name}":           c.limitConcurrency(c.handleAccount),
 		"GET accounts/{name}/{action}":  c.handleConfirm,
 		"POST accounts/{name}/{action}": c.handleAction,
 		"GET operations":                c.handleOperations,
@@ -163,7 +156,7 @@ func (c *Console) routes() map[string]func(*pageRequest) error {
 		"POST freezes/new":          c.handleFreeze,
 		"GET freezes/lift":          c.handleConfirmUnfreeze,
 		"POST freezes/lift":         c.handleUnfreeze,
-		"GET agents":                c.handleAgents,
+		"GET agents":                c.limitConcurrency(c.handleAgents),
 		"GET doctor":                c.handleDoctor,
 		"GET audit":                 c.handleAudit,
 		"GET tokens":                c.handleTokens,
@@ -285,7 +278,7 @@ func (c *Console) render(req *pageRequest, status int, name string, p page) erro
 		p.Breadcrumbs = breadcrumbs(req.user, p.ActiveTab, req.URL)
 	}
 	var text bytes.Buffer
-	if err := c.pageTemplates[name].Execute(&text, p); err != nil {
+	if err := c.pageTemplates[name]().Execute(&text, p); err != nil {
 		return fmt.Errorf("failed to render page %s: %w", name, err)
 	}
 	req.w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -168,6 +168,8 @@ func healthColor(h accounthealth.Health) string {
 		return "bad"
 	case h == accounthealth.Healthy:
 		return "good"
+	case h == accounthealth.Reconnecting:
+		return "none"
 	}
 	return "fair"
 }

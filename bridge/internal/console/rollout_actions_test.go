@@ -10,7 +10,7 @@ import (
 )
 
 func TestRollbackPage_AllowsPartialRollbackAfterDryRunTimeout(t *testing.T) {
-	body := New(Options{}, admin.ConsoleBackend{}).pageTemplates["rollout_rollback"].Lookup("body")
+	body := New(Options{}, admin.ConsoleBackend{}).pageTemplates["rollout_rollback"]().Lookup("body")
 	summary := summarizeRollout(&adminv1.Rollout{Id: "1", State: "stopped"})
 	for prediction, hasTimedOut := range map[string]bool{"": true, "2 clusters would be restored": false} {
 		var text strings.Builder

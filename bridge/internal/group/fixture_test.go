@@ -221,6 +221,8 @@ func (w *fixture) Find(_ context.Context, name string) (call.Account, bool) {
 
 func (w *fixture) BlockNewAccounts(context.Context, func([]call.Account) error) error { return nil }
 
+func (w *fixture) ListChanges(uint64) call.AccountChanges { panic("rollouts do not list changes") }
+
 func (w *fixture) Changed() <-chan struct{} { return nil }
 
 // Run sends an operation to a member's agent.

@@ -72,6 +72,8 @@ func (m *accountCollector) Collect(out chan<- prometheus.Metric) {
 		name := a.Declaration.GetName()
 		_, isPaused := paused[name]
 		switch {
+		case a.IsReconnecting:
+			states["stale"]++
 		case !a.IsConnected():
 			states["stale"]++
 			counts["agent_away"]++
@@ -108,7 +110,7 @@ func collectListFailures(out chan<- prometheus.Metric, all []accounts.Account) {
 	var degraded, others []accounts.Account
 	for _, a := range all {
 		switch {
-		case !a.IsConnected() || len(a.Facts.GetListFailures()) == 0:
+		case a.IsDisconnected() || len(a.Facts.GetListFailures()) == 0:
 		case a.Facts.GetProblem() != "":
 			degraded = append(degraded, a)
 		default:

@@ -268,9 +268,8 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	}
 	start := time.Now()
 	wait := r.cfg.AgentWaitTimeout
-	if !mutation && !status.IsConnected() &&
-		(call.CallerOf(ctx).IsDeck || start.Sub(status.LastSeen) > recentDisconnectPeriod) {
-		wait = 0
+	if !mutation {
+		wait = readWaitTimeout(call.CallerOf(ctx), status, wait)
 	}
 	deadline, ok := ctx.Deadline()
 	if !ok {

@@ -78,13 +78,16 @@ func testReadSkipsLongDisconnectedAgent(t *testing.T, d *storetest.DB) {
 		r.outcome.GetState() != linkv1.Outcome_STATE_DONE {
 		t.Errorf("%v %v", r.outcome, r.err)
 	}
-	// A read does wait for an agent that disconnected recently, unless the read is Deck's.
+	// A read does wait for an agent that disconnected recently. Deck's read waits only for a routine reconnect.
 	w.CloseStream("s")
 	w.directory.RemoveSession("s")
 	fromDeck := w.runAsync(call.WithCaller(t.Context(), call.Caller{IsDeck: true}), "a", newGet("x"), asRead,
 		io.Discard)
 	if r := must.Receive(t, waitTimeout, "Deck's read", fromDeck); !errors.As(r.err, new(*DisconnectedError)) {
 		t.Errorf("Deck's read: %v", r.err)
+	}
+	if absence := time.Since(w.directory.LastServedAt("a")); absence < 5*time.Second {
+		t.Errorf("Deck's read failed after %s, when the agent could still reconnect", absence)
 	}
 	read := w.runAsync(t.Context(), "a", newGet("x"), asRead, io.Discard)
 	a = w.connect("s2", "i", "a")

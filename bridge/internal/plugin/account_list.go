@@ -1,156 +1,187 @@
 package plugin
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
+	"maps"
 	"slices"
-	"strings"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// accountList is the immutable state of all accounts, in the form that one plugin receives.
+// accountList tracks the accounts that one plugin has received. An update visits only the changed accounts.
 type accountList struct {
-	// message has all accounts. Its revision depends only on its content, so it is stable across restarts and bridges.
-	message *clouddriverv1.WatchAccountsResponse
-	entries map[string]*accountEntry
+	opts *Options
+	// request has the types of messages that the plugin supports.
+	request *clouddriverv1.WatchAccountsRequest
+
+	// sourceRevision is the argument for the next call of Accounts.ListChanges.
+	sourceRevision uint64
+	isComplete     bool
+	entries        map[string]*accountEntry
+	// digest covers all entries. It depends only on their content, so it is stable across restarts and bridges.
+	digest       contentDigest
+	kindSets     map[string]*sharedKindSet
+	lastKinds    kindSet
+	sentRevision string
 }
 
-// accountEntry is an encoded account. Consecutive lists share the entries of unchanged accounts.
-type accountEntry struct {
-	source  call.Account
-	message *clouddriverv1.Account
-	digest  string
+// sharedKindSet is a set of custom kinds with the number of entries that refer to it.
+type sharedKindSet struct {
+	message    *clouddriverv1.CustomKindSet
+	references int
 }
 
-// isCurrent reports whether encoding the account again would give the same message.
-func (e *accountEntry) isCurrent(a call.Account, tentative bool) bool {
-	return e.message.GetTentative() == tentative && e.source.IsGroup == a.IsGroup &&
-		proto.Equal(e.source.Declaration, a.Declaration) &&
-		slices.Equal(e.source.ExtraTableTypes, a.ExtraTableTypes) &&
-		slices.EqualFunc(e.source.ClusterInfo.GetCustomResources(), a.ClusterInfo.GetCustomResources(),
-			func(x, y *linkv1.CustomResource) bool { return x == y || proto.Equal(x, y) })
+func newAccountList(opts *Options, request *clouddriverv1.WatchAccountsRequest) *accountList {
+	return &accountList{opts: opts, request: request, entries: map[string]*accountEntry{},
+		kindSets: map[string]*sharedKindSet{}}
 }
 
-// buildAccountList returns the current accounts, and encodes only those that differ from the previous list. If an
-// account cannot be encoded, it is omitted and the list is marked incomplete, so that the plugin keeps its definition.
-func (s *Server) buildAccountList(previous accountList, compact bool) (accountList, error) {
-	all, complete := s.opts.Accounts.List()
-	message := &clouddriverv1.WatchAccountsResponse{Complete: complete, Capture: s.accountSelection(),
+// nextMessage returns the message that brings the plugin up to date. It reads the accounts only if hasChanged is true.
+func (l *accountList) nextMessage(hasChanged bool,
+	capture *clouddriverv1.Capture) (*clouddriverv1.WatchAccountsResponse, error) {
+	wasComplete := l.isComplete
+	message := &clouddriverv1.WatchAccountsResponse{Delta: true,
 		CustomKindSets: map[string]*clouddriverv1.CustomKindSet{}}
-	entries := make(map[string]*accountEntry, len(all))
-	var digests strings.Builder
-	var lastKinds kindSet
-	for _, a := range all {
-		name := a.Declaration.GetName()
-		tentative := s.opts.BuiltIn == nil || s.opts.BuiltIn.IsTentative(store.ClaimKey{Name: name, IsGroup: a.IsGroup})
-		entry := previous.entries[name]
-		var kinds *clouddriverv1.CustomKindSet
-		if entry != nil && entry.isCurrent(a, tentative) {
-			kinds = previous.message.GetCustomKindSets()[entry.message.GetCustomKindSet()]
-		} else {
-			var err error
-			if entry, kinds, err = s.encodeAccount(a, tentative, compact, &lastKinds); err != nil {
-				s.opts.Log.Error("failed to send an account to Clouddriver", "account", name, "error", err)
-				message.Complete = false
-				continue
-			}
-		}
-		if kinds != nil {
-			message.CustomKindSets[entry.message.GetCustomKindSet()] = kinds
-		}
-		entries[name] = entry
-		message.Accounts = append(message.Accounts, entry.message)
-		digests.WriteString(entry.digest)
+	if hasChanged {
+		l.applyChanges(l.opts.Accounts.ListChanges(l.sourceRevision), message)
 	}
-	var err error
-	message.Revision, err = computeDigest(&clouddriverv1.WatchAccountsResponse{Revision: digests.String(),
-		Complete: message.GetComplete(), Capture: message.GetCapture()})
-	return accountList{message: message, entries: entries}, err
-}
 
-// encodeAccount returns an account's entry, and the set of custom kinds to which the entry refers, if any.
-func (s *Server) encodeAccount(a call.Account, tentative, compact bool,
-	lastKinds *kindSet) (*accountEntry, *clouddriverv1.CustomKindSet, error) {
-	message, err := accountToProto(a, s.opts.Polling != nil, compact)
+	revision, err := computeDigest(&clouddriverv1.WatchAccountsResponse{Revision: l.digest.String(),
+		Complete: l.isComplete, Capture: capture})
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	message.Tentative = tentative
-	var kinds *clouddriverv1.CustomKindSet
-	if undeclared := undeclaredResources(a); compact && len(undeclared) > 0 {
-		if err := lastKinds.update(undeclared); err != nil {
-			return nil, nil, err
+	if l.request.GetUnchanged() && revision.String() == l.sentRevision {
+		return &clouddriverv1.WatchAccountsResponse{Unchanged: true}, nil
+	}
+	l.sentRevision = revision.String()
+
+	// A plugin keeps the accounts that an incomplete list omits, so a delta needs two complete lists.
+	usesDeltas := l.request.GetCompact() && l.isComplete
+	if !usesDeltas || !wasComplete {
+		if message, err = l.buildFullMessage(); err != nil {
+			return nil, err
 		}
-		kinds = lastKinds.message
-		message.CustomKindSet = lastKinds.id
 	}
-	digest, err := computeDigest(message)
-	return &accountEntry{source: a, message: message, digest: digest}, kinds, err
+	if usesDeltas {
+		for _, a := range message.GetAccounts() {
+			l.entries[a.GetName()].message = nil
+		}
+	}
+
+	message.Revision = l.sentRevision
+	message.Complete = l.isComplete
+	message.Capture = capture
+	return message, nil
 }
 
-// kindSet is an encoded set of custom kinds. Consecutive accounts usually have the same set.
-type kindSet struct {
-	resources []*linkv1.CustomResource
-	message   *clouddriverv1.CustomKindSet
-	id        string
+// applyChanges updates the entries, and adds the differences to delta. If an account cannot be encoded, it is omitted
+// and the list is marked incomplete, so that the plugin keeps its definition.
+func (l *accountList) applyChanges(changes call.AccountChanges, delta *clouddriverv1.WatchAccountsResponse) {
+	l.sourceRevision = changes.Revision
+	l.isComplete = changes.IsComplete
+
+	isListed := make(map[string]bool, len(changes.Accounts))
+	for _, a := range changes.Accounts {
+		name := a.Declaration.GetName()
+		isListed[name] = true
+		if err := l.putAccount(a, delta); err != nil {
+			l.opts.Log.Error("failed to send an account to Clouddriver", "account", name, "error", err)
+			l.deleteEntry(name)
+			l.isComplete = false
+			l.sourceRevision = 0 // The next update must retry the account.
+		}
+	}
+
+	candidates := slices.Values(changes.Removed)
+	if changes.IsFull {
+		candidates = maps.Keys(l.entries)
+	}
+	for name := range candidates {
+		if !isListed[name] && l.entries[name] != nil {
+			l.deleteEntry(name)
+			delta.RemovedAccounts = append(delta.RemovedAccounts, name)
+		}
+	}
+	slices.Sort(delta.RemovedAccounts)
 }
 
-// update encodes resources if they differ. It compares pointers, because the registry shares equal resources.
-func (k *kindSet) update(resources []*linkv1.CustomResource) error {
-	if slices.Equal(k.resources, resources) {
+// putAccount stores an account and adds it to delta, unless the plugin already has the same definition.
+func (l *accountList) putAccount(a call.Account, delta *clouddriverv1.WatchAccountsResponse) error {
+	name := a.Declaration.GetName()
+	isTentative := l.opts.BuiltIn == nil || l.opts.BuiltIn.IsTentative(store.ClaimKey{Name: name, IsGroup: a.IsGroup})
+	previous := l.entries[name]
+	if previous != nil && previous.isCurrent(a, isTentative) {
+		previous.source = a // Release the messages that the registry has replaced.
 		return nil
 	}
-	message := &clouddriverv1.CustomKindSet{Namespaced: make(map[string]bool, len(resources))}
-	for _, r := range resources {
-		message.Namespaced[r.GetKubernetesKind()] = r.GetNamespaced()
-	}
-	id, err := computeDigest(message)
+
+	entry, err := l.newEntry(a, isTentative)
 	if err != nil {
 		return err
 	}
-	*k = kindSet{resources: resources, message: message, id: id}
+	if previous != nil && previous.digest == entry.digest {
+		previous.source = a
+		return nil
+	}
+
+	if id := entry.kindSetID; id != "" {
+		if l.kindSets[id] == nil {
+			l.kindSets[id] = &sharedKindSet{message: l.lastKinds.message}
+			delta.CustomKindSets[id] = l.lastKinds.message
+		}
+		l.kindSets[id].references++
+	}
+	l.deleteEntry(name)
+	l.entries[name] = entry
+	l.digest.toggle(entry.digest)
+	delta.Accounts = append(delta.Accounts, entry.message)
 	return nil
 }
 
-// changesSince returns the message that turns the previous list into l. A plugin keeps the accounts that an incomplete
-// list omits, so the message is a delta only if both lists are complete.
-func (l accountList) changesSince(previous accountList) *clouddriverv1.WatchAccountsResponse {
-	if !previous.message.GetComplete() || !l.message.GetComplete() {
-		return l.message
-	}
-	delta := &clouddriverv1.WatchAccountsResponse{Delta: true, Complete: true, Revision: l.message.GetRevision(),
-		Capture: l.message.GetCapture(), CustomKindSets: map[string]*clouddriverv1.CustomKindSet{}}
-	for _, a := range l.message.GetAccounts() {
-		if old := previous.entries[a.GetName()]; old == nil || old.digest != l.entries[a.GetName()].digest {
-			delta.Accounts = append(delta.Accounts, a)
+// newEntry encodes an account. If the entry refers to a set of custom kinds, l.lastKinds is that set afterward.
+func (l *accountList) newEntry(a call.Account, isTentative bool) (*accountEntry, error) {
+	entry := &accountEntry{source: a, isTentative: isTentative}
+	if undeclared := undeclaredResources(a); l.request.GetCompact() && len(undeclared) > 0 {
+		if err := l.lastKinds.update(undeclared); err != nil {
+			return nil, err
 		}
+		entry.kindSetID = l.lastKinds.id
 	}
-	for _, a := range previous.message.GetAccounts() {
-		if l.entries[a.GetName()] == nil {
-			delta.RemovedAccounts = append(delta.RemovedAccounts, a.GetName())
-		}
-	}
-	for id, kinds := range l.message.GetCustomKindSets() {
-		if previous.message.GetCustomKindSets()[id] == nil {
-			delta.CustomKindSets[id] = kinds
-		}
-	}
-	return delta
+	return entry, entry.encode(l.opts.Polling != nil, l.request.GetCompact())
 }
 
-// computeDigest hashes the content of a message.
-func computeDigest(message proto.Message) (string, error) {
-	content, err := proto.MarshalOptions{Deterministic: true}.Marshal(message)
-	if err != nil {
-		return "", fmt.Errorf("cannot encode the accounts: %w", err)
+func (l *accountList) deleteEntry(name string) {
+	entry := l.entries[name]
+	if entry == nil {
+		return
 	}
-	sum := sha256.Sum256(content)
-	return hex.EncodeToString(sum[:16]), nil
+	delete(l.entries, name)
+	l.digest.toggle(entry.digest)
+
+	if kinds := l.kindSets[entry.kindSetID]; kinds != nil {
+		kinds.references--
+		if kinds.references == 0 {
+			delete(l.kindSets, entry.kindSetID)
+		}
+	}
+}
+
+// buildFullMessage returns all accounts, sorted by name, with their sets of custom kinds.
+func (l *accountList) buildFullMessage() (*clouddriverv1.WatchAccountsResponse, error) {
+	message := &clouddriverv1.WatchAccountsResponse{CustomKindSets: map[string]*clouddriverv1.CustomKindSet{}}
+	for _, name := range slices.Sorted(maps.Keys(l.entries)) {
+		entry := l.entries[name]
+		if entry.message == nil {
+			if err := entry.encode(l.opts.Polling != nil, l.request.GetCompact()); err != nil {
+				return nil, err
+			}
+		}
+		message.Accounts = append(message.Accounts, entry.message)
+	}
+	for id, kinds := range l.kindSets {
+		message.CustomKindSets[id] = kinds.message
+	}
+	return message, nil
 }

@@ -3,13 +3,16 @@ package plugin
 import (
 	"fmt"
 	"maps"
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 
-	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -80,20 +83,72 @@ func TestWatchAccounts_SendsDeltasBetweenCompleteLists(t *testing.T) {
 	})
 }
 
-func TestAccountList_DoesNotEncodeUnchangedAccountAgain(t *testing.T) {
-	r := newFakeRegistry(newAccountWithKinds("a", true))
-	s := &Server{opts: Options{Scanner: &fakeScanner{}, Accounts: r}}
-	first, err := s.buildAccountList(accountList{}, true)
+// changeFeed is a call.Accounts that has only changes, so any attempt to list the fleet panics.
+type changeFeed struct {
+	call.Accounts
+
+	next call.AccountChanges
+}
+
+func (f *changeFeed) ListChanges(uint64) call.AccountChanges { return f.next }
+
+func newCompactList(accounts call.Accounts) *accountList {
+	return newAccountList(&Options{Accounts: accounts}, &clouddriverv1.WatchAccountsRequest{Compact: true})
+}
+
+func nextMessage(t testing.TB, list *accountList) *clouddriverv1.WatchAccountsResponse {
+	t.Helper()
+	message, err := list.nextMessage(true, nil)
 	must.NoError(t, err)
-	r.set(true, newAccountWithKinds("a", true), newAccount("b"))
-	second, err := s.buildAccountList(first, true)
-	must.NoError(t, err)
-	if len(second.entries) != 2 || second.entries["a"] != first.entries["a"] {
-		t.Errorf("got the entries %v after %v", second.entries, first.entries)
+	return message
+}
+
+func TestAccountList_DeltasAddUpToFullList(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	feed := &changeFeed{}
+	list := newCompactList(feed)
+	fleet := map[string]call.Account{}
+	received := map[string]*clouddriverv1.Account{}
+	knownSets := map[string]*clouddriverv1.CustomKindSet{}
+	for step := range 300 {
+		feed.next = call.AccountChanges{IsComplete: true}
+		for _, i := range random.Perm(4)[:2] {
+			name := fmt.Sprint("cluster-", i)
+			if random.IntN(3) == 0 {
+				delete(fleet, name)
+				feed.next.Removed = append(feed.next.Removed, name)
+				continue
+			}
+			fleet[name] = newAccountWithKinds(name, random.IntN(2) == 0)
+			feed.next.Accounts = append(feed.next.Accounts, fleet[name])
+		}
+
+		delta := nextMessage(t, list)
+		for _, name := range delta.GetRemovedAccounts() {
+			delete(received, name)
+		}
+		for _, a := range delta.GetAccounts() {
+			received[a.GetName()] = a
+		}
+		maps.Copy(knownSets, delta.GetCustomKindSets())
+
+		want := nextMessage(t, newCompactList(newFakeRegistry(slices.Collect(maps.Values(fleet))...)))
+		if delta.GetRevision() != want.GetRevision() || len(received) != len(fleet) {
+			t.Fatalf("step %d: got %v after %v, want %v", step, received, delta, want)
+		}
+		for _, a := range want.GetAccounts() {
+			if !proto.Equal(received[a.GetName()], a) || knownSets[a.GetCustomKindSet()] == nil {
+				t.Fatalf("step %d: got %v with the sets %v, want %v", step, received[a.GetName()], knownSets, a)
+			}
+			if list.entries[a.GetName()].message != nil {
+				t.Fatalf("step %d: the list retains the message of %s", step, a.GetName())
+			}
+		}
+		knownSets = want.GetCustomKindSets() // The plugin drops the unused sets.
 	}
 }
 
-// BenchmarkAccountList measures 10,000 accounts that have the same 100 CRDs.
+// BenchmarkAccountList measures one change among 10,000 accounts that have the same 100 CRDs.
 func BenchmarkAccountList(b *testing.B) {
 	facts := &linkv1.Facts{}
 	for i := range 100 {
@@ -104,20 +159,14 @@ func BenchmarkAccountList(b *testing.B) {
 	for i := range all {
 		all[i] = call.Account{Declaration: &linkv1.Account{Name: fmt.Sprint("cluster-", i)}, ClusterInfo: facts}
 	}
-	s := &Server{opts: Options{Scanner: &fakeScanner{}, Accounts: newFakeRegistry(all...)}}
-	sent, err := s.buildAccountList(accountList{}, true)
-	must.NoError(b, err)
-	text, err := protojson.Marshal(sent.message)
-	must.NoError(b, err)
+	feed := &changeFeed{next: call.AccountChanges{IsFull: true, IsComplete: true, Accounts: all}}
+	list := newCompactList(feed)
+	nextMessage(b, list)
 
-	for name, previous := range map[string]accountList{"first": {}, "next": sent} {
-		b.Run(name, func(b *testing.B) {
-			b.ReportAllocs()
-			for b.Loop() {
-				_, err := s.buildAccountList(previous, true)
-				must.NoError(b, err)
-			}
-			b.ReportMetric(float64(len(text)), "B/list")
-		})
+	b.ReportAllocs()
+	for i := 0; b.Loop(); i++ {
+		edited := call.Account{Declaration: &linkv1.Account{Name: "a", Environment: fmt.Sprint(i)}, ClusterInfo: facts}
+		feed.next = call.AccountChanges{IsComplete: true, Accounts: []call.Account{edited}}
+		nextMessage(b, list)
 	}
 }

@@ -51,6 +51,11 @@ func (r *fakeRegistry) List() ([]call.Account, bool) {
 	return r.all, r.complete
 }
 
+func (r *fakeRegistry) ListChanges(uint64) call.AccountChanges {
+	all, complete := r.List()
+	return call.AccountChanges{IsFull: true, IsComplete: complete, Accounts: all}
+}
+
 func (r *fakeRegistry) IsComplete() bool {
 	_, complete := r.List()
 	return complete

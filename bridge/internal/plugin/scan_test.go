@@ -97,12 +97,13 @@ func TestNoticeAccount_ReturnsScannerResult(t *testing.T) {
 func TestAccountList_OmitsUnknownCaptureSettings(t *testing.T) {
 	scanner := &fakeScanner{capture: scan.AccountSelection{InterceptedAccounts: []string{"a"}}, unknown: true}
 	s := &Server{opts: Options{Scanner: scanner, Accounts: newFakeRegistry(), Log: slog.New(slog.DiscardHandler)}}
-	if list, err := s.buildAccountList(accountList{}, true); err != nil || list.message.GetCapture() != nil {
+	accounts := newCompactList(s.opts.Accounts)
+	if list, err := accounts.nextMessage(true, s.accountSelection()); err != nil || list.GetCapture() != nil {
 		t.Errorf("%v, %v", list, err)
 	}
 	scanner.unknown = false
-	if list, err := s.buildAccountList(accountList{}, true); err != nil ||
-		len(list.message.GetCapture().GetNames()) != 1 {
+	if list, err := accounts.nextMessage(true, s.accountSelection()); err != nil ||
+		len(list.GetCapture().GetNames()) != 1 {
 		t.Errorf("%v, %v", list, err)
 	}
 }

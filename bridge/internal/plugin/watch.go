@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/wake"
@@ -24,28 +23,14 @@ var errShuttingDown = errors.New("the bridge is shutting down")
 func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clouddriverv1.WatchAccountsRequest],
 	stream *connect.ServerStream[clouddriverv1.WatchAccountsResponse]) error {
 	defer s.opts.Scanner.TrackPluginConnection()()
-	var sent accountList
+	accounts := newAccountList(&s.opts, request.Msg)
 	sentComplete := false
-	for accountsUnchanged := false; ; {
+	for hasChanged := true; ; {
 		// Get the channels before reading the list, so that no change is missed.
 		changed, captureChanged := s.opts.Accounts.Changed(), s.opts.Scanner.AccountSelectionChanged()
-		list := &clouddriverv1.WatchAccountsResponse{Unchanged: true}
-		// Build the list only if it may have changed, or if the plugin does not support "unchanged" messages. With a
-		// thousand clusters, the list takes megabytes.
-		if capture := s.accountSelection(); !accountsUnchanged || !request.Msg.GetUnchanged() ||
-			!proto.Equal(capture, sent.message.GetCapture()) {
-			current, err := s.buildAccountList(sent, request.Msg.GetCompact())
-			if err != nil {
-				return connect.NewError(connect.CodeInternal, err)
-			}
-			switch {
-			case request.Msg.GetUnchanged() && current.message.GetRevision() == sent.message.GetRevision():
-			case request.Msg.GetCompact():
-				list = current.changesSince(sent)
-			default:
-				list = current.message
-			}
-			sent = current
+		list, err := accounts.nextMessage(hasChanged, s.accountSelection())
+		if err != nil {
+			return connect.NewError(connect.CodeInternal, err)
 		}
 		if err := stream.Send(list); err != nil {
 			return err
@@ -64,9 +49,9 @@ func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clo
 		}
 		select {
 		case <-changed:
-			accountsUnchanged = false
+			hasChanged = true
 		default:
-			accountsUnchanged = true
+			hasChanged = false
 		}
 	}
 }

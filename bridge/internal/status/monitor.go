@@ -22,6 +22,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/bridge/internal/session"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -34,6 +35,7 @@ type Options struct {
 	Trust         *trust.Manager
 	Cache         *cache.Writer
 	Registry      *accounts.Registry
+	Directory     *directory.Directory
 	Sessions      *session.Service
 	Groups        *group.Groups
 	PluginCallers *plugin.CallTracker

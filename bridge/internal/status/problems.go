@@ -97,8 +97,10 @@ func (m *Monitor) Problems() (list []string) {
 // PluginStatus returns the status that the plugin shows in Clouddriver's /health. That page needs no authentication,
 // so it gets only the check and the reason code of each problem.
 func (m *Monitor) PluginStatus() plugin.Status {
-	status := plugin.Status{Version: m.opts.Version, AgentCount: len(m.opts.Sessions.Sessions())}
-	status.AccountCount, status.ConnectedAccountCount = m.opts.Registry.Count()
+	status := plugin.Status{Version: m.opts.Version, AccountCount: m.opts.Registry.Len(),
+		AgentCount: m.opts.Directory.SessionCounts()[m.opts.Config.Name]}
+	// The directory can learn of a new account before the registry does.
+	status.ConnectedAccountCount = min(m.opts.Directory.ServedAccountCount(), status.AccountCount)
 	for _, f := range m.healthProblems() {
 		status.Problems = append(status.Problems,
 			fmt.Sprintf(`the check %s reports %s; for details, run "fairlead status"`, f.Check, f.Code))

@@ -22,7 +22,7 @@ const NoAccountsAdvice = `if you just installed an agent, wait for the agent to 
 type Health string
 
 // These are the values of Health. If several apply to an account, the order of precedence is Disconnected, Degraded,
-// Paused and Frozen.
+// Reconnecting, Paused and Frozen.
 const (
 	// Healthy means that an agent serves the account and reports no problem.
 	Healthy Health = "healthy"
@@ -30,6 +30,9 @@ const (
 	Degraded Health = "degraded"
 	// Disconnected means that an agent should serve the account and none does.
 	Disconnected Health = "disconnected"
+	// Reconnecting means that the account's last session ended seconds ago, without a known problem. Every agent
+	// reconnects periodically, and operations wait meanwhile. Only a bridge can report this value.
+	Reconnecting Health = "reconnecting"
 	// Paused means that the account is intentionally not cached: it was paused, released or deactivated.
 	Paused Health = "paused"
 	// Frozen means that the account works, but a freeze rejects changes.
@@ -37,7 +40,7 @@ const (
 )
 
 // All returns every value, the most severe first.
-func All() []Health { return []Health{Disconnected, Degraded, Paused, Frozen, Healthy} }
+func All() []Health { return []Health{Disconnected, Degraded, Paused, Frozen, Reconnecting, Healthy} }
 
 // String returns the name to display, such as "Healthy".
 func (h Health) String() string {
@@ -81,6 +84,9 @@ func ForAccount(a *adminv1.Account) Health {
 	return Disconnected
 }
 
+// IsReconnecting reports whether a stale account is probably only between two sessions.
+func IsReconnecting(a *adminv1.Account) bool { return a.GetHealth() == string(Reconnecting) }
+
 // IsNotLoaded reports whether no agent serves the account because a connected agent cannot load it. Such an account
 // lists that agent's bridge.
 func IsNotLoaded(a *adminv1.Account) bool {
@@ -93,6 +99,9 @@ func IsNotLoaded(a *adminv1.Account) bool {
 func ConnectionStatus(a *adminv1.Account) string {
 	if IsNotLoaded(a) {
 		return "Not loaded"
+	}
+	if IsReconnecting(a) {
+		return "Connecting"
 	}
 	switch a.GetState() {
 	case "connected", "paused":

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/dirty"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/accountname"
 	"github.com/fairlead/fairlead/internal/permission"
@@ -77,6 +78,8 @@ type Index struct {
 	claimsCursor store.ChangeCursor
 	// cachedNames has the names that cacheClaim has set since the last refresh, possibly over a newer claim.
 	cachedNames []string
+	// changedNames holds the result of TakeChangedNames.
+	changedNames dirty.Set
 
 	mu            sync.Mutex
 	reportsDigest string
@@ -142,6 +145,7 @@ func (x *Index) reloadAllClaims(ctx context.Context) (mayHaveChanged bool, err e
 	defer x.mu.Unlock()
 	mayHaveChanged = len(claims)+len(x.claims) > 0 // A handover can change without its reason.
 	x.claims = claims
+	x.changedNames.Add(allNames)
 	return mayHaveChanged, nil
 }
 
@@ -157,6 +161,7 @@ func (x *Index) reloadClaims(ctx context.Context, names []string) (mayHaveChange
 		delete(x.claims, store.ClaimKey{Name: name, IsGroup: true})
 	}
 	maps.Copy(x.claims, claims)
+	x.changedNames.Add(names...)
 	return len(names) > 0, nil
 }
 
@@ -188,6 +193,7 @@ func (x *Index) refreshReports(ctx context.Context) (bool, error) {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		x.reported, x.reportsDigest = reported, digest
+		x.changedNames.Add(allNames)
 		return true, nil
 	})
 }
@@ -213,6 +219,7 @@ func (x *Index) cacheClaim(ctx context.Context, key store.ClaimKey, reason strin
 		defer x.mu.Unlock()
 		x.cachedNames = append(x.cachedNames, key.Name)
 		x.claims[key] = reason
+		x.changedNames.Add(key.Name)
 		if reason == "" {
 			delete(x.claims, key)
 		}

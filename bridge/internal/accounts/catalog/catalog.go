@@ -32,34 +32,32 @@ func New(registry *accounts.Registry, policy func(account string) *linkv1.CacheP
 
 // List implements call.Accounts.
 func (c Catalog) List() (all []call.Account, complete bool) {
-	current, _, complete := c.partitionByRemoval()
-	return c.toCallAccounts(current), complete
+	changes := c.ListChanges(0)
+	return changes.Accounts, changes.IsComplete
+}
+
+// ListChanges implements call.Accounts.
+func (c Catalog) ListChanges(revision uint64) call.AccountChanges {
+	listing := c.registry.ListChanges(revision)
+	views := make([]call.Account, len(listing.Accounts))
+	for i, a := range listing.Accounts {
+		views[i] = c.toCallAccount(accounts.Account{Declaration: a.Declaration, Facts: a.Facts})
+	}
+	return call.AccountChanges{Revision: listing.Revision, IsFull: listing.IsFull, IsComplete: listing.IsComplete,
+		Accounts: views, Removed: listing.Removed}
 }
 
 // IsComplete implements call.Accounts.
 func (c Catalog) IsComplete() bool { return c.registry.IsComplete() }
 
-// partitionByRemoval separates the accounts that Clouddriver should list from the accounts that are leaving their
-// agents.
-func (c Catalog) partitionByRemoval() (current, departing []accounts.Account, complete bool) {
-	// Read these names first, so that an account whose return ends in between is not listed again.
-	unlisted := c.registry.ReleasedOrUnlistedAccounts()
-	all, complete := c.registry.ListWithoutSessions()
-	maps.Copy(unlisted, c.registry.ReleasedOrUnlistedAccounts())
-	if len(unlisted) == 0 {
-		return all, nil, complete
-	}
-
-	current = all[:0] // Filter in place, because the list is large and belongs to this call.
-	for _, a := range all {
-		name := a.Declaration.GetName()
-		if _, isUnlisted := unlisted[name]; isUnlisted {
+// departingAccounts returns the accounts that List omits because they are leaving their agents.
+func (c Catalog) departingAccounts() (departing []accounts.Account) {
+	for _, name := range slices.Sorted(maps.Keys(c.registry.ReleasedOrUnlistedAccounts())) {
+		if a, found := c.registry.Get(name); found {
 			departing = append(departing, a)
-		} else {
-			current = append(current, a)
 		}
 	}
-	return current, departing, complete
+	return departing
 }
 
 func (c Catalog) toCallAccounts(list []accounts.Account) []call.Account {
@@ -116,8 +114,7 @@ func matchesKind(kinds []string, qualified string) bool {
 func (c Catalog) BlockNewAccounts(ctx context.Context, onHeld func(leaving []call.Account) error) error {
 	return c.registry.BlockNewAccounts(ctx, func(leaving []accounts.Account) error {
 		// Accounts that are being removed still have cached rows, so include them.
-		_, departing, _ := c.partitionByRemoval()
-		protected := c.toCallAccounts(append(leaving, departing...))
+		protected := c.toCallAccounts(append(leaving, c.departingAccounts()...))
 
 		agentsByAccount, err := c.registry.HandoverCachingAgents(ctx)
 		if err != nil {

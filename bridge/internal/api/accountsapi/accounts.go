@@ -115,10 +115,12 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 	}
 	list := make([]*adminv1.Account, 0, len(all))
 	lockouts := sync.OnceValue(l.Lockouts)
+	isReconnecting := map[string]bool{}
 	for _, a := range all {
 		account := l.toProto(a)
 		if !a.IsConnected() {
 			markLockedOut(account, a.LastSeen, lockouts())
+			isReconnecting[account.Name] = a.IsReconnecting
 		}
 		account.Epoch = epochs[account.Name]
 		list = append(list, account)
@@ -137,6 +139,9 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 		markPendingRepair(a, repairs)
 		a.Freeze = l.ActiveFreeze(a.GetName())
 		a.Health = string(accounthealth.ForAccount(a))
+		if isReconnecting[a.GetName()] && a.GetProblem() == "" {
+			a.Health = string(accounthealth.Reconnecting)
+		}
 	}
 	slices.SortFunc(list, func(a, b *adminv1.Account) int { return strings.Compare(a.GetName(), b.GetName()) })
 	if r.Msg.GetFindings() {

@@ -124,6 +124,12 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 			fmt.Sprintf("run \"fairlead account resume %s\" to serve the account through its agent again", shell.Quote(name)))
 		return list
 	case "stale":
+		if accounthealth.IsReconnecting(a) {
+			add(reasoncode.Disconnected, "reconnecting", "warning",
+				"the agent's session has just ended. Deployments wait for the next session",
+				"wait a few seconds; agents reconnect periodically")
+			return list
+		}
 		if code == reasoncode.Revoked || code == reasoncode.Expired {
 			add(code, "agent-away", "fault", a.GetProblem()+". Deployments fail",
 				fmt.Sprintf(`give the agent a new token with "fairlead agent join" or "fairlead token create". `+

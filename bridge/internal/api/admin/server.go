@@ -112,7 +112,7 @@ func (s *Server) Handler() http.Handler {
 	authenticated := http.NewServeMux()
 	path, api := s.opts.NewConnectHandler(
 		connect.WithReadMaxBytes(maxRequestBytes),
-		connect.WithInterceptors(authzInterceptor{s.opts.Audit}),
+		connect.WithInterceptors(authzInterceptor{s.opts.Audit}, limitLists()),
 		connect.WithRecover(func(_ context.Context, spec connect.Spec, _ http.Header, p any) error {
 			s.opts.Log.Error("panic while handling a request", "procedure", spec.Procedure,
 				"panic", p, "stack", string(debug.Stack()))

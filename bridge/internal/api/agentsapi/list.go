@@ -11,7 +11,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/session"
-	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -28,12 +27,15 @@ func (s *AgentsHandler) listAgents(ctx context.Context) (list []*adminv1.Agent, 
 		s.Log.Debug("cannot read the database; using the last known agents of other bridges", "error", err)
 		warning = `cannot read the database, so the list of agents on other bridges may be out of date; run "fairlead doctor" to find the cause`
 	}
+	advisor := session.NewUpgradeAdvisor(s.Version)
 	visibility := admin.VisibilityFromContext(ctx)
 	if !visibility.IsLimited() { // A rejected agent has no accounts.
-		list = s.rejectedAgents()
+		list = s.rejectedAgents(advisor)
 	}
 	for _, a := range s.Directory.Agents() {
-		msg := s.toProto(directory.AgentDescription(a), a.BridgeName, time.UnixMilli(a.ConnectedAt))
+		// The columns have all fields of the list, and decoding each description would take most of the time.
+		agent := &linkv1.Agent{Name: a.Name, Instance: a.InstanceID, Version: a.Version, Capability: a.Capability}
+		msg := toProto(agent, advisor, a.BridgeName, time.UnixMilli(a.ConnectedAt))
 		if accounts, isVisible := visibility.FilterAgent(a.Accounts); isVisible {
 			msg.Accounts = accounts
 			list = append(list, msg)
@@ -51,8 +53,9 @@ func (s *AgentsHandler) listAgents(ctx context.Context) (list []*adminv1.Agent, 
 	return list, warning
 }
 
-// toProto converts an agent to its API message. When agents start to report a new field, add it to this function.
-func (s *AgentsHandler) toProto(agent *linkv1.Agent, bridge string, since time.Time) *adminv1.Agent {
+// toProto converts an agent to its API message.
+func toProto(agent *linkv1.Agent, advisor session.UpgradeAdvisor, bridge string, since time.Time) *adminv1.Agent {
+	advice := advisor.Advise(agent)
 	return &adminv1.Agent{
 		Agent:        agent.GetName(),
 		Instance:     agent.GetInstance(),
@@ -60,15 +63,15 @@ func (s *AgentsHandler) toProto(agent *linkv1.Agent, bridge string, since time.T
 		Capability:   agent.GetCapability(),
 		Bridge:       bridge,
 		Since:        timestamppb.New(since),
-		Outdated:     session.UpgradeReason(agent, s.Version),
-		OutdatedCode: string(session.UpgradeCode(agent, s.Version)),
+		Outdated:     advice.Reason,
+		OutdatedCode: string(advice.Code),
 	}
 }
 
 // rejectedAgents returns the agents that this bridge rejected as unsupported.
-func (s *AgentsHandler) rejectedAgents() (list []*adminv1.Agent) {
+func (s *AgentsHandler) rejectedAgents(advisor session.UpgradeAdvisor) (list []*adminv1.Agent) {
 	for _, a := range s.Sessions.UnsupportedAgents() {
-		msg := s.toProto(a.Agent, s.BridgeName, a.LastSeen)
+		msg := toProto(a.Agent, advisor, s.BridgeName, a.LastSeen)
 		msg.Outdated, msg.Refused = a.Reason, true
 		list = append(list, msg)
 	}

@@ -67,7 +67,7 @@ func (v *Views) newNotice(name string, pausedAt time.Time) *clouddriverv1.Accoun
 	case !isDeclared: // A group has no cached resources.
 	case !pausedAt.IsZero():
 		code, since = reasoncode.Paused, pausedAt
-	case !account.IsConnected():
+	case account.IsDisconnected():
 		code, since = reasoncode.Disconnected, account.LastSeen
 	case account.HasClusterProblem():
 		code, since = reasoncode.Degraded, account.ProblemSince

@@ -29,9 +29,10 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 	if target.AccountsHeader == nil {
 		target.AccountsHeader = doctor.NewAccountsHeader(s.Plugin.AccountNames(), nil)
 	}
+	advisor := session.NewUpgradeAdvisor(s.Version)
 	for _, sess := range s.Sessions.Sessions() {
 		target.Agents = append(target.Agents, doctor.AgentStatus{Name: sess.Agent.GetName(),
-			Version: sess.Agent.GetVersion(), OutdatedReason: session.UpgradeReason(sess.Agent, s.Version)})
+			Version: sess.Agent.GetVersion(), OutdatedReason: advisor.Advise(sess.Agent).Reason})
 	}
 	target.Replacements = s.replacements(ctx)
 	if address := s.Trust.AgentsAddress(); address != "" {

@@ -91,6 +91,7 @@ func (s *StatusHandler) listAccounts(ctx context.Context) *doctor.AccountsStatus
 	}
 	result := &doctor.AccountsStatus{List: list.Msg.GetAccounts(),
 		PollProblems:  s.Polls.ProblemsOf(admin.VisibilityFromContext(ctx).Includes),
+		Declarations:  make([]*linkv1.Account, 0, len(list.Msg.GetAccounts())),
 		ByCacheFields: map[cachefields.Mode][]string{},
 		Permissions:   make(map[string]permission.Set, len(list.Msg.GetAccounts()))}
 	if selfCheck := s.Plugin.SelfCheck(); selfCheck != nil {
@@ -101,7 +102,7 @@ func (s *StatusHandler) listAccounts(ctx context.Context) *doctor.AccountsStatus
 	for _, a := range result.List {
 		registered, _ := s.Registry.Get(a.GetName())
 		result.Declarations = append(result.Declarations, registered.Declaration)
-		if !registered.IsConnected() {
+		if registered.IsDisconnected() {
 			continue
 		}
 		if previous == nil || !permission.HaveSameRoles(previous, registered.Declaration) {

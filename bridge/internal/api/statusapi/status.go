@@ -157,19 +157,21 @@ func (s *StatusHandler) SetLogLevel(_ context.Context,
 func (s *StatusHandler) listSessions(visibility identity.Visibility) []*adminv1.Session {
 	sessions := s.Sessions.Sessions()
 	list := make([]*adminv1.Session, 0, len(sessions))
+	advisor := session.NewUpgradeAdvisor(s.Version)
 	for _, sess := range sessions {
 		visibleAccounts, isVisible := visibility.FilterAgent(sess.Accounts)
 		if !isVisible {
 			continue
 		}
+		advice := advisor.Advise(sess.Agent)
 		list = append(list, &adminv1.Session{
 			Session:       sess.SessionID,
 			Agent:         sess.Agent.GetName(),
 			Instance:      sess.Agent.GetInstance(),
 			Version:       sess.Agent.GetVersion(),
 			Capability:    sess.Agent.GetCapability(),
-			Outdated:      session.UpgradeReason(sess.Agent, s.Version),
-			OutdatedCode:  string(session.UpgradeCode(sess.Agent, s.Version)),
+			Outdated:      advice.Reason,
+			OutdatedCode:  string(advice.Code),
 			RemoteAddress: sess.RemoteAddr,
 			Since:         timestamppb.New(sess.StartedAt),
 			Accounts:      visibleAccounts,

@@ -21,7 +21,7 @@ func StalenessFromRegistry(registry Registry) func(account string) inventory.Sta
 			return inventory.Staleness{Reason: "the bridge has not loaded its accounts yet"}
 		case !isDeclared: // Clouddriver polls the account itself.
 			return inventory.Staleness{}
-		case !account.IsConnected():
+		case account.IsDisconnected():
 			return inventory.Staleness{Reason: "the account is disconnected"}
 		case registry.PauseReason(name) != "":
 			return inventory.Staleness{Reason: "the account is paused"}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/internal/english"
@@ -110,6 +111,15 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 	}
 }
 
+// patternState returns the state by which a pattern selects an account. A reconnecting account counts as connected, so
+// that removing the disconnected accounts of a large fleet does not remove a few working accounts too.
+func patternState(a *adminv1.Account) string {
+	if accounthealth.IsReconnecting(a) {
+		return "connected"
+	}
+	return a.GetState()
+}
+
 // forEachAccount calls fn for each account name in args, and stops at the first error. An argument can also be a
 // pattern. A pattern matches only the accounts whose state is listed in states.
 func forEachAccount(ctx context.Context, client cmdutil.AdminClient, args, states []string,
@@ -125,7 +135,7 @@ func forEachAccount(ctx context.Context, client cmdutil.AdminClient, args, state
 			matched := slices.ContainsFunc(args, func(p string) bool {
 				return isPattern(p) && glob.Match(p, a.GetName())
 			})
-			if matched && slices.Contains(states, a.GetState()) && !slices.Contains(args, a.GetName()) {
+			if matched && slices.Contains(states, patternState(a)) && !slices.Contains(args, a.GetName()) {
 				names = append(names, a.GetName())
 			}
 		}

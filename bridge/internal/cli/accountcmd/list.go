@@ -43,7 +43,7 @@ a bridge restart. Press Ctrl-C to stop it.`,
 		},
 	}
 	flags := list.Flags()
-	flags.StringSliceVar(&states, "state", nil, "filter by health (healthy, degraded, disconnected, paused, frozen) "+
+	flags.StringSliceVar(&states, "state", nil, "filter by health (healthy, degraded, disconnected, reconnecting, paused, frozen) "+
 		"or by the state field of the JSON output")
 	flags.StringVarP(&selector, "selector", "l", "", "filter by a Kubernetes label selector, such as env=prod,tier!=edge")
 	flags.BoolVarP(&watch, "watch", "w", false, "keep running and print accounts when they change")
@@ -142,7 +142,9 @@ func unhealthyReason(a *adminv1.Account) string {
 	switch state := a.GetState(); state {
 	case "connected":
 	case "stale":
-		if !accounthealth.IsNotLoaded(a) {
+		if accounthealth.IsReconnecting(a) {
+			reasons = append(reasons, "waiting for the agent to reconnect")
+		} else if !accounthealth.IsNotLoaded(a) {
 			reasons = append(reasons, "the agent is not connected")
 		}
 	case "paused":

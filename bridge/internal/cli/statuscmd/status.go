@@ -53,8 +53,8 @@ the agents of all bridges.`,
 	}
 }
 
-// printHealthSummary prints the number of accounts for each health value. For each value except Healthy, it also prints
-// the first few account names. A last row names the accounts with a kind or namespace that cannot be listed.
+// printHealthSummary prints the number of accounts for each health value. For a value that is not routine, it also
+// prints a few account names. A last row names the accounts with a kind or namespace that cannot be listed.
 func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
 	if len(accounts) == 0 {
 		output.PrintRow(w, "ACCOUNTS", "0 ("+accounthealth.NoAccountsAdvice+")")
@@ -76,7 +76,7 @@ func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
 			continue
 		}
 		text := fmt.Sprint(len(list))
-		if health != accounthealth.Healthy {
+		if health != accounthealth.Healthy && health != accounthealth.Reconnecting {
 			text += " (" + output.TruncateList(list) + ")"
 		}
 		fmt.Fprintf(w, "  %s\t%s\n", health, output.OneLine(text))

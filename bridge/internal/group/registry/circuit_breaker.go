@@ -118,9 +118,10 @@ func (b *CircuitBreaker) refresh(ctx context.Context) {
 	var err error
 	if maxPercent > 0 {
 		changed, failing, err = b.store.CountFailingAccounts(ctx, failureWindow)
+		// An error delays the next attempt too, so that a query that times out does not run continuously.
+		b.refreshedAt = time.Now()
+		b.queryDuration = time.Since(start)
 	}
-	// An error delays the next attempt too, so that a query that times out does not run continuously.
-	b.refreshedAt, b.queryDuration = time.Now(), time.Since(start)
 	if err != nil {
 		return
 	}

@@ -34,7 +34,11 @@ var (
 // List implements call.Accounts.
 func (d *Directory) List() ([]call.Account, bool) {
 	all, complete := d.Accounts.List()
-	listed := slices.Concat(all, d.groupAccounts(all))
+	groups := d.groupAccounts(all)
+	if len(groups) == 0 {
+		return all, complete
+	}
+	listed := slices.Concat(all, groups)
 	slices.SortFunc(listed, func(a, b call.Account) int {
 		return strings.Compare(a.Declaration.GetName(), b.Declaration.GetName())
 	})

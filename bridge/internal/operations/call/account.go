@@ -32,6 +32,8 @@ type Accounts interface {
 	// List returns all accounts sorted by name. complete is false while the bridge may not have loaded all accounts
 	// yet.
 	List() (all []Account, complete bool)
+	// ListChanges returns what may have changed in the result of List after a revision. 0 selects all accounts.
+	ListChanges(revision uint64) AccountChanges
 	// IsComplete reports whether the bridge has loaded all accounts. Unlike List, it takes constant time.
 	IsComplete() bool
 	// Find returns one account. It also finds an account that another bridge has stored but this bridge has not loaded
@@ -51,4 +53,18 @@ type Accounts interface {
 	// If ctx is canceled with a custom cause, the caller is still connected and may need new accounts to stay blocked
 	// for longer.
 	BlockNewAccounts(ctx context.Context, held func(leaving []Account) error) error
+}
+
+// AccountChanges is the result of Accounts.ListChanges.
+type AccountChanges struct {
+	// Revision is the argument for the next call.
+	Revision uint64
+	// IsFull is true if Accounts has all accounts, so that any other account was removed.
+	IsFull bool
+	// IsComplete is false while the bridge may not have loaded all accounts yet.
+	IsComplete bool
+	// Accounts has the new and the changed accounts. It may also have unchanged accounts.
+	Accounts []Account
+	// Removed has the names that are no longer listed, unless Accounts has them.
+	Removed []string
 }

@@ -72,6 +72,8 @@ type Directory struct {
 	remoteSessions  map[string]*store.Agent
 	remoteCounts    map[string]int
 	remoteByAccount map[string][]*store.Agent
+	// sharedAccounts holds the accounts that are in both localByAccount and remoteByAccount.
+	sharedAccounts sets.Set[string]
 	// fences holds the fences by account. See Fence.
 	fences   map[string]store.Fence
 	watchers []*dirty.Set
@@ -119,6 +121,7 @@ func New(opts Options) *Directory {
 		fenceCursor:      store.ChangeCursor{Kind: store.FenceChanges, Digest: opts.Store.FencesDigest},
 		deferrableWrites: rate.NewLimiter(rate.Every(deferrableWriteInterval), deferrableWriteBurst),
 		remoteSessions:   map[string]*store.Agent{},
+		sharedAccounts:   sets.Set[string]{},
 		remoteCounts:     map[string]int{},
 		fences:           map[string]store.Fence{},
 		lastServedAt:     map[string]time.Time{},
@@ -266,6 +269,7 @@ func (d *Directory) Watch(changed *dirty.Set) {
 
 // notifyWatchers reports a changed account. The caller holds d.mu.
 func (d *Directory) notifyWatchers(account string) {
+	d.updateSharedAccounts(account)
 	for _, changed := range d.watchers {
 		changed.Add(account)
 	}

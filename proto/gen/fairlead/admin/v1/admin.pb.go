@@ -969,7 +969,7 @@ type Account struct {
 	// The freeze that rejects changes to the account. If several apply, the one that expires last. Unset if the account
 	// is not frozen.
 	Freeze *Freeze `protobuf:"bytes,14,opt,name=freeze,proto3" json:"freeze,omitempty"`
-	// The first of these values that applies:
+	// "reconnecting" if the last session ended seconds ago and no problem is known, or else the first that applies:
 	//
 	//	disconnected  no agent serves the account, and operations fail
 	//	degraded      the account has another problem, such as rejected credentials
