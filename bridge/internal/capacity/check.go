@@ -15,6 +15,8 @@ const CheckName = "bridges-capacity"
 const (
 	// maxOlderBridgeSessions is the number of agents that release 0.5.0 serves well with the provided memory limit.
 	maxOlderBridgeSessions = 1000
+	// maxAgentsWithoutLimit is the load, in agents with one account, above which a bridge should have a memory limit.
+	maxAgentsWithoutLimit = 1000
 	// nearLimitPercent is the use from which the only bridge with agents is reported.
 	nearLimitPercent = 90
 )
@@ -31,6 +33,9 @@ func Check(bridges []Report) []problem.Finding {
 	}
 
 	failed, shortfall := worstFailure(bridges)
+	if findings := checkMissingLimits(bridges); shortfall == 0 && len(findings) > 0 {
+		return findings
+	}
 	if i := slices.IndexFunc(bridges, func(b Report) bool { return b.IsUnknown }); i >= 0 {
 		return unknownFinding(bridges[i], shortfall)
 	}
@@ -63,6 +68,29 @@ func unknownFinding(older Report, shortfall int) []problem.Finding {
 	}
 	return finding(problem.Warning, reasoncode.Outdated, text+", and the failure of one bridge may overload the others",
 		"upgrade all bridges")
+}
+
+// checkMissingLimits warns about a bridge without a memory limit that has a large load, or would get one if another
+// bridge failed. Such a bridge assumes no limit, because a guess could reject agents that its node has memory for.
+func checkMissingLimits(bridges []Report) []problem.Finding {
+	share := totalLoad(bridges).divide(max(len(bridges)-1, 1))
+	threshold := Load{Sessions: maxAgentsWithoutLimit, Accounts: maxAgentsWithoutLimit}
+	for _, b := range bridges {
+		hasNoLimit := !b.IsUnknown && b.Limits.MemoryBytes == 0
+		load := Load{Sessions: max(b.Open.Sessions, share.Sessions), Accounts: max(b.Open.Accounts, share.Accounts)}
+		if !hasNoLimit || load.bytes() <= threshold.bytes() {
+			continue
+		}
+
+		withGrowth := load.Add(load.divide(4))
+		mebibytes := requiredMemory(withGrowth, b.Limits.FleetAccounts) >> 20
+		text := fmt.Sprintf("bridge %s has no memory limit, so it accepts agents even if its node runs out of memory",
+			b.Bridge)
+		fix := fmt.Sprintf("give each bridge a memory limit of at least %d MiB, or set GOMEMLIMIT=%dMiB", mebibytes,
+			mebibytes*8/10)
+		return finding(problem.Warning, reasoncode.NearLimit, text, fix)
+	}
+	return nil
 }
 
 func checkOnlyBridge(b Report) []problem.Finding {

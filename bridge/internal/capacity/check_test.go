@@ -18,7 +18,7 @@ func TestCheck_ReportsMissingRoom(t *testing.T) {
 	capped := newReport("b", 10)
 	capped.Limits.MaxSessions = 15
 	older := func(agents int) Report { return Report{Bridge: "old", IsUnknown: true, Open: Load{agents, agents}} }
-	unlimited := func(name string) Report { return Report{Bridge: name, Open: Load{9000, 9000}} }
+	unlimited := func(name string, agents int) Report { return Report{Bridge: name, Open: Load{agents, agents}} }
 
 	for name, c := range map[string]struct {
 		bridges []Report
@@ -28,7 +28,9 @@ func TestCheck_ReportsMissingRoom(t *testing.T) {
 		"no agents":    {bridges: []Report{newReport("a", 0)}},
 		"one bridge":   {bridges: []Report{newReport("a", 100)}},
 		"enough room":  {bridges: []Report{newReport("a", 1500), newReport("b", 1500)}},
-		"no limits":    {bridges: []Report{unlimited("a"), unlimited("b")}},
+		"no limits":    {bridges: []Report{unlimited("a", 500), unlimited("b", 500)}},
+		"needs limit":  {[]Report{unlimited("a", 3000)}, problem.Warning, "has no memory limit"},
+		"needs limits": {[]Report{unlimited("a", 600), unlimited("b", 600)}, problem.Warning, "GOMEMLIMIT="},
 		"nearly full":  {[]Report{newReport("a", full-1)}, problem.Warning, "MiB, or run 3 bridges"},
 		"no failover":  {[]Report{newReport("a", 3000), newReport("b", 3000)}, problem.Warning, "MiB, or run 3"},
 		"setting":      {[]Report{newReport("a", 10), capped}, problem.Warning, "maximumSessions to at least 20"},

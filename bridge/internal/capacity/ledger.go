@@ -14,11 +14,14 @@ type AgentKey struct {
 	Account string
 }
 
-// Agent is the key and the size of one session's agent.
+// Agent is the key and the size of one session's agent. The zero value is an agent whose accounts follow its Hello.
 type Agent struct {
 	Key      AgentKey
 	Accounts int
 }
+
+// IsUnknown reports whether the agent's accounts have not arrived yet.
+func (a Agent) IsUnknown() bool { return a == Agent{} }
 
 // Load returns the load of the agent's session.
 func (a Agent) Load() Load { return Load{Sessions: 1, Accounts: a.Accounts} }
@@ -45,6 +48,12 @@ func (l *Ledger) Loads() (open, reserved Load) { return l.open, l.reserved }
 
 // CanAdmit reports whether the bridge has room for a new session of an agent.
 func (l *Ledger) CanAdmit(limits Limits, agent Agent) bool {
+	if agent.IsUnknown() {
+		// Only its accounts will show whether the agent has a reservation or replaces another agent.
+		mayHaveReservation := l.openByKey[agent.Key].Sessions < len(l.reservations)
+		return mayHaveReservation || limits.allowsSurge(l.open.Add(l.reserved))
+	}
+
 	own, isReserved := l.reservations[agent.Key]
 	if isReserved && agent.Accounts <= own.load.Accounts {
 		return true

@@ -95,3 +95,22 @@ func TestLedger_RejectsLargerReplacement(t *testing.T) {
 		t.Error("a reservation for one account admits 10,000 accounts")
 	}
 }
+
+func TestLedger_AdmitsOneUnknownAgentForEachReservation(t *testing.T) {
+	limits := Limits{MaxSessions: 1}
+	ledger := NewLedger()
+	owner := Agent{Key: AgentKey{Account: "a"}, Accounts: 1}
+	ledger.Add(owner)
+	if ledger.CanAdmit(limits, Agent{}) {
+		t.Error("admitted without a reservation")
+	}
+
+	ledger.RemoveAndReserve(owner, time.Now())
+	if !ledger.CanAdmit(limits, Agent{}) {
+		t.Error("rejected despite a reservation")
+	}
+	ledger.Add(Agent{})
+	if ledger.CanAdmit(limits, Agent{}) {
+		t.Error("admitted two agents for one reservation")
+	}
+}

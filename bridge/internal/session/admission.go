@@ -63,8 +63,7 @@ func (sess *session) requestAdmission(hello *linkv1.Hello) bool {
 	}
 	agent := sizeOfAgent(sess, hello.GetAccounts())
 	if hello.GetAccountsFollow() {
-		agent = sizeOfResumingAgent(sess, hello.GetResumes())
-		sess.isSizeUnknown = agent.Accounts == 0
+		agent = capacity.Agent{} // requestResize decides when the accounts arrive.
 	}
 
 	rejection := sess.service.admit(sess, agent)
@@ -89,15 +88,6 @@ func sizeOfAgent(sess *session, accounts []*linkv1.Account) capacity.Agent {
 		}
 	}
 	return agent
-}
-
-// sizeOfResumingAgent estimates the size of an agent whose accounts do not fit in its Hello.
-func sizeOfResumingAgent(sess *session, resumes []*linkv1.Resume) capacity.Agent {
-	var accounts []*linkv1.Account
-	for _, r := range resumes[:min(len(resumes), limits.AccountsPerAgent)] {
-		accounts = append(accounts, &linkv1.Account{Name: r.GetAccount()})
-	}
-	return sizeOfAgent(sess, accounts)
 }
 
 // admit waits for the rate limit, and records the session in the ledger if the bridge has room.
@@ -142,7 +132,6 @@ func (s *Service) tryAdmit(sess *session, agent capacity.Agent) bool {
 func (sess *session) requestResize(accounts []*linkv1.Account) bool {
 	agent := sizeOfAgent(sess, accounts)
 	if sess.service.tryResize(sess, agent) {
-		sess.isSizeUnknown = false
 		return true
 	}
 	rejection := sess.service.rejectForCapacity(sess, agent)
@@ -161,7 +150,7 @@ func (s *Service) tryResize(sess *session, agent capacity.Agent) bool {
 		return true
 	}
 	s.ledger.Remove(*sess.ledgerEntry)
-	isAllowed := !sess.isSizeUnknown || s.ledger.CanAdmit(s.limits, agent)
+	isAllowed := !sess.ledgerEntry.IsUnknown() || s.ledger.CanAdmit(s.limits, agent)
 	if isAllowed {
 		sess.ledgerEntry = &agent
 	}

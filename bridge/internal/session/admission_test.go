@@ -85,6 +85,36 @@ func TestAdmission_ChecksAccountsThatFollowHello(t *testing.T) {
 	}
 }
 
+func TestAdmission_KeepsRoomForAccountsThatFollowHello(t *testing.T) {
+	t.Parallel()
+	for name, resumed := range map[string][]string{
+		"no account was attached":            nil,
+		"the first account was not attached": {"c"},
+		"an account was removed":             {"b", "c", "d"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newFixtureWith(t, storetest.Migrated(t), "b", cache.Options{}, func(cfg *session.Config) {
+				cfg.MemoryLimitBytes = 1
+			})
+			old := w.connect("large", "b", "c")
+			old.awaitAttached("b")
+			old.disconnect()
+			w.waitFor("the room is reserved", func() bool { return w.service.Capacity().Reserved.Sessions == 1 })
+
+			hello := helloFrame("large", nil)
+			hello.GetHello().AccountsFollow = true
+			for _, account := range resumed {
+				hello.GetHello().Resumes = append(hello.GetHello().Resumes, &linkv1.Resume{Account: account, Epoch: 1})
+			}
+			returning := w.openAuthenticated()
+			returning.mustSend(hello)
+			returning.mustSend(declarationFrame("b", "c"))
+			returning.awaitAttached("b")
+		})
+	}
+}
+
 func TestFirstSync_DoesNotBlockOtherActions(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, storetest.Migrated(t), "b", cache.Options{})

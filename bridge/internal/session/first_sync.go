@@ -13,8 +13,6 @@ import (
 )
 
 const (
-	// firstSyncQueueTimeout is how long any agent waits in total.
-	firstSyncQueueTimeout = 5 * time.Minute
 	// firstSyncTimeout is how long the first agent in the queue waits, so that a lasting backlog cannot starve it.
 	firstSyncTimeout      = 5 * time.Second
 	firstSyncPollInterval = 50 * time.Millisecond
@@ -36,10 +34,9 @@ func newFirstSyncGate() *firstSyncGate {
 	return &firstSyncGate{turn: make(chan struct{}, 1), limiter: rate.NewLimiter(maxSessionRate, maxFirstSyncBurst)}
 }
 
-// wait blocks until an agent may start its first sync, or ctx ends.
+// wait blocks until an agent may start its first sync, or ctx ends. Each turn has a timeout, but the queue has none,
+// because agents that joined together would all start together.
 func (g *firstSyncGate) wait(ctx context.Context) {
-	ctx, cancelQueue := context.WithTimeout(ctx, firstSyncQueueTimeout)
-	defer cancelQueue()
 	select {
 	case g.turn <- struct{}{}:
 	case <-ctx.Done():

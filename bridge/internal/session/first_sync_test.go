@@ -1,7 +1,6 @@
 package session
 
 import (
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -32,18 +31,22 @@ func TestFirstSyncGate_WaitsForBacklog(t *testing.T) {
 	})
 }
 
-func TestFirstSyncGate_LimitsTotalWait(t *testing.T) {
+func TestFirstSyncGate_KeepsPaceDuringLongBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := newFirstSyncGate()
 		gate.backlogBytes.Store(totalWindowBytes + 1)
-		start := time.Now()
-		var agents sync.WaitGroup
-		for range 200 {
-			agents.Go(func() { gate.wait(t.Context()) })
+		var started atomic.Int64
+		for range 1000 {
+			go func() {
+				gate.wait(t.Context())
+				started.Add(1)
+			}()
 		}
-		agents.Wait()
-		if waited := time.Since(start); waited > firstSyncQueueTimeout {
-			t.Errorf("the last agent waited %s", waited)
+
+		const turns = 200
+		time.Sleep(turns*firstSyncTimeout + time.Second)
+		if n := started.Load(); n != turns {
+			t.Errorf("%d first syncs started during the backlog, want %d", n, turns)
 		}
 	})
 }

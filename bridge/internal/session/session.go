@@ -46,9 +46,6 @@ type session struct {
 	isAdmitted bool
 	// ledgerEntry is the session's entry in Service.ledger, if it has one. Service.mu guards it.
 	ledgerEntry *capacity.Agent
-	// isSizeUnknown is true from a Hello that omits the agent's accounts until they arrive. Only handleSessionFrame
-	// uses it.
-	isSizeUnknown bool
 
 	// sessionWriter and inventoryWriter send the frames of their streams. The latter is nil until its stream opens.
 	sessionWriter   *wake.Worker
