@@ -205,4 +205,6 @@ func (r *retryTimer) recordFailure(now time.Time, random *rand.Rand) {
 
 func (r *retryTimer) reset() { *r = retryTimer{} }
 
-func (r *retryTimer) isDue(now time.Time) bool { return r.delay > 0 && !now.Before(r.nextAttempt) }
+func (r *retryTimer) isSet() bool { return r.delay > 0 }
+
+func (r *retryTimer) isDue(now time.Time) bool { return r.isSet() && !now.Before(r.nextAttempt) }

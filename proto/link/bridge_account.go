@@ -38,7 +38,7 @@ type bridgeAccount struct {
 	blockingStep inventoryStep
 	// snapshot is the state of the snapshot that the agent is sending, if any.
 	snapshot    *snapshotDiff
-	comparisons map[rowGroupKey]*groupComparison
+	comparisons comparisonTable
 	// readGroupsRetryTimer schedules the retry of a failed ReadGroups action.
 	readGroupsRetryTimer retryTimer
 }
@@ -189,8 +189,8 @@ func (b *Bridge) detach(acc *bridgeAccount, reason string) {
 		b.creditToReturn += s.bytes
 	}
 	b.creditToReturn += acc.blockingStep.bytes
-	for _, key := range sortedGroupKeys(acc.comparisons) {
-		b.releaseResyncSlot(acc.comparisons[key])
+	for _, key := range acc.comparisons.keys() {
+		b.releaseResyncSlot(acc.comparisons.find(key))
 	}
 	epoch := acc.epoch
 	*acc = bridgeAccount{
@@ -208,17 +208,6 @@ func (b *Bridge) detach(acc *bridgeAccount, reason string) {
 	b.grantCredit()
 }
 
-func sortedGroupKeys(groups map[rowGroupKey]*groupComparison) []rowGroupKey {
-	keys := make([]rowGroupKey, 0, len(groups))
-	for k := range groups {
-		keys = append(keys, k)
-	}
-	sort.Slice(keys, func(i, j int) bool {
-		return keys[i].typ < keys[j].typ || keys[i].typ == keys[j].typ && keys[i].relType < keys[j].relType
-	})
-	return keys
-}
-
 // detachAndRetry recovers from any failure by detaching the account and attaching it again after a backoff. The agent
 // then resends its unacknowledged changes in order, and the new epoch fences out any remaining writes.
 func (b *Bridge) detachAndRetry(acc *bridgeAccount, reason string) {
@@ -233,6 +222,14 @@ func (b *Bridge) Fenced(now time.Time, account string, epoch uint64) {
 	if acc := b.accounts[account]; acc.isAttachedAt(epoch) {
 		b.detachAndRetry(acc, detachReason("fence check", true, nil))
 	}
+}
+
+// isRetrying reports whether tickAccounts may have to repeat an action for the account.
+func (acc *bridgeAccount) isRetrying() bool {
+	if acc.phase == phaseWaitingForAttach {
+		return acc.attachRetryTimer.isSet()
+	}
+	return acc.readGroupsRetryTimer.isSet()
 }
 
 func (b *Bridge) tickAccounts() {

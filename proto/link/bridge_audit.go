@@ -18,8 +18,8 @@ func (b *Bridge) GroupsInSync(account string) (groups []*linkv1.Group) {
 	if acc == nil {
 		return nil
 	}
-	for _, key := range sortedGroupKeys(acc.comparisons) {
-		if acc.comparisons[key].inSync {
+	for _, key := range acc.comparisons.keys() {
+		if acc.comparisons.find(key).inSync {
 			groups = append(groups, key.toProto())
 		}
 	}
@@ -58,7 +58,7 @@ func (b *Bridge) RequestVerification(now time.Time, account string, g *linkv1.Gr
 	if acc == nil || acc.phase != phaseAttached || !acc.ensureComparison(key) {
 		return
 	}
-	acc.comparisons[key].needsVerification = true
+	acc.comparisons.find(key).needsVerification = true
 	b.requestFreshComparison(acc, key)
 }
 

@@ -77,10 +77,10 @@ func (b *Bridge) processSteps(acc *bridgeAccount) {
 				Epoch:   acc.epoch,
 				Seq:     seq,
 				Group:   s.Digest.GetGroup(),
-				First:   !acc.comparisons[key].inSync,
-				Verify:  acc.comparisons[key].needsVerification,
+				First:   !acc.comparisons.find(key).inSync,
+				Verify:  acc.comparisons.find(key).needsVerification,
 			})
-			acc.comparisons[key].needsVerification = false
+			acc.comparisons.find(key).needsVerification = false
 		case *linkv1.InventoryUp_Page:
 			b.handlePage(acc, next, s.Page)
 		}
@@ -110,7 +110,7 @@ func (b *Bridge) startWrite(acc *bridgeAccount, s inventoryStep) {
 		if acc.snapshot != nil && acc.snapshot.key == key.group() {
 			acc.snapshot.markChanged(b.entryKey(acc, key, c))
 		}
-		if state := acc.comparisons[key.group()]; state != nil {
+		if state := acc.comparisons.find(key.group()); state != nil {
 			state.lastComparedDigest = nil
 		}
 	}

@@ -2,6 +2,7 @@ package link
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -260,7 +261,7 @@ func (b *Bridge) Lost(now time.Time, reason string) {
 	b.sessionFrames = queue[*linkv1.SessionDown]{}
 }
 
-// Tick advances the clock and runs timers. Call it about once a second.
+// Tick advances the clock and runs timers. Call it about once a second; calls before NextTickAt may be skipped.
 func (b *Bridge) Tick(now time.Time) {
 	b.advanceClock(now)
 	switch {
@@ -280,6 +281,22 @@ func (b *Bridge) Tick(now time.Time) {
 		b.emitDeclare()
 	}
 	b.tickAccounts()
+}
+
+// NextTickAt returns a time before which Tick and Busy have nothing to do. Any other call can change that time.
+func (b *Bridge) NextTickAt() time.Time {
+	isEnding := b.ended || b.draining || b.goodbyeReceived
+	isResyncing := b.activeResyncs > 0 || b.resyncSlotQueue.len() > 0
+	isRetrying := b.declareRetryTimer.isSet() || slices.ContainsFunc(b.accountList, (*bridgeAccount).isRetrying)
+	if isEnding || isResyncing || isRetrying {
+		return b.now
+	}
+
+	timeoutAt := b.liveness.lastReceivedAt.Add(b.liveness.timeout)
+	if !b.expiresAt.IsZero() && b.expiresAt.Before(timeoutAt) {
+		return b.expiresAt
+	}
+	return timeoutAt
 }
 
 // UnprocessedBytes returns the size of the inventory frames that were received and still wait for the database.

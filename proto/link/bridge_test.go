@@ -46,6 +46,21 @@ func attachProd(b *Bridge) {
 	b.AttachDone(startTime, AttachResult{Account: "prod", Epoch: 1})
 }
 
+// tickIfDue skips the ticks that a host program may skip.
+func tickIfDue(b *Bridge, now time.Time) {
+	if !now.Before(b.NextTickAt()) {
+		b.Tick(now)
+	}
+}
+
+func TestBridge_NeedsNoTickWhileIdle(t *testing.T) {
+	b := newTestBridge(t, nil)
+	attachProd(b)
+	if got, want := b.NextTickAt(), startTime.Add(b.cfg.Silence); !got.Equal(want) {
+		t.Errorf("the next tick is at %s, want %s", got, want)
+	}
+}
+
 func drainBridgeActions(b *Bridge) (list []Action) {
 	for a := b.NextAction(); a != nil; a = b.NextAction() {
 		list = append(list, a)
@@ -183,7 +198,7 @@ func TestBridge_RetriesFailedDeclare(t *testing.T) {
 		t.Fatalf("%d declarations", n)
 	}
 	b.DeclareDone(startTime, nil, errors.New("away"))
-	b.Tick(startTime.Add(10 * time.Second))
+	tickIfDue(b, startTime.Add(10*time.Second))
 	if n := len(actionsOfType[Declare](drainBridgeActions(b))); n != 1 {
 		t.Fatalf("%d declarations", n)
 	}
@@ -231,7 +246,7 @@ func TestBridge_RetriesFailedReadGroups(t *testing.T) {
 	attachProd(b)
 	drainBridgeActions(b)
 	b.GroupsDone(startTime, GroupsResult{Account: "prod", Epoch: 1, Err: errUnavailable})
-	b.Tick(startTime.Add(10 * time.Second))
+	tickIfDue(b, startTime.Add(10*time.Second))
 	if n := len(actionsOfType[ReadGroups](drainBridgeActions(b))); n != 1 {
 		t.Fatalf("%d reads", n)
 	}
@@ -278,7 +293,7 @@ func TestBridge_ReassignsExpiredPermit(t *testing.T) {
 	for i := range 13 {
 		now := startTime.Add(time.Duration(i) * 10 * time.Second)
 		b.RecordActivity(now)
-		b.Tick(now)
+		tickIfDue(b, now)
 	}
 	if got := fmt.Sprint(verdicts()); got != "[svc]" {
 		t.Fatal(got)
@@ -323,7 +338,7 @@ func TestBridge_ReattachesAfterDatabaseError(t *testing.T) {
 		attachProd(b)
 		drainBridgeActions(b)
 		fail(b)
-		b.Tick(startTime.Add(10 * time.Second))
+		tickIfDue(b, startTime.Add(10*time.Second))
 		if a := actionsOfType[Attach](drainBridgeActions(b)); len(a) != 1 || a[0].ResumeEpoch != 1 {
 			t.Errorf("%s: %v", name, a)
 		}

@@ -196,8 +196,10 @@ func (b *bridgeNode) deliverEvents() {
 
 func (b *bridgeNode) tick() {
 	for _, c := range append([]*connection(nil), b.sessions...) {
-		c.core.Busy(b.clock(), b.ops.Busy(c.id))
-		c.core.Tick(b.clock())
+		if !b.clock().Before(c.core.NextTickAt()) {
+			c.core.Busy(b.clock(), b.ops.Busy(c.id))
+			c.core.Tick(b.clock())
+		}
 		c.auditIfDue()
 		c.runActions()
 	}

@@ -13,7 +13,7 @@ import (
 // allowedImports lists everything that this package may import. It excludes networking, locks and contexts.
 var allowedImports = map[string]bool{
 	"cmp": true, "crypto/sha256": true, "encoding/binary": true, "errors": true, "fmt": true, "math/rand/v2": true,
-	"slices": true, "sort": true, "strings": true, "strconv": true, "time": true,
+	"slices": true, "sort": true, "strings": true, "strconv": true, "time": true, "unique": true,
 	"github.com/fairlead/fairlead/internal/limits":            true,
 	"github.com/fairlead/fairlead/internal/reasoncode":        true,
 	"google.golang.org/protobuf/proto":                        true,

@@ -17,9 +17,8 @@ const (
 // groupComparison is the bridge's comparison state for one row group during one attach. A bridge holds hundreds of
 // thousands, so the small fields are adjacent.
 type groupComparison struct {
-	lastActivityAt        time.Time
-	digestSeq             uint64
-	lastMismatchedDigests *[4]uint64
+	// resync is nil from the end of a comparison until a digest differs or a snapshot arrives.
+	resync *resyncProgress
 	// hasResyncSlot is true if the row group counts against the limit on concurrent resyncs (BridgeConfig.Resyncs).
 	// Only then may the agent send a snapshot. The slot is released if nothing arrives for ResyncWait after
 	// lastActivityAt.
@@ -27,11 +26,8 @@ type groupComparison struct {
 	// awaitingResyncSlot is true while the row group waits because too many resyncs are running. The bridge starts the
 	// resync by responding to the digest with sequence number digestSeq.
 	awaitingResyncSlot bool
-	// resyncedSinceDigest is true if a snapshot was completed since the last digest. totalFailureCount counts the
-	// digests that still differed after a snapshot. identicalFailureCount counts how many of them in a row had the
-	// values in lastMismatchedDigests.
-	resyncedSinceDigest                      bool
-	identicalFailureCount, totalFailureCount uint8
+	// resyncedSinceDigest is true if a snapshot was completed since the last digest.
+	resyncedSinceDigest bool
 	// needsVerification is true from Bridge.RequestVerification until the next ReadDigest.
 	needsVerification bool
 	// inSync is true if the row group was already reported as in sync. It ensures that the in-sync event (NoteAgreed)
@@ -48,6 +44,24 @@ type groupComparison struct {
 	lastComparedDigest *Rows
 }
 
+// resyncProgress is the state that only a row group with differences needs.
+type resyncProgress struct {
+	lastActivityAt time.Time
+	digestSeq      uint64
+	// totalFailureCount counts the digests that still differed after a snapshot. identicalFailureCount counts how many
+	// of them in a row had the values in lastMismatchedDigests.
+	identicalFailureCount, totalFailureCount uint8
+	lastMismatchedDigests                    [4]uint64
+}
+
+// ensureResync returns c.resync, and creates it if necessary.
+func (c *groupComparison) ensureResync() *resyncProgress {
+	if c.resync == nil {
+		c.resync = &resyncProgress{}
+	}
+	return c.resync
+}
+
 // Rows is the digest of a row group in the database: its item count and the XOR of its hashes.
 type Rows struct{ Count, Xor uint64 }
 
@@ -59,27 +73,11 @@ type resyncSlotRequest struct {
 	key   rowGroupKey
 }
 
-// ensureComparison creates the comparison state of a row group if necessary. It returns false if the key has no type or
-// the account has too many groups.
-func (acc *bridgeAccount) ensureComparison(key rowGroupKey) bool {
-	if acc.comparisons[key] != nil {
-		return true
-	}
-	if key.typ == "" || len(acc.comparisons) >= maxRowGroupsPerAccount {
-		return false
-	}
-	if acc.comparisons == nil {
-		acc.comparisons = make(map[rowGroupKey]*groupComparison)
-	}
-	acc.comparisons[key] = &groupComparison{}
-	return true
-}
-
 // compareDigest compares the agent's digest with the digest of the stored rows, and responds to the agent. If they
 // differ, the response starts a resync, so it is delayed while too many resyncs are running.
 func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestResult) {
 	key := rowGroupKeyOf(d.GetGroup())
-	c := acc.comparisons[key]
+	c := acc.comparisons.find(key)
 	note := Note{Account: acc.name, Epoch: acc.epoch, Group: d.GetGroup()}
 	verdict := &linkv1.Verdict{Account: acc.name, Epoch: acc.epoch, Seq: r.Seq, Group: d.GetGroup()}
 	result := [4]uint64{d.GetCount(), d.GetXor(), r.Count, r.Xor}
@@ -114,7 +112,7 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 		note.IsUnexpected = c.isDifferenceUnexpected(d.GetCount(), r.Count)
 		note.What, c.inSync = NoteDiffers, false
 		b.emit(note)
-		c.digestSeq = r.Seq
+		c.resync.digestSeq = r.Seq
 		if !c.hasResyncSlot {
 			if !c.awaitingResyncSlot {
 				c.awaitingResyncSlot = true
@@ -123,7 +121,7 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 			b.grantResyncSlots()
 			return
 		}
-		c.lastActivityAt = b.now
+		c.resync.lastActivityAt = b.now
 		b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{Verdict: verdict}})
 		return
 	}
@@ -161,7 +159,7 @@ func (b *Bridge) receiveSyncStatus(f *linkv1.Compared) {
 					maxRowGroupsPerAccount, acc.name))
 				return
 			}
-			if c := acc.comparisons[key]; *c == (groupComparison{}) {
+			if c := acc.comparisons.find(key); *c == (groupComparison{}) {
 				c.inSync = i == 0
 				b.emit(Note{What: NoteRemembered, Account: acc.name, Epoch: acc.epoch, Group: g, Agreed: c.inSync})
 			}
@@ -178,7 +176,7 @@ func (b *Bridge) Recheck(now time.Time, account, typ string) (groups []*linkv1.G
 	if acc == nil || acc.phase != phaseAttached {
 		return nil
 	}
-	for _, key := range sortedGroupKeys(acc.comparisons) {
+	for _, key := range acc.comparisons.keys() {
 		if typ != "" && key.typ != typ && key.relType != typ {
 			continue
 		}
@@ -191,7 +189,7 @@ func (b *Bridge) Recheck(now time.Time, account, typ string) (groups []*linkv1.G
 // ComparedTypes returns the sorted types of an attached account whose rows are compared with the agent's records.
 func (b *Bridge) ComparedTypes(account string) (types []string) {
 	if acc := b.accounts[account]; acc != nil {
-		for _, key := range sortedGroupKeys(acc.comparisons) {
+		for _, key := range acc.comparisons.keys() {
 			if key.relType == "" {
 				types = append(types, key.typ)
 			}
@@ -204,7 +202,7 @@ func (b *Bridge) ComparedTypes(account string) (types []string) {
 // progress does not count, because it may have read the rows earlier. The agent ignores requests while it awaits the
 // response to a digest, so compareDigest repeats the request in that case.
 func (b *Bridge) requestFreshComparison(acc *bridgeAccount, key rowGroupKey) {
-	if c := acc.comparisons[key]; c != nil {
+	if c := acc.comparisons.find(key); c != nil {
 		c.comparisonRequested = true
 		if d := acc.blockingStep.frame.GetDigest(); d != nil && rowGroupKeyOf(d.GetGroup()) == key {
 			c.readPredatesRequest = true
@@ -214,12 +212,17 @@ func (b *Bridge) requestFreshComparison(acc *bridgeAccount, key rowGroupKey) {
 }
 
 // LastComparedDigest returns the digest that a row group had in the database when its last comparison ended. It returns
-// nil if no comparison has ended since the agent last changed the group.
+// nil if no comparison has ended since the agent last changed the group. Each comparison has its own pointer.
 func (b *Bridge) LastComparedDigest(account string, g *linkv1.Group) *Rows {
-	if acc := b.accounts[account]; acc != nil && acc.comparisons[rowGroupKeyOf(g)] != nil {
-		return acc.comparisons[rowGroupKeyOf(g)].lastComparedDigest
+	acc := b.accounts[account]
+	if acc == nil {
+		return nil
 	}
-	return nil
+	c := acc.comparisons.find(rowGroupKeyOf(g))
+	if c == nil {
+		return nil
+	}
+	return c.lastComparedDigest
 }
 
 // RequestComparison asks the agent to compare a row group of an attached account, even if the group was never compared
@@ -240,17 +243,18 @@ func (b *Bridge) finishRequestedComparison(acc *bridgeAccount, c *groupCompariso
 
 // recordMismatch counts a digest mismatch and reports whether the bridge should give up on resyncing.
 func (c *groupComparison) recordMismatch(result [4]uint64) bool {
+	r := c.ensureResync()
 	if c.resyncedSinceDigest {
-		c.totalFailureCount++
-		if c.identicalFailureCount > 0 && *c.lastMismatchedDigests == result {
-			c.identicalFailureCount++
+		r.totalFailureCount++
+		if r.identicalFailureCount > 0 && r.lastMismatchedDigests == result {
+			r.identicalFailureCount++
 		} else {
-			c.identicalFailureCount = 1
+			r.identicalFailureCount = 1
 		}
-		c.lastMismatchedDigests = &result
+		r.lastMismatchedDigests = result
 	}
 	c.resyncedSinceDigest = false
-	return c.identicalFailureCount >= maxIdenticalResyncs || c.totalFailureCount >= maxResyncs
+	return r.identicalFailureCount >= maxIdenticalResyncs || r.totalFailureCount >= maxResyncs
 }
 
 func (b *Bridge) releaseResyncSlot(c *groupComparison) {
@@ -271,23 +275,26 @@ func (b *Bridge) grantResyncSlots() {
 		if b.accounts[p.acc.name] != p.acc || p.acc.epoch != p.epoch {
 			continue
 		}
-		c := p.acc.comparisons[p.key]
+		c := p.acc.comparisons.find(p.key)
 		if !c.awaitingResyncSlot {
 			// The group came into sync in the meantime.
 			continue
 		}
-		c.awaitingResyncSlot, c.hasResyncSlot, c.lastActivityAt = false, true, b.now
+		c.awaitingResyncSlot = false
+		c.hasResyncSlot = true
+		c.resync.lastActivityAt = b.now
 		b.activeResyncs++
 		b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{Verdict: &linkv1.Verdict{
-			Account: p.acc.name, Epoch: p.epoch, Seq: c.digestSeq, Group: p.key.toProto()}}})
+			Account: p.acc.name, Epoch: p.epoch, Seq: c.resync.digestSeq, Group: p.key.toProto()}}})
 	}
 }
 
 // expireResyncSlots releases the resync slots of row groups whose snapshot does not arrive in time, for example because
 // the agent's watch failed.
 func (b *Bridge) expireResyncSlots(acc *bridgeAccount) {
-	for _, c := range acc.comparisons {
-		if c.hasResyncSlot && b.now.Sub(c.lastActivityAt) >= b.cfg.ResyncWait {
+	for i := range acc.comparisons {
+		c := &acc.comparisons[i].state
+		if c.hasResyncSlot && b.now.Sub(c.resync.lastActivityAt) >= b.cfg.ResyncWait {
 			b.releaseResyncSlot(c)
 		}
 	}

@@ -101,12 +101,12 @@ func (b *Bridge) handlePage(acc *bridgeAccount, s inventoryStep, page *linkv1.Pa
 			return
 		}
 		if acc.snapshot != nil {
-			b.releaseResyncSlot(acc.comparisons[acc.snapshot.key])
+			b.releaseResyncSlot(acc.comparisons.find(acc.snapshot.key))
 		}
 		acc.snapshot = &snapshotDiff{
 			key:         key,
 			group:       page.GetGroup(),
-			invalid:     !acc.comparisons[key].hasResyncSlot,
+			invalid:     !acc.comparisons.find(key).hasResyncSlot,
 			changedKeys: make(map[string]struct{}),
 		}
 	}
@@ -124,7 +124,7 @@ func (b *Bridge) handlePage(acc *bridgeAccount, s inventoryStep, page *linkv1.Pa
 		acc.snapshot.lastKey = e.GetKey()
 	}
 	acc.blockingStep = s
-	acc.comparisons[key].lastActivityAt = b.now
+	acc.comparisons.find(key).ensureResync().lastActivityAt = b.now
 	switch {
 	case acc.snapshot.invalid:
 		if page.GetEnd() {
@@ -167,7 +167,7 @@ func (b *Bridge) comparePage(acc *bridgeAccount, page *linkv1.Page) {
 // endSnapshot acknowledges the last page of a complete snapshot, and releases its resync slot so that another resync
 // can start.
 func (b *Bridge) endSnapshot(acc *bridgeAccount) {
-	c := acc.comparisons[acc.snapshot.key]
+	c := acc.comparisons.find(acc.snapshot.key)
 	acc.snapshot = nil
 	c.resyncedSinceDigest = true
 	b.releaseResyncSlot(c)

@@ -46,6 +46,15 @@ func NewAgentAuthenticator(cfg AgentAuthConfig) *AgentAuthenticator {
 	return a
 }
 
+// TokenRevision returns a number that changes when any Identity.Invalidated is closed, and when Identity.CheckKey must
+// be called again.
+func (a *AgentAuthenticator) TokenRevision() uint64 {
+	if a.cfg.Tokens == nil {
+		return 0
+	}
+	return a.cfg.Tokens.revision.Load()
+}
+
 // AgentCredentials are the credentials that an agent presents.
 type AgentCredentials struct {
 	// Token is an enrollment token or a Kubernetes service account token.

@@ -54,7 +54,8 @@ type Identity struct {
 	// Call Revalidate periodically from a single goroutine. It is nil for credentials that need no revalidation.
 	Revalidate func() error
 	// CheckKey returns an error if the agent's key may no longer use its token, and keeps the key recorded under the
-	// agent's name. Call it like Revalidate. It is nil unless the built-in CA issued the agent's certificate.
+	// agent's name. Call it from a single goroutine, whenever the name or AgentAuthenticator.TokenRevision changes.
+	// It is nil unless the built-in CA issued the agent's certificate.
 	CheckKey func(agentName string) error
 
 	// matchedRules are the rules that accepted an OIDC token.

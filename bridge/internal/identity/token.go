@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -80,6 +81,8 @@ type TokenManager struct {
 	// unconfirmed holds the IDs of the tokens that the next refresh reads even without an entry in the change log. A
 	// slow lookup can finish after a refresh has applied a later change.
 	unconfirmed dirty.Set
+	// revision is the result of AgentAuthenticator.TokenRevision.
+	revision atomic.Uint64
 
 	mu              sync.Mutex
 	byHash          map[[32]byte]*cachedToken
@@ -314,6 +317,9 @@ func (t *TokenManager) updateCache(list []store.Token, now time.Time) (last cach
 			k = &cachedToken{done: make(chan struct{})}
 			t.byHash[found.Hash], t.byID[found.ID] = k, k
 		}
+		if found.MaxUses != k.MaxUses {
+			t.revision.Add(1)
+		}
 		found.RevokedAt = cmp.Or(found.RevokedAt, k.RevokedAt) // A restore must not undo a revocation.
 		k.Token, k.loadedAt = found, now
 		if found.ExpiresAt != 0 {
@@ -365,5 +371,6 @@ func (t *TokenManager) invalidate(k *cachedToken) {
 	if !k.invalidated {
 		k.invalidated = true
 		close(k.done)
+		t.revision.Add(1)
 	}
 }

@@ -102,6 +102,7 @@ func (t *TokenManager) restoreUnrecordedKeys(ctx context.Context) error {
 	t.mu.Unlock()
 	for _, key := range keys {
 		if err := t.restoreKey(ctx, key); err != nil {
+			t.revision.Add(1)
 			return err
 		}
 	}
@@ -120,8 +121,21 @@ func (t *TokenManager) loadKeys(ctx context.Context, id string) ([]store.TokenKe
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.unconfirmed.Add(id)
-	t.keysByToken[id] = keys
+	t.cacheKeys(id, keys)
 	return keys, nil
+}
+
+// cacheKeys replaces the cached keys of a token. The caller holds t.mu.
+func (t *TokenManager) cacheKeys(id string, keys []store.TokenKey) {
+	isSameKey := func(a, b store.TokenKey) bool { return bytes.Equal(a.Hash, b.Hash) && a.Agent == b.Agent }
+	if !slices.EqualFunc(t.keysByToken[id], keys, isSameKey) {
+		t.revision.Add(1)
+	}
+	if len(keys) == 0 {
+		delete(t.keysByToken, id)
+		return
+	}
+	t.keysByToken[id] = keys
 }
 
 // reloadKeys reloads the keys of the changed tokens.
@@ -133,14 +147,19 @@ func (t *TokenManager) reloadKeys(ctx context.Context, changes store.Changes) er
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	changedIDs := changes.Keys
 	if changes.All {
-		clear(t.keysByToken)
+		changedIDs = slices.Collect(maps.Keys(t.keysByToken))
 	}
-	for _, id := range changes.Keys {
-		delete(t.keysByToken, id)
+	loaded := map[string][]store.TokenKey{}
+	for _, id := range changedIDs {
+		loaded[id] = nil
 	}
 	for _, key := range keys {
-		t.keysByToken[key.TokenID] = append(t.keysByToken[key.TokenID], key)
+		loaded[key.TokenID] = append(loaded[key.TokenID], key)
+	}
+	for id, keysOfToken := range loaded {
+		t.cacheKeys(id, keysOfToken)
 	}
 	return nil
 }

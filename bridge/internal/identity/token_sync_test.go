@@ -59,3 +59,31 @@ func TestTokenManager_StopsTimerOfEvictedToken(t *testing.T) {
 		t.Error("the timer was still running")
 	}
 }
+
+func TestTokenManager_ChangesRevisionOnlyIfSessionsAreAffected(t *testing.T) {
+	t.Parallel()
+	token := store.Token{ID: "a", MaxUses: 1}
+	key := store.TokenKey{TokenID: "a", Hash: []byte{1}}
+	earlierKey := store.TokenKey{TokenID: "a", Hash: []byte{2}}
+	for name, c := range map[string]struct {
+		token       store.Token
+		keys        []store.TokenKey
+		wantsChange bool
+	}{
+		"read again":    {token, []store.TokenKey{key}, false},
+		"revoked":       {store.Token{ID: "a", MaxUses: 1, RevokedAt: 1}, []store.TokenKey{key}, true},
+		"key lost":      {token, nil, true},
+		"key displaced": {token, []store.TokenKey{earlierKey, key}, true},
+	} {
+		m := NewTokenManager(nil, nil)
+		m.updateCache([]store.Token{token}, time.Now())
+		m.cacheKeys("a", []store.TokenKey{key})
+		before := m.revision.Load()
+
+		m.updateCache([]store.Token{c.token}, time.Now())
+		m.cacheKeys("a", c.keys)
+		if hasChanged := m.revision.Load() != before; hasChanged != c.wantsChange {
+			t.Errorf("%s: the revision changed: %t, want %t", name, hasChanged, c.wantsChange)
+		}
+	}
+}

@@ -205,7 +205,7 @@ func (as *assigner) standbySessions(accounts []string) map[string][]*session {
 func (sess *session) isOnStandby(account string) bool {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	return !sess.draining && sess.standbyAccounts[account]
+	return !sess.draining && sess.accounts.get(account).isOnStandby
 }
 
 // releaseFencesTimeout is the timeout for the database write in releaseFences. If the write fails, other replicas wait

@@ -124,7 +124,7 @@ func (s *Service) checkFences(ctx context.Context) {
 			continue
 		}
 		a.session.updateStateMachine(func(now time.Time) {
-			if a.session.attachEpochs[account] == a.fence.Epoch { // Otherwise, the account was reattached since.
+			if a.session.accounts.get(account).epoch == a.fence.Epoch { // Otherwise, it was reattached since.
 				a.session.stateMachine.Fenced(now, account, a.fence.Epoch)
 			}
 		})
@@ -184,7 +184,7 @@ func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
 		return false
 	}
 	isRowLost := !registry.Has(account) || registry.NeedsRepair(account)
-	if sess.acceptedAccounts[account] && isRowLost {
+	if sess.accounts.get(account).isAccepted && isRowLost {
 		return true
 	}
 	return registry.IsReleased(account) != wasReleased || registry.IsConflictResolved(account, sess.agent.GetInstance())
@@ -193,7 +193,7 @@ func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
 // servesFormerCluster reports whether the session serves an account that has since moved to another cluster. The caller
 // must hold sess.mu.
 func (sess *session) servesFormerCluster(d *linkv1.Account) bool {
-	return sess.acceptedAccounts[d.GetName()] && !sess.service.cfg.Accounts.MatchesBinding(d)
+	return sess.accounts.get(d.GetName()).isAccepted && !sess.service.cfg.Accounts.MatchesBinding(d)
 }
 
 // retryTeamRejections checks the rejected accounts of teams' agents again. A team's limits depend on groups and on the
@@ -209,7 +209,7 @@ func (sess *session) isUnaccepted(account string) bool {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	_, isDeclared := sess.declaredAccounts[account]
-	return isDeclared && !sess.acceptedAccounts[account]
+	return isDeclared && !sess.accounts.get(account).isAccepted
 }
 
 // ReevaluateAccounts checks the accounts of all sessions against the registry, and notifies the agents which accounts
@@ -225,7 +225,7 @@ func (s *Service) ReevaluateRejectedAccounts() {
 	for _, sess := range s.allSessions() {
 		sess.updateStateMachine(func(now time.Time) {
 			for account := range sess.declaredAccounts {
-				if !sess.acceptedAccounts[account] {
+				if !sess.accounts.get(account).isAccepted {
 					sess.stateMachine.Reconsider(now)
 					return
 				}
@@ -268,8 +268,8 @@ func (s *Service) schedulePolledRowCleanup(ctx context.Context) {
 		sess := holders[account]
 		sess.updateStateMachine(func(now time.Time) {
 			for _, g := range groups {
-				epoch := sess.attachEpochs[account]
-				if sess.rowGroupsInSync[account][catslink.GroupFromProto(g)] {
+				epoch := sess.accounts.get(account).epoch
+				if sess.accounts.get(account).rowGroups.isInSync(catslink.GroupFromProto(g)) {
 					sess.pendingActions = append(sess.pendingActions, link.Note{What: link.NoteAgreed, Account: account,
 						Epoch: epoch, Group: g})
 				} else {

@@ -48,8 +48,8 @@ type streamKind[Up, Down any] struct {
 	// openFlag returns a pointer to the session field that records whether this stream is open. session.mu guards
 	// that field.
 	openFlag func(*session) *bool
-	// serve handles the stream on the bridge that owns the session.
-	serve func(*session, grpc.BidiStreamingServer[Up, Down]) error
+	// open prepares the stream on the bridge that owns the session.
+	open func(*session, grpc.BidiStreamingServer[Up, Down]) streamLoop
 	// dial opens the stream from a relaying bridge to the bridge that owns the session.
 	dial func(peerv1.StreamServiceClient, context.Context,
 		...grpc.CallOption) (grpc.BidiStreamingClient[Up, Down], error)
@@ -58,7 +58,7 @@ type streamKind[Up, Down any] struct {
 func inventoryStream() streamKind[linkv1.InventoryUp, linkv1.InventoryDown] {
 	return streamKind[linkv1.InventoryUp, linkv1.InventoryDown]{
 		openFlag: func(sess *session) *bool { return &sess.inventoryOpen },
-		serve:    (*session).serveInventory,
+		open:     (*session).openInventory,
 		dial:     peerv1.StreamServiceClient.Inventory,
 	}
 }
@@ -66,31 +66,35 @@ func inventoryStream() streamKind[linkv1.InventoryUp, linkv1.InventoryDown] {
 func operationsStream() streamKind[linkv1.OperationUp, linkv1.OperationDown] {
 	return streamKind[linkv1.OperationUp, linkv1.OperationDown]{
 		openFlag: func(sess *session) *bool { return &sess.operationsOpen },
-		serve:    (*session).serveOperations,
+		open:     (*session).openOperations,
 		dial:     peerv1.StreamServiceClient.Operations,
 	}
 }
 
-// serveStream serves an agent's stream, or relays it if its session is on another bridge.
-func serveStream[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, Down], kind streamKind[Up, Down]) error {
+// openStream returns the loop that serves an agent's stream, or relays it if its session is on another bridge.
+func openStream[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, Down],
+	kind streamKind[Up, Down]) (streamLoop, error) {
 	ctx := stream.Context()
 	secret := metadataValue(ctx, secretMetadataKey)
 	_, route, routed := strings.Cut(secret, routeSeparator)
 	switch {
 	case secret == "":
-		return s.rejectStream(ctx, errNoSecret)
+		return nil, s.rejectStream(ctx, errNoSecret)
 	case !routed:
-		return s.rejectStream(ctx, errNoRoute)
+		return nil, s.rejectStream(ctx, errNoRoute)
 	case route != s.routeID:
-		return relayStream(s, stream, kind, secret, route)
+		return func() error { return relayStream(s, stream, kind, secret, route) }, nil
 	}
 	sess, err := s.claimStream(secret, kind.openFlag)
 	if err != nil {
-		return s.rejectStream(ctx, err)
+		return nil, s.rejectStream(ctx, err)
 	}
-	defer s.streamWG.Done()
 	s.unauthenticatedConns.markAuthenticated(ctx) // A proxy may have opened a new connection for this stream.
-	return kind.serve(sess, stream)
+	loop := kind.open(sess, stream)
+	return func() error {
+		defer s.streamWG.Done()
+		return loop()
+	}, nil
 }
 
 // claimStream returns the session that has the secret, and marks one of its streams as open. On success, the caller

@@ -2,9 +2,9 @@ package session
 
 import (
 	"time"
+	"unique"
 
 	"github.com/fairlead/fairlead/internal/catslink"
-	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -16,6 +16,7 @@ import (
 // wakes the goroutines that have work.
 func (sess *session) updateStateMachine(update func(now time.Time)) {
 	sess.mu.Lock()
+	sess.requestTick() // This comes first, so that the update of a tick can schedule a later one.
 	update(time.Now())
 	sess.dispatchActions()
 	sess.updateBacklog()
@@ -49,6 +50,7 @@ func (sess *session) wakeWorkers(hasActions, hasEvents bool) {
 // taking a frame from the state machine can produce new ones.
 func (sess *session) nextInventoryFrame() (frame *linkv1.InventoryDown) {
 	sess.mu.Lock()
+	sess.requestTick()
 	frame = sess.stateMachine.NextInventory()
 	sess.dispatchActions()
 	hasActions, hasEvents := len(sess.pendingActions) > 0, len(sess.pendingEvents)+len(sess.assignFailures) > 0
@@ -95,25 +97,22 @@ func (sess *session) applyEvent(n link.Note) {
 	sess.service.metrics.observeEvent(n)
 	switch n.What {
 	case link.NoteAccepted:
-		sess.acceptedAccounts[n.Account] = true
+		sess.accounts.ensure(n.Account).isAccepted = true
 	case link.NoteWithdrawn:
-		delete(sess.acceptedAccounts, n.Account)
-		delete(sess.reportedHealth, n.Account)
-		delete(sess.standbyAccounts, n.Account)
-		delete(sess.attachEpochs, n.Account)
+		sess.accounts.withdraw(n.Account)
 		sess.pendingActions = append(sess.pendingActions, n) // Makes the action runner call giveUpCaching.
 	case link.NoteAttached:
-		delete(sess.rowGroupsInSync, n.Account)
+		sess.accounts.ensure(n.Account).rowGroups = nil
 		sess.markAttached(n)
 		sess.restoreListFailures(n.Account)
 	case link.NoteContinued:
 		sess.markAttached(n)
 	case link.NoteDetached:
-		delete(sess.attachEpochs, n.Account)
+		sess.accounts.ensure(n.Account).epoch = 0
 		sess.pendingActions = append(sess.pendingActions, n) // Makes the action runner call giveUpCaching.
 	case link.NoteStandby:
-		sess.standbyAccounts[n.Account] = true
-		delete(sess.takeoverEpochs, n.Account)
+		sess.accounts.ensure(n.Account).isOnStandby = true
+		sess.accounts.ensure(n.Account).takeoverEpoch = 0
 	case link.NoteDraining:
 		sess.draining = true
 	case link.NoteChecked:
@@ -130,7 +129,7 @@ func (sess *session) applyEvent(n link.Note) {
 		if n.IsUnexpected {
 			sess.service.auditEvidence.recordDifference(n.Account, catslink.GroupFromProto(n.Group))
 		}
-		wasInSync := sess.rowGroupsInSync[n.Account][catslink.GroupFromProto(n.Group)]
+		wasInSync := sess.accounts.get(n.Account).rowGroups.isInSync(catslink.GroupFromProto(n.Group))
 		sess.setRowGroupInSync(n.Account, n.Group, false)
 		if !wasInSync {
 			return // Skip the log line: after an attach, thousands of row groups can differ.
@@ -146,22 +145,23 @@ func (sess *session) applyEvent(n link.Note) {
 
 // markAttached records an attach. The caller holds the session lock.
 func (sess *session) markAttached(n link.Note) {
-	sess.attachEpochs[n.Account], sess.everAttachedAccounts[n.Account] = n.Epoch, true
-	delete(sess.standbyAccounts, n.Account)
-	delete(sess.takeoverEpochs, n.Account)
+	state := sess.accounts.ensure(n.Account)
+	state.epoch = n.Epoch
+	state.wasAttached = true
+	state.isOnStandby = false
+	state.takeoverEpoch = 0
 }
 
 // setRowGroupInSync records whether a row group matches the cluster, and reports whether that state changed. The caller
 // holds the session lock.
 func (sess *session) setRowGroupInSync(account string, g *linkv1.Group, inSync bool) bool {
-	groups := sess.rowGroupsInSync[account]
-	if groups == nil {
-		groups = map[cats.Group]bool{}
-		sess.rowGroupsInSync[account] = groups
+	state := sess.accounts.ensure(account)
+	if state.rowGroups == nil {
+		state.rowGroups = rowGroupStates{}
 	}
-	group := catslink.GroupFromProto(g)
-	before, known := groups[group]
-	groups[group] = inSync
+	group := unique.Make(catslink.GroupFromProto(g))
+	before, known := state.rowGroups[group]
+	state.rowGroups[group] = inSync
 	return !known || before != inSync
 }
 
@@ -213,6 +213,7 @@ func (sess *session) requeueClusterInfo(f *linkv1.Facts) (first bool) {
 	}
 	_, known := sess.unsavedClusterInfo[account]
 	sess.unsavedClusterInfo[account] = true
+	sess.requestTick()
 	return !known
 }
 
@@ -230,7 +231,7 @@ func (sess *session) retryUnsavedClusterInfo() {
 func (sess *session) servesAccount(account string) bool {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	return sess.acceptedAccounts[account]
+	return sess.accounts.get(account).isAccepted
 }
 
 // closeReason returns the code and reason with which the state machine ended the session. It returns empty strings if

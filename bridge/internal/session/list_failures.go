@@ -28,15 +28,15 @@ func (sess *session) queueClusterInfo(f *linkv1.Facts) {
 		sess.pendingActions = append(sess.pendingActions, link.StoreFacts{Facts: f})
 	}
 	sess.pendingClusterInfo[account] = f
-	sess.reportedHealth[account] = reportedHealth{problem: f.GetProblem(), problemCode: f.GetProblemCode(),
+	sess.accounts.ensure(account).health = &reportedHealth{problem: f.GetProblem(), problemCode: f.GetProblemCode(),
 		listFailures: f.GetListFailures()}
 }
 
 // restoreListFailures stores the list failures that this session reported for account, if another replica's report has
 // replaced them.
 func (sess *session) restoreListFailures(account string) {
-	reported, hasReported := sess.reportedHealth[account]
-	if _, busy := sess.pendingClusterInfo[account]; busy || !hasReported {
+	reported := sess.accounts.get(account).health
+	if _, busy := sess.pendingClusterInfo[account]; busy || reported == nil {
 		return
 	}
 	stored, _ := sess.service.cfg.Accounts.Get(account)
@@ -52,9 +52,19 @@ func (sess *session) restoreListFailures(account string) {
 // restoreAllListFailures calls restoreListFailures for the attached accounts that have list failures. It skips the
 // others, so that the problem of a standby replica stays visible.
 func (sess *session) restoreAllListFailures() {
-	for account := range sess.attachEpochs {
-		if len(sess.reportedHealth[account].listFailures) > 0 && sess.hangup == nil {
+	for account, state := range sess.accounts {
+		if state.epoch > 0 && state.hasListFailures() && sess.hangup == nil {
 			sess.restoreListFailures(account)
 		}
 	}
+}
+
+// hasListFailures reports whether restoreAllListFailures has an account to check.
+func (sess *session) hasListFailures() bool {
+	for _, state := range sess.accounts {
+		if state.epoch > 0 && state.hasListFailures() {
+			return true
+		}
+	}
+	return false
 }

@@ -62,5 +62,5 @@ func serveRelayed[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, 
 		sess.cancel() // End the session, because the agent cannot open this stream again.
 		return err
 	}
-	return kind.serve(sess, stream)
+	return runStream(func() (streamLoop, error) { return kind.open(sess, stream), nil })
 }

@@ -152,10 +152,10 @@ func TestProof_ExplainsMalformedFrame(t *testing.T) {
 		return certificate, nil
 	}})
 	for want, payload := range map[string]precompressed{
-		"exceeds the limit":                    make(precompressed, maxUnauthenticatedBytes+1),
-		"cannot decompress the identity proof": precompressed("no zstd"),
-		"did not answer it":                    compressMessage(t, &linkv1.SessionUp{}),
-		"cannot read the identity proof:":      compressBytes(t, []byte{0xff}),
+		"exceeds the limit":                 make(precompressed, maxUnauthenticatedBytes+1),
+		"identity proof: cannot decompress": precompressed("no zstd"),
+		"did not answer it":                 compressMessage(t, &linkv1.SessionUp{}),
+		"cannot read the identity proof:":   compressBytes(t, []byte{0xff}),
 	} {
 		if err := sendProof(t, newAnonymousClient(t, s, payload)); status.Code(err) != codes.InvalidArgument ||
 			!strings.Contains(err.Error(), want) {

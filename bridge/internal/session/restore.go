@@ -51,8 +51,9 @@ type cacheRepair struct {
 
 // beginRepair creates the repair state of an attach that took effect. The caller holds the session lock.
 func (sess *session) beginRepair(account string, result store.AttachResult) {
-	if epoch, isAttached := sess.attachEpochs[account]; isAttached && epoch == result.Epoch {
-		sess.repairs[account] = &cacheRepair{epoch: epoch, restore: result.LastRestore, isPending: result.NeedsRepair}
+	if epoch := sess.accounts.get(account).epoch; epoch > 0 && epoch == result.Epoch {
+		sess.accounts.ensure(account).repair = &cacheRepair{epoch: epoch, restore: result.LastRestore,
+			isPending: result.NeedsRepair}
 		if sess.service.repairsCache() {
 			sess.service.pending.repairs.Add(account)
 		}
@@ -107,7 +108,11 @@ func (s *Service) runRepairs(ctx context.Context) {
 func (sess *session) advanceRepairs(restore int64, startedAt map[string]time.Time) (finished map[string]*cacheRepair) {
 	finished = map[string]*cacheRepair{}
 	sess.updateStateMachine(func(now time.Time) {
-		for account, r := range sess.repairs {
+		for account, state := range sess.accounts {
+			r := state.repair
+			if r == nil {
+				continue
+			}
 			if r.restore < restore || r.isPending {
 				sess.service.pending.repairs.Add(account)
 			}
@@ -128,15 +133,15 @@ func (sess *session) advanceRepairs(restore int64, startedAt map[string]time.Tim
 // confirmRepair reports whether a repair has finished, and otherwise requests a confirmation that is due. The caller
 // holds the session lock.
 func (sess *session) confirmRepair(now time.Time, account string, r *cacheRepair) bool {
-	inSync := sess.rowGroupsInSync[account]
-	if r.confirmingGroup != (cats.Group{}) || !r.isInSync(inSync, len(sess.reportedHealth[account].listFailures) > 0) {
+	state := sess.accounts.get(account)
+	if r.confirmingGroup != (cats.Group{}) || !r.isInSync(state.rowGroups, state.hasListFailures()) {
 		return false
 	}
 	if r.confirmations >= repairConfirmations {
 		return true
 	}
-	for group := range inSync {
-		if group.RelType == "" { // The rows of any type serve.
+	for key := range state.rowGroups {
+		if group := key.Value(); group.RelType == "" { // The rows of any type serve.
 			r.confirmingGroup = group
 			sess.stateMachine.RequestComparison(now, account, &linkv1.Group{Type: string(group.Type)})
 			break
@@ -148,8 +153,8 @@ func (sess *session) confirmRepair(now time.Time, account string, r *cacheRepair
 // isInSync reports whether every row group that the database or the agent has named matches the cluster. Applications
 // are compared only after every kind was listed. An agent with list failures cannot compare all derived rows and links,
 // so then only the stored kinds are required.
-func (r *cacheRepair) isInSync(inSync map[cats.Group]bool, hasListFailures bool) bool {
-	for _, matches := range inSync {
+func (r *cacheRepair) isInSync(groups rowGroupStates, hasListFailures bool) bool {
+	for _, matches := range groups {
 		if !matches {
 			return false
 		}
@@ -157,11 +162,11 @@ func (r *cacheRepair) isInSync(inSync map[cats.Group]bool, hasListFailures bool)
 	for _, stored := range r.storedGroups {
 		group := catslink.GroupFromProto(stored)
 		isDerived := group.RelType != "" || group.Type == cats.Applications || group.Type == cats.Clusters
-		if !inSync[group] && (!hasListFailures || !isDerived) {
+		if !groups.isInSync(group) && (!hasListFailures || !isDerived) {
 			return false
 		}
 	}
-	return r.hasStoredGroups && (hasListFailures || inSync[cats.Group{Type: cats.Applications}])
+	return r.hasStoredGroups && (hasListFailures || groups.isInSync(cats.Group{Type: cats.Applications}))
 }
 
 func (sess *session) completeRepair(ctx context.Context, account string, r *cacheRepair) error {
@@ -180,7 +185,7 @@ func (sess *session) completeRepair(ctx context.Context, account string, r *cach
 
 // recordStoredGroups passes the result of link.ReadGroups to the account's repair. The caller holds the session lock.
 func (sess *session) recordStoredGroups(act link.ReadGroups, groups []*linkv1.Group) {
-	r := sess.repairs[act.Account]
+	r := sess.accounts.get(act.Account).repair
 	if r == nil || r.epoch != act.Epoch {
 		return
 	}
@@ -194,16 +199,16 @@ func (sess *session) recordStoredGroups(act link.ReadGroups, groups []*linkv1.Gr
 // mayHavePolledRows reports whether a row group that has come into sync needs deletePolledRows. The periodic scan finds
 // rows that appear later. The caller holds the session lock.
 func (sess *session) mayHavePolledRows(account string) bool {
-	r := sess.repairs[account]
+	r := sess.accounts.get(account).repair
 	return r == nil || !r.hasOnlyOwnRows
 }
 
 // updateRepair applies a state machine event to the account's repair. The caller holds the session lock.
 func (sess *session) updateRepair(n link.Note) {
-	switch r := sess.repairs[n.Account]; {
+	switch r := sess.accounts.get(n.Account).repair; {
 	case r == nil:
 	case n.What == link.NoteDetached, n.What == link.NoteWithdrawn:
-		delete(sess.repairs, n.Account)
+		sess.accounts.ensure(n.Account).repair = nil
 	case n.What == link.NoteDiffers:
 		r.hasOnlyOwnRows = false
 		r.confirmations, r.confirmingGroup = 0, cats.Group{}

@@ -100,7 +100,7 @@ func (sess *session) beginResync(account, kind string) (r *resyncRequest, err er
 			err = errResyncInProgress
 			return
 		}
-		if sess.attachEpochs[account] == 0 {
+		if sess.accounts.get(account).epoch == 0 {
 			err = ErrNotAttached
 			return
 		}

@@ -193,6 +193,7 @@ func New(cfg Config) *Service {
 		cachingSessions:      map[string]*session{},
 		wakeAssigner:         make(chan struct{}, 1),
 	}
+	s.ticker.tokenRevision = cfg.Authenticator.TokenRevision
 	s.updateHealth()
 	s.registerLimitMetric(cfg.Metrics)
 	cfg.Accounts.SetRemovalListener(s.RemoveAccount)
@@ -273,17 +274,11 @@ func (s *Service) Close() { s.streamWG.Wait() }
 
 // Session implements agentv1.AgentServiceServer.
 func (s *Service) Session(stream agentv1.AgentService_SessionServer) error {
-	var sess *session
-	var err error
-	runOnNewStack(func() { sess, err = s.openSession(stream) })
-	if err != nil {
-		return err
-	}
-	return sess.run()
+	return runStream(func() (streamLoop, error) { return s.openSession(stream) })
 }
 
 // openSession authenticates an agent and registers its pending session.
-func (s *Service) openSession(stream agentv1.AgentService_SessionServer) (*session, error) {
+func (s *Service) openSession(stream agentv1.AgentService_SessionServer) (streamLoop, error) {
 	id, err := s.authenticate(stream)
 	if err != nil {
 		s.recordRejection(rejectedSession, remoteAddr(stream.Context()), err)
@@ -302,7 +297,7 @@ func (s *Service) openSession(stream agentv1.AgentService_SessionServer) (*sessi
 		}
 		return nil, err
 	}
-	return sess, nil
+	return sess.start(), nil
 }
 
 // Each session buffers the agent's changes until the database accepts them. totalWindowBytes is divided evenly among
@@ -320,12 +315,12 @@ func (s *Service) windowBytes() int {
 
 // Inventory implements agentv1.AgentServiceServer.
 func (s *Service) Inventory(stream agentv1.AgentService_InventoryServer) error {
-	return serveStream(s, stream, inventoryStream())
+	return runStream(func() (streamLoop, error) { return openStream(s, stream, inventoryStream()) })
 }
 
 // Operations implements agentv1.AgentServiceServer.
 func (s *Service) Operations(stream agentv1.AgentService_OperationsServer) error {
-	return serveStream(s, stream, operationsStream())
+	return runStream(func() (streamLoop, error) { return openStream(s, stream, operationsStream()) })
 }
 
 func (s *Service) rejectStream(ctx context.Context, err error) error {

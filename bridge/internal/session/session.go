@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"log/slog"
-	"maps"
 	mathrand "math/rand/v2"
 	"regexp"
 	"slices"
@@ -39,7 +38,7 @@ type session struct {
 
 	ctx    context.Context
 	cancel context.CancelFunc
-	// done is closed when run has returned.
+	// done is closed when the session stream's loop has returned.
 	done chan struct{}
 
 	// isAdmitted is set once the bridge has admitted the session. Only handleSessionFrame uses it.
@@ -59,6 +58,9 @@ type session struct {
 
 	mu           sync.Mutex
 	stateMachine *link.Bridge
+	// isTickDue is true if the ticker's next round ticks the session. tickCount counts the session's ticks.
+	isTickDue bool
+	tickCount int
 	// rejection is why the bridge did not admit the session.
 	rejection error
 	// backlogBytes is the session's part of firstSyncGate.backlogBytes.
@@ -78,14 +80,7 @@ type session struct {
 	// last write failed.
 	pendingClusterInfo map[string]*linkv1.Facts
 	unsavedClusterInfo map[string]bool
-	// reportedHealth holds the problem and the list failures that the agent last reported for each account.
-	reportedHealth map[string]reportedHealth
-	// standbyAccounts holds the accounts that this session serves but is not caching. takeoverEpochs has an entry for
-	// each account that the assigner has allowed this session to take over. The value is the epoch of the session that
-	// currently caches the account. everAttachedAccounts holds the accounts that this session has ever attached.
-	standbyAccounts      map[string]bool
-	takeoverEpochs       map[string]uint64
-	everAttachedAccounts map[string]bool
+	accounts           accountStates
 	// draining is set when the agent is moving to another bridge or stopping. agentStopping is set only when it is
 	// stopping.
 	draining, agentStopping bool
@@ -95,20 +90,13 @@ type session struct {
 	// when the registry last evaluated it. A released account is one that a user has handed back to Clouddriver's
 	// built-in provider, so that agents may not serve it.
 	declaredAccounts map[string]bool
-	// attachEpochs holds the epoch of each attached account. resyncs holds the running resyncs that Service.Resync has
-	// started, by account.
-	attachEpochs map[string]uint64
-	resyncs      map[string]*resyncRequest
-	// repairs has an entry for each attached account.
-	repairs map[string]*cacheRepair
+	// resyncs holds the running resyncs that Service.Resync has started, by account.
+	resyncs map[string]*resyncRequest
 	// lastRelistID is the ID of the last linkv1.Relist frame.
 	lastRelistID uint64
 	// handoverResults has a channel for each handover check that a caller is waiting for, by ID.
 	handoverResults     map[uint64]chan *linkv1.HandoverCheckResult
 	lastHandoverCheckID uint64
-	// rowGroupsInSync records, per account, whether each row group matches the cluster.
-	rowGroupsInSync  map[string]map[cats.Group]bool
-	acceptedAccounts map[string]bool
 	// lastMetricsAt is when the agent's metrics were last accepted. metricsDropLogged is set once dropped metrics have
 	// been logged. Only handleSessionFrame uses these fields.
 	lastMetricsAt     time.Time
@@ -126,26 +114,19 @@ type session struct {
 
 func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identity.Identity) (*session, error) {
 	sess := &session{
-		service:              s,
-		id:                   newSecret()[:12],
-		secret:               newSecret() + routeSeparator + s.routeID,
-		identity:             id,
-		remoteAddr:           remoteAddr(stream.Context()),
-		startedAt:            time.Now(),
-		stream:               stream,
-		done:                 make(chan struct{}),
-		acceptedAccounts:     map[string]bool{},
-		rowGroupsInSync:      map[string]map[cats.Group]bool{},
-		pendingClusterInfo:   map[string]*linkv1.Facts{},
-		unsavedClusterInfo:   map[string]bool{},
-		reportedHealth:       map[string]reportedHealth{},
-		standbyAccounts:      map[string]bool{},
-		takeoverEpochs:       map[string]uint64{},
-		everAttachedAccounts: map[string]bool{},
-		attachEpochs:         map[string]uint64{},
-		repairs:              map[string]*cacheRepair{},
-		resyncs:              map[string]*resyncRequest{},
-		handoverResults:      map[uint64]chan *linkv1.HandoverCheckResult{},
+		service:            s,
+		id:                 newSecret()[:12],
+		secret:             newSecret() + routeSeparator + s.routeID,
+		identity:           id,
+		remoteAddr:         remoteAddr(stream.Context()),
+		startedAt:          time.Now(),
+		stream:             stream,
+		done:               make(chan struct{}),
+		accounts:           accountStates{},
+		pendingClusterInfo: map[string]*linkv1.Facts{},
+		unsavedClusterInfo: map[string]bool{},
+		resyncs:            map[string]*resyncRequest{},
+		handoverResults:    map[uint64]chan *linkv1.HandoverCheckResult{},
 	}
 	sess.sessionWriter = newFrameWriter(sess, sess.nextSessionFrame, sess.sendSessionFrame)
 	sess.actionRunner = newActionRunner(sess)
@@ -180,11 +161,14 @@ func linkID(account string, l *linkv1.Link) string {
 	return catslink.LinkFromProto(l).ID(account)
 }
 
-// run serves the session until it ends, and then cleans up.
-func (sess *session) run() error {
-	defer close(sess.done)
+// start returns the loop that serves the session until it ends, and then cleans up.
+func (sess *session) start() streamLoop {
 	sess.service.ticker.add(sess)
-	return receiveFrames(sess, sess.stream, sess.handleSessionFrame, sess.finish)
+	loop := newReceiveLoop(sess, sess.stream, sess.handleSessionFrame, sess.finish)
+	return func() error {
+		defer close(sess.done)
+		return loop()
+	}
 }
 
 // finish sends the last frames of a session that has ended, and cleans up. It returns the session stream's status.
@@ -224,12 +208,15 @@ func (sess *session) cleanUp() {
 		r.OnSessionClosed(sess.id)
 	}
 	sess.mu.Lock()
-	accounts, stopping := sess.acceptedAccounts, sess.agentStopping
-	sess.acceptedAccounts = map[string]bool{}
+	stopping := sess.agentStopping
+	accounts := sess.accounts.listAccepted()
+	for _, state := range sess.accounts {
+		state.isAccepted = false
+	}
 	sess.mu.Unlock()
 	sess.service.cfg.Directory.RemoveSession(sess.id)
 	if stopping {
-		sess.service.streamWG.Go(func() { sess.releaseFences(slices.Collect(maps.Keys(accounts))) })
+		sess.service.streamWG.Go(func() { sess.releaseFences(accounts) })
 	}
 	code, reason := sess.closeReason()
 	sess.service.metrics.observeSessionEnd(code, time.Since(sess.startedAt))
@@ -288,8 +275,8 @@ func (sess *session) typesBySyncState(account string) (synced, pending []string)
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	complete := map[string]bool{}
-	for group, inSync := range sess.rowGroupsInSync[account] {
-		t := string(group.Type)
+	for group, inSync := range sess.accounts.get(account).rowGroups {
+		t := string(group.Value().Type)
 		before, known := complete[t]
 		complete[t] = inSync && (before || !known)
 	}
@@ -313,7 +300,7 @@ func (sess *session) summary() (Summary, bool) {
 		return Summary{}, false
 	}
 	i := Summary{SessionID: sess.id, RemoteAddr: sess.remoteAddr, Agent: sess.agent, StartedAt: sess.startedAt}
-	i.Accounts = slices.Sorted(maps.Keys(sess.acceptedAccounts))
+	i.Accounts = sess.accounts.listAccepted()
 	return i, true
 }
 

@@ -8,58 +8,81 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/internal/wake"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 // Stacks are the largest part of an idle session, so a stream has only one permanent goroutine: its gRPC handler, which
-// receives. Sending and cleanup start goroutines on demand.
+// waits for the header of the next frame. That fits in a stack of 4 KiB, whereas waiting in Recv needs 8 KiB. Setup,
+// decoding, sending and cleanup start goroutines on demand.
 
 // closeTimeout is how long the agent may take to read the session's final frames.
 const closeTimeout = 2 * time.Second
 
-var (
-	errSessionEnded       = status.Error(codes.Unavailable, "the session has ended")
-	errIncompatibleStream = status.Error(codes.Internal,
-		"this bridge cannot serve the stream because of an incompatible gRPC library version")
-)
+var errSessionEnded = status.Error(codes.Unavailable, "the session has ended")
 
-// statusWriter ends a stream while its handler is blocked in Recv. gRPC's streams implement this method, but its public
-// interface does not include it.
-type statusWriter interface {
-	WriteStatus(st *status.Status) error
+// streamLoop serves a stream until it ends, and returns the stream's status.
+type streamLoop func() error
+
+// runStream calls open on another stack, and then runs the loop that open returns.
+func runStream(open func() (streamLoop, error)) error {
+	var loop streamLoop
+	var err error
+	runOnNewStack(func() { loop, err = open() })
+	if err != nil {
+		return err
+	}
+	return loop()
 }
 
-// receiveFrames passes a stream's frames to handle until the stream or the session ends; either ends the other. finish
-// then runs, possibly while handle does, and returns the stream's status.
-func receiveFrames[Up, Down any](sess *session, stream grpc.BidiStreamingServer[Up, Down], handle func(*Up),
-	finish func() error) error {
-	transport, ok := grpc.ServerTransportStreamFromContext(stream.Context()).(statusWriter)
+// framePointer is a pointer to the protobuf message F.
+type framePointer[F any] interface {
+	*F
+	proto.Message
+}
+
+// newReceiveLoop returns a loop that passes a stream's frames to handle until the stream or the session ends; either
+// ends the other. finish then runs, possibly while handle does, and returns the stream's status.
+func newReceiveLoop[F any, P framePointer[F]](sess *session, stream grpc.ServerStream, handle func(P),
+	finish func() error) streamLoop {
+	raw, ok := grpc.ServerTransportStreamFromContext(stream.Context()).(rawStream)
 	if !ok {
 		sess.cancel()
 		_ = finish() // The incompatibility is the more useful status.
-		return errIncompatibleStream
+		return func() error { return errIncompatibleStream }
 	}
 
 	finished := make(chan error, 1)
 	context.AfterFunc(sess.ctx, func() {
 		err := finish()
-		_ = transport.WriteStatus(status.Convert(err)) // An error means that the stream has already ended.
+		_ = raw.WriteStatus(status.Convert(err)) // An error means that the stream has already ended.
 		finished <- err
 	})
 
-	for {
-		frame, err := stream.Recv()
-		if err != nil {
-			sess.cancel()
-			return <-finished
+	var header messageHeader
+	hasFailed := false
+	receive := func() {
+		frame := P(new(F))
+		if err := readFrame(raw, header, link.MaxFrameBytes, frame); err != nil {
+			_ = raw.WriteStatus(status.Convert(err)) // An error means that the stream has already ended.
+			hasFailed = true
+			return
 		}
-		runOnNewStack(func() { handle(frame) })
+		handle(frame)
+	}
+	return func() error {
+		for !hasFailed && raw.ReadMessageHeader(header[:]) == nil {
+			runOnNewStack(receive)
+		}
+		sess.cancel()
+		return <-finished
 	}
 }
 
-// runOnNewStack calls f in another goroutine and waits for it. A handler that waits in Recv uses too much of its stack
-// for Go to shrink it, so a single deep call would double the stack for the rest of the session.
+// runOnNewStack calls f in another goroutine and waits for it. A waiting handler uses too much of its stack for Go to
+// shrink it, so a single deep call would double the stack for the rest of the session.
 func runOnNewStack(f func()) {
 	var wg sync.WaitGroup
 	wg.Go(f)

@@ -68,6 +68,7 @@ func (sess *session) tryBatchHeartbeat(heartbeat *linkv1.SessionUp) bool {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	sess.stateMachine.ReceivedSession(time.Now(), heartbeat)
+	sess.requestTick()
 	return true
 }
 
@@ -84,13 +85,13 @@ func (sess *session) nextSessionFrame() *linkv1.SessionDown {
 	return frame
 }
 
-// serveInventory moves frames between the inventory stream and the state machine.
-func (sess *session) serveInventory(stream agentv1.AgentService_InventoryServer) error {
+// openInventory returns the loop that moves frames between the inventory stream and the state machine.
+func (sess *session) openInventory(stream agentv1.AgentService_InventoryServer) streamLoop {
 	writer := newFrameWriter(sess, sess.nextInventoryFrame, stream.Send)
 	sess.inventoryWriter.Store(writer)
 	writer.Notify()
 
-	return receiveFrames(sess, stream, sess.handleInventoryFrame, func() error {
+	return newReceiveLoop(sess, stream, sess.handleInventoryFrame, func() error {
 		sess.stopWriter(writer)
 		return errSessionEnded
 	})
@@ -101,8 +102,8 @@ func (sess *session) handleInventoryFrame(frame *linkv1.InventoryUp) {
 	sess.updateStateMachine(func(now time.Time) { sess.stateMachine.ReceivedInventory(now, frame) })
 }
 
-// serveOperations moves frames between the operations stream and the router.
-func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServer) error {
+// openOperations returns the loop that moves frames between the operations stream and the router.
+func (sess *session) openOperations(stream agentv1.AgentService_OperationsServer) streamLoop {
 	router := sess.service.cfg.Router
 	routed := router.OpenStream(sess.id, sess.processID(), link.Capability(sess.agentInfo().GetCapability()))
 	routed.OnIgnoredFrame = sess.recordIgnoredOperation
@@ -114,7 +115,7 @@ func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServe
 	routed.SetWriter(writer)
 
 	handle := func(frame *linkv1.OperationUp) { sess.handleOperationFrame(routed, frame) }
-	return receiveFrames(sess, stream, handle, func() error {
+	return newReceiveLoop(sess, stream, handle, func() error {
 		sess.stopWriter(writer)
 		router.CloseStream(sess.id) // cleanUp may have run before OpenStream.
 		return errSessionEnded

@@ -101,7 +101,7 @@ func (a *actionRunner) attach(ctx context.Context, act link.Attach) {
 	}
 	sess.updateStateMachine(func(now time.Time) {
 		sess.stateMachine.AttachDone(now, result)
-		sess.dispatchActions() // The state machine may ignore the result, and only its events update attachEpochs.
+		sess.dispatchActions() // The state machine may ignore the result, and only its events update the epoch.
 		sess.beginRepair(act.Account, attached)
 	})
 	if !sess.servesAccount(act.Account) || result.StandBy != "" || result.Err != nil &&
@@ -143,7 +143,7 @@ func (s *Service) replaceCachingSession(sess, previous *session, account string)
 	s.mu.Unlock()
 	if previous != nil && previous != sess {
 		previous.updateStateMachine(func(now time.Time) {
-			previous.stateMachine.Fenced(now, account, previous.attachEpochs[account])
+			previous.stateMachine.Fenced(now, account, previous.accounts.get(account).epoch)
 		})
 	}
 }
@@ -152,11 +152,11 @@ func (s *Service) replaceCachingSession(sess, previous *session, account string)
 // epoch is takeoverEpoch. If takeoverEpoch is 0, the attach succeeds only if no connected agent caches the account.
 func (sess *session) requestAttach(account string, takeoverEpoch uint64) {
 	sess.updateStateMachine(func(now time.Time) {
-		if !sess.standbyAccounts[account] {
+		if !sess.accounts.get(account).isOnStandby {
 			return // The session has already left standby.
 		}
-		delete(sess.standbyAccounts, account)
-		sess.takeoverEpochs[account] = takeoverEpoch
+		sess.accounts.ensure(account).isOnStandby = false
+		sess.accounts.ensure(account).takeoverEpoch = takeoverEpoch
 		sess.stateMachine.AttachAgain(now, account)
 	})
 }
@@ -166,20 +166,22 @@ func (sess *session) requestAttach(account string, takeoverEpoch uint64) {
 func (sess *session) consumeTakeoverEpoch(account string) (takeoverEpoch uint64) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	takeoverEpoch = sess.takeoverEpochs[account]
-	delete(sess.takeoverEpochs, account)
+	if state := sess.accounts[account]; state != nil {
+		takeoverEpoch = state.takeoverEpoch
+		state.takeoverEpoch = 0
+	}
 	return takeoverEpoch
 }
 
 func (sess *session) epoch(account string) uint64 {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	return sess.attachEpochs[account]
+	return sess.accounts.get(account).epoch
 }
 
 // wasAttached reports whether the session has ever attached the account.
 func (sess *session) wasAttached(account string) bool {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	return sess.everAttachedAccounts[account]
+	return sess.accounts.get(account).wasAttached
 }
