@@ -15,9 +15,9 @@ const (
 	// its live data instead.
 	workingBytes = 64 << 20
 	// sessionBytes is the size of a session without accounts: stacks, transport and metrics.
-	sessionBytes = 76 << 10
+	sessionBytes = 68 << 10
 	// servedAccountBytes is what an account adds to its session.
-	servedAccountBytes = 18 << 10
+	servedAccountBytes = 15 << 10
 	// fleetAccountBytes is what every bridge holds for an account, wherever its agent is connected.
 	fleetAccountBytes = 6 << 10
 	// minSessionPercent is the share of live data that sessions get even if the bridge is too small for its fleet.
