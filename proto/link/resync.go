@@ -276,8 +276,8 @@ func (b *Bridge) grantResyncSlots() {
 			continue
 		}
 		c := p.acc.comparisons.find(p.key)
-		if !c.awaitingResyncSlot {
-			// The group came into sync in the meantime.
+		if c == nil || !c.awaitingResyncSlot {
+			// The account was detached, or the group came into sync in the meantime.
 			continue
 		}
 		c.awaitingResyncSlot = false
