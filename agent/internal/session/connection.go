@@ -147,7 +147,8 @@ func (c *connection) result(parent context.Context) connectionResult {
 			c.disconnectAction.RetryAfter, c.disconnectAction.Addresses
 		result.drained = c.accepted && c.disconnectAction.Code == linkv1.Close_CODE_DRAINED
 		isRetry := c.disconnectAction.Code == linkv1.Close_CODE_RETRY
-		result.isAdmissionDeferred = isRetry && !c.accepted && result.retryAfter > 0
+		// If the accounts follow the Hello, a full bridge rejects the agent after its Welcome.
+		result.isAdmissionDeferred = isRetry && result.retryAfter > 0
 		result.reason = cmp.Or(c.disconnectAction.Reason, result.reason)
 		if c.disconnectAction.Code == linkv1.Close_CODE_SILENCE {
 			advice := noResponseAdvice
