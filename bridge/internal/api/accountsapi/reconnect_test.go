@@ -87,3 +87,28 @@ func TestListAccounts_DistinguishesReconnectFromLostAgent(t *testing.T) {
 		expect("stale", "disconnected", 0)
 	})
 }
+
+func TestListAccounts_KeepsAccountDegradedDuringReconnect(t *testing.T) {
+	handler, sessions := newHandlerWithAccount(t)
+	registry, _ := handler.Registry.(*accounts.Registry)
+	must.NoError(t, registry.SetFacts(t.Context(), &linkv1.Facts{Account: "prod", Problem: "cannot list pods"}))
+	synctest.Test(t, func(t *testing.T) {
+		ctx := admin.WithCaller(t.Context(), admin.Caller{Identity: identity.Identity{Role: identity.RoleViewer}})
+		expectHealth := func(want string) {
+			t.Helper()
+			list, err := handler.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+			must.NoError(t, err)
+			if got := list.Msg.GetAccounts()[0]; got.GetHealth() != want {
+				t.Errorf("got %v, want %s", got, want)
+			}
+		}
+
+		sessions.AddSession("1", &linkv1.Agent{}, identity.Identity{}, func(string) {})
+		sessions.AddSessionAccount("1", "prod")
+		sessions.RemoveSession("1")
+		expectHealth("degraded")
+
+		time.Sleep(accounts.ReconnectTimeout)
+		expectHealth("disconnected")
+	})
+}

@@ -16,6 +16,7 @@ func (staleFleet) ListAccounts(context.Context, *adminv1.ListAccountsRequest) (*
 	return &adminv1.ListAccountsResponse{Accounts: []*adminv1.Account{
 		{Name: "lost", State: "stale", Health: "disconnected"},
 		{Name: "working", State: "stale", Health: "reconnecting"},
+		{Name: "working-with-problem", State: "stale", Health: "degraded"},
 	}}, nil
 }
 
