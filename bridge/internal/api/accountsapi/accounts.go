@@ -30,6 +30,7 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // Registry provides the accounts that agents have declared.
@@ -115,12 +116,14 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 	}
 	list := make([]*adminv1.Account, 0, len(all))
 	lockouts := sync.OnceValue(l.Lockouts)
-	isReconnecting := map[string]bool{}
+	reconnectingFacts := map[string]*linkv1.Facts{}
 	for _, a := range all {
 		account := l.toProto(a)
 		if !a.IsConnected() {
 			markLockedOut(account, a.LastSeen, lockouts())
-			isReconnecting[account.Name] = a.IsReconnecting
+		}
+		if a.IsReconnecting {
+			reconnectingFacts[account.Name] = a.Facts
 		}
 		account.Epoch = epochs[account.Name]
 		list = append(list, account)
@@ -139,8 +142,8 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 		markPendingRepair(a, repairs)
 		a.Freeze = l.ActiveFreeze(a.GetName())
 		a.Health = string(accounthealth.ForAccount(a))
-		if isReconnecting[a.GetName()] && a.GetProblem() == "" {
-			a.Health = string(accounthealth.Reconnecting)
+		if facts, isReconnecting := reconnectingFacts[a.GetName()]; isReconnecting {
+			a.Health = string(healthDuringReconnect(a, facts))
 		}
 	}
 	slices.SortFunc(list, func(a, b *adminv1.Account) int { return strings.Compare(a.GetName(), b.GetName()) })
@@ -150,6 +153,19 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 		}
 	}
 	return connect.NewResponse(&adminv1.ListAccountsResponse{Accounts: list}), nil
+}
+
+// healthDuringReconnect returns the health of an account whose last session has just ended. facts is the agent's last
+// report, or nil.
+func healthDuringReconnect(a *adminv1.Account, facts *linkv1.Facts) accounthealth.Health {
+	if a.GetProblem() == "" {
+		return accounthealth.Reconnecting
+	}
+	isReportedByAgent := a.GetProblem() == facts.GetProblem()
+	if isReportedByAgent { // Unlike a rejection or a revoked token, this problem does not prevent the next session.
+		return accounthealth.Degraded
+	}
+	return accounthealth.Disconnected
 }
 
 // repairableAccounts returns the names of the accounts to which markPendingRepair can apply.

@@ -114,7 +114,8 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 // patternState returns the state by which a pattern selects an account. A reconnecting account counts as connected, so
 // that removing the disconnected accounts of a large fleet does not remove a few working accounts too.
 func patternState(a *adminv1.Account) string {
-	if accounthealth.IsReconnecting(a) {
+	isBetweenSessions := a.GetState() == "stale" && accounthealth.ForAccount(a) != accounthealth.Disconnected
+	if isBetweenSessions {
 		return "connected"
 	}
 	return a.GetState()
