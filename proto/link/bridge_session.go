@@ -87,6 +87,9 @@ func (b *Bridge) receiveHello(h *linkv1.Hello) {
 	}
 }
 
+// maxResumeEpoch is the highest epoch that an agent may resume. A resume raises the fence, which must never overflow.
+const maxResumeEpoch = 1 << 62
+
 // acceptSession responds to a valid Hello with Welcome and declares the agent's accounts.
 func (b *Bridge) acceptSession(h *linkv1.Hello) {
 	b.agent, b.agentCapability = h.GetAgent(), Capability(h.GetCapability())
@@ -95,7 +98,7 @@ func (b *Bridge) acceptSession(h *linkv1.Hello) {
 		b.expiresAt = b.now.Add(time.Duration(float64(b.cfg.Age) * (0.8 + 0.4*b.cfg.Rand.Float64())))
 	}
 	for _, r := range h.GetResumes() {
-		if len(b.resumeRequestsByAccount) < b.cfg.Accounts {
+		if r.GetEpoch() <= maxResumeEpoch && len(b.resumeRequestsByAccount) < b.cfg.Accounts {
 			b.resumeRequestsByAccount[r.GetAccount()] = r
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// The epoch overflows to 0 if an agent resumes the largest epoch. A detached account also has the epoch 0.
+// A detached account also has the epoch 0.
 func TestBridge_DropsQueuedResyncAfterDetachAtEpochZero(t *testing.T) {
 	b := newTestBridge(t, func(c *BridgeConfig) { c.Resyncs = 1 })
 	acceptProd(b)
