@@ -86,7 +86,7 @@ var typicalValues = map[string]string{
 	"fairlead_bridge_plugin_certificate_expiry_timestamp_seconds": "up to a year ahead",
 	"fairlead_bridge_problems":                                    "none",
 	"fairlead_bridge_ready":                                       "1",
-	"fairlead_bridge_sessions_limit":                              "about 3,700 with a memory limit of 640 MiB",
+	"fairlead_bridge_sessions_limit":                              "about 4,200 with a memory limit of 640 MiB",
 	"fairlead_bridge_relayed_streams":                             "0; behind a layer 7 load balancer, up to 2 per agent",
 	"fairlead_bridge_session_age_seconds":                         "30 minutes",
 	"fairlead_bridge_dynamic_accounts":                            "active; failed and orphaned: 0",

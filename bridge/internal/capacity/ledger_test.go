@@ -27,7 +27,7 @@ func TestLedger_DerivesLimitFromMemory(t *testing.T) {
 		limits                    Limits
 		accounts, atLeast, atMost int
 	}{
-		"provided limit":  {providedLimits(), 1, 3334, 5000}, // Three of four bridges hold the fleet.
+		"provided limit":  {providedLimits(), 1, 4000, 5000},
 		"large agents":    {providedLimits(), 500, 20, 200},
 		"no memory limit": {Limits{MaxSessions: 20_000}, 1, 20_000, 20_000},
 		"lower setting":   {Limits{MemoryBytes: 640 << 20, MaxSessions: 7}, 1, 7, 7},

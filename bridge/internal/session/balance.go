@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -36,6 +37,11 @@ const (
 	// unreliable during such a surge, because a busy database shows the sessions of other bridges up to 10 s late.
 	surgeThreshold      = 20
 	surgeCooldownRounds = 3
+	// rebalancePeriod is how long after a drain a bridge keeps correcting differences that could be random.
+	rebalancePeriod = 30 * time.Second
+	// maxRandomDeviations is the difference between two bridges, in standard deviations, that random placement rarely
+	// exceeds.
+	maxRandomDeviations = 3.5
 )
 
 // excessSessions returns how many sessions a bridge should drain in one round. It returns 0 if the bridge is only
@@ -49,6 +55,15 @@ func excessSessions(local, total, bridges int) int {
 		return min(excess, max(drainBatchSize, share/4))
 	}
 	return 0
+}
+
+// exceedsRandomDifference reports whether a bridge has more sessions than another one by more than chance explains. A
+// load balancer places every reconnecting agent at random, so correcting a smaller difference would never end.
+func exceedsRandomDifference(local, other int) bool {
+	if other == 0 { // The other bridge is probably new.
+		return true
+	}
+	return float64(local-other) > maxRandomDeviations*math.Sqrt(float64(local+other))
 }
 
 // surgeDetector tracks the total number of sessions on all bridges to detect connection surges.
@@ -115,11 +130,15 @@ func (f roundsWithoutAgentsByBridge) recordRound(loads map[string]int) (excluded
 func (f roundsWithoutAgentsByBridge) countEligibleBridges(loads map[string]int) int {
 	n := 1
 	for name, sessions := range loads {
-		if sessions > 0 || f[name] < maxRoundsWithoutAgents {
+		if f.isEligible(name, sessions) {
 			n++
 		}
 	}
 	return n
+}
+
+func (f roundsWithoutAgentsByBridge) isEligible(name string, sessions int) bool {
+	return sessions > 0 || f[name] < maxRoundsWithoutAgents
 }
 
 func (s *Service) runBalancer(ctx context.Context) {
@@ -147,7 +166,7 @@ func (b *balancer) rebalance(now time.Time) {
 		now.Sub(b.lastDrainAt) < b.drainBackoff {
 		return
 	}
-	n := b.countSessionsToMove(len(local), b.service.listPeers())
+	n := b.countSessionsToMove(now, len(local), b.service.listPeers())
 	if n == 0 {
 		return
 	}
@@ -163,7 +182,7 @@ func (b *balancer) rebalance(now time.Time) {
 }
 
 // countSessionsToMove returns how many sessions to drain in this round. Only bridges with room share the load.
-func (b *balancer) countSessionsToMove(local int, peers []peerBridge) int {
+func (b *balancer) countSessionsToMove(now time.Time, local int, peers []peerBridge) int {
 	total := local
 	loads := map[string]int{}
 	// Redirected agents can use all of directRoom. A load balancer may pick the bridge with the smallest room.
@@ -181,8 +200,24 @@ func (b *balancer) countSessionsToMove(local int, peers []peerBridge) int {
 		}
 	}
 
+	if !b.needsRebalance(now, local, loads) {
+		return 0
+	}
 	excess := excessSessions(local, total, b.roundsWithoutAgents.countEligibleBridges(loads))
 	return min(excess, max(directRoom, smallestRoom))
+}
+
+// needsRebalance reports whether a rebalance is in progress or must start. loads has the sessions of the other bridges.
+func (b *balancer) needsRebalance(now time.Time, local int, loads map[string]int) bool {
+	if now.Sub(b.lastDrainAt) < rebalancePeriod {
+		return true
+	}
+	for name, sessions := range loads {
+		if b.roundsWithoutAgents.isEligible(name, sessions) && exceedsRandomDifference(local, sessions) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkDrainedAgents checks where drained agents have reconnected, and increases the backoff if most of them returned
@@ -211,7 +246,9 @@ func (b *balancer) checkDrainedAgents(local []*session, now time.Time) bool {
 	switch {
 	case returned > 0 && returned >= 4*moved:
 		b.drainBackoff = min(max(2*b.drainBackoff, time.Minute), maxRebalanceDelay)
-		b.service.cfg.Log.Warn("agents that were moved to other bridges reconnected here; the load balancer is not distributing connections", "returned", returned, "total", returned+moved, "next_try", b.drainBackoff.String())
+		b.service.cfg.Log.Warn(
+			"agents that were moved to other bridges reconnected here; the load balancer is not distributing connections",
+			"returned", returned, "total", returned+moved, "next_try", b.drainBackoff.String())
 	case moved > 0:
 		b.drainBackoff = balanceInterval
 	}

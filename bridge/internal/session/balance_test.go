@@ -1,8 +1,13 @@
 package session
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/capacity"
 )
 
 func TestExcessSessions_DrainsSessionsAboveShare(t *testing.T) {
@@ -96,5 +101,63 @@ func TestSurgeDetector_SuspendsBalancingDuringSurge(t *testing.T) {
 		if got := c.observe(round.all, round.moving); got != round.want {
 			t.Errorf("%s: surge is %t", round.what, got)
 		}
+	}
+}
+
+// simulateBalancing runs the balancers of all bridges behind a random load balancer, while each agent reconnects about
+// every 30 minutes. It updates loads, and returns the numbers of routine reconnects and of moved agents.
+func simulateBalancing(loads []int, period time.Duration) (reconnects, moved int) {
+	random := rand.New(rand.NewPCG(1, 1))
+	balancers := make([]balancer, len(loads))
+	start := time.Now()
+	for now := start; now.Sub(start) < period; now = now.Add(balanceInterval) {
+		observed := slices.Clone(loads)
+		for i, local := range observed {
+			leaving := balancers[i].countSessionsToMove(now, local, simulatedPeers(observed, i))
+			if leaving > 0 {
+				balancers[i].lastDrainAt = now
+			}
+			moved += leaving
+			for range local - leaving {
+				if random.IntN(int(30*time.Minute/balanceInterval)) == 0 {
+					reconnects++
+					leaving++
+				}
+			}
+			loads[i] -= leaving
+			for range leaving {
+				loads[random.IntN(len(loads))]++
+			}
+		}
+	}
+	return reconnects, moved
+}
+
+func simulatedPeers(loads []int, local int) (peers []peerBridge) {
+	for i, sessions := range loads {
+		if i != local {
+			target := redirectTarget{sessionCount: sessions, room: capacity.Unlimited}
+			peers = append(peers, peerBridge{target, capacity.Report{Bridge: fmt.Sprint(i)}})
+		}
+	}
+	return peers
+}
+
+func TestBalancer_ToleratesRandomPlacement(t *testing.T) {
+	for _, bridges := range []int{2, 6} {
+		for _, share := range []int{10, 43, 500} {
+			reconnects, moved := simulateBalancing(slices.Repeat([]int{share}, bridges), 10*time.Hour)
+			if moved > reconnects/20 {
+				t.Errorf("%d bridges with %d agents each: %d moves for %d reconnects", bridges, share, moved, reconnects)
+			}
+		}
+	}
+}
+
+func TestBalancer_FillsNewBridgeWithinMinute(t *testing.T) {
+	loads := []int{167, 167, 166, 1}
+	simulateBalancing(loads, time.Minute)
+	if loads[3] < 100 {
+		t.Errorf("after a minute, the bridges have %v agents", loads)
 	}
 }

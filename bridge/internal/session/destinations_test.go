@@ -3,6 +3,7 @@ package session
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/capacity"
 )
@@ -47,7 +48,7 @@ func TestBalancer_MovesNoAgentToFullBridge(t *testing.T) {
 		"load balancer": {[]peerBridge{newPeer("a", "", 1000), newPeer("b", "", 0)}, 0},
 		"redirect":      {[]peerBridge{newPeer("a", "a:1", 5), newPeer("b", "b:1", 0)}, 5},
 	} {
-		if got := (&balancer{}).countSessionsToMove(100, c.peers); got != c.want {
+		if got := (&balancer{}).countSessionsToMove(time.Now(), 100, c.peers); got != c.want {
 			t.Errorf("%s: moves %d agents, want %d", name, got, c.want)
 		}
 	}

@@ -84,8 +84,10 @@ func (b *bench) measureSize(ctx context.Context, i *installation, size int, peri
 		return nil, err
 	}
 
-	if w.comparisons > maxLeftoverComparisons && b.hasMarginalGoals(len(i.clients), period) {
-		b.Logf("agents compared %.0f row groups after the warm-up; measuring again later", w.comparisons)
+	// Each reconnect compares the account's application rows.
+	leftover := w.comparisons - w.increase("fairlead_bridge_sessions_opened_total")
+	if leftover > maxLeftoverComparisons && b.hasMarginalGoals(len(i.clients), period) {
+		b.Logf("agents compared %.0f row groups after the warm-up; measuring again later", leftover)
 		if err := i.settle(ctx, maxRecheckDelay); err != nil {
 			return nil, err
 		}
