@@ -39,7 +39,7 @@ type installation struct {
 }
 
 func agentOptions() stubs.Options {
-	return stubs.Options{Permissions: testenv.DefaultPermissions(), UsesOneCore: true}
+	return stubs.Options{Permissions: testenv.DefaultPermissions()}
 }
 
 // installationSpec describes an installation to start.

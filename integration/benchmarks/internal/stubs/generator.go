@@ -44,8 +44,6 @@ type Options struct {
 	// WithoutReconnects lets sessions reach their real maximum age. By default, agents reconnect at the steady-state
 	// rate from the start, so a few are disconnected at any time.
 	WithoutReconnects bool
-	// UsesOneCore saves the CPU time of waking other threads, but lets a garbage collection delay all agents.
-	UsesOneCore bool
 }
 
 // Status counts the agents and sessions of a generator.
@@ -86,9 +84,6 @@ func Start(ctx context.Context, env *testenv.Env, options Options) (*Generator, 
 	g := &Generator{options: options, issuer: env.Bridges[0], clusters: &clusterService{}}
 	g.process = exec.Command(program, "stubs", "-config", configFile, "-metrics", metricsFile,
 		fmt.Sprintf("-reconnects=%t", !options.WithoutReconnects))
-	if options.UsesOneCore {
-		g.process.Env = append(os.Environ(), "GOMAXPROCS=1")
-	}
 	logFile := filepath.Join(dir, "stubs.log")
 	if err := g.startProcess(logFile); err != nil {
 		return nil, err
