@@ -33,6 +33,10 @@ const (
 	relayCloseTimeout = 5 * time.Second
 	// relayIdleTimeout is how long a relay stays open without operations.
 	relayIdleTimeout = time.Minute
+	// Relays beyond maxLongLivedRelays have shortRelayIdleTimeout. A relay takes memory on both bridges, so a deploy
+	// to the whole fleet must not keep one for every agent.
+	maxLongLivedRelays    = 500
+	shortRelayIdleTimeout = 2 * time.Second
 	// maxRelays limits the number of relays that this bridge has open at the same time.
 	maxRelays = 10_000
 )
@@ -126,7 +130,8 @@ type relay struct {
 	// agentName is empty if the session was found by asking the other bridge, while the database was unavailable.
 	agentName string
 	// capability comes from the other bridge, or from the database if that bridge is too old to report it.
-	capability uint32
+	capability  uint32
+	idleTimeout time.Duration
 	// These fields are guarded by Client.mu. registered is true while the router has the relay as a session.
 	accounts   map[string]bool
 	registered bool
@@ -146,7 +151,10 @@ func (c *Client) trackSession(s store.Agent) *relay {
 			return nil
 		}
 		rl = &relay{sessionID: s.SessionID, agentName: s.Name, endpoint: endpoint{s.BridgeName, s.BridgeAddress},
-			capability: s.Capability, accounts: map[string]bool{}}
+			capability: s.Capability, idleTimeout: relayIdleTimeout, accounts: map[string]bool{}}
+		if len(c.relays) >= maxLongLivedRelays {
+			rl.idleTimeout = shortRelayIdleTimeout
+		}
 		c.relays[s.SessionID] = rl
 	}
 	for _, account := range s.Accounts {
@@ -303,11 +311,11 @@ func (c *Client) unregister(rl *relay) {
 	c.opts.Router.CloseStream(rl.routerSessionID())
 }
 
-// sendFrames sends the router's frames until the relay closes or has been idle for relayIdleTimeout. It returns
+// sendFrames sends the router's frames until the relay closes or has been idle for its timeout. It returns
 // io.EOF if the peer accepts no more frames.
 func (c *Client) sendFrames(ctx context.Context, rl *relay, stream grpc.BidiStreamingClient[peerv1.RelayRequest,
 	peerv1.RelayResponse], frames *operations.Stream, closing <-chan struct{}) error {
-	idle := time.NewTicker(relayIdleTimeout / 4)
+	idle := time.NewTicker(rl.idleTimeout / 4)
 	defer idle.Stop()
 	lastUsed := time.Now()
 	for {
@@ -328,7 +336,7 @@ func (c *Client) sendFrames(ctx context.Context, rl *relay, stream grpc.BidiStre
 			if c.opts.Router.IsBusy(rl.routerSessionID()) {
 				lastUsed = now
 			}
-			if now.Sub(lastUsed) > relayIdleTimeout {
+			if now.Sub(lastUsed) > rl.idleTimeout {
 				return nil
 			}
 		}
