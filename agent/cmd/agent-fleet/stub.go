@@ -71,19 +71,19 @@ func runStubAgents(ctx context.Context, arguments []string) error {
 		return fmt.Errorf("-metrics: %w", err)
 	}
 
-	server := rpc.NewServer()
-	err = server.RegisterName(stubrpc.AgentsService, &stubAgents{
+	agents := &stubAgents{
 		ctx:       ctx,
 		template:  template,
 		metrics:   metrics,
 		crds:      stubCRDs(),
 		clusters:  rpc.NewClient(os.NewFile(stubrpc.ClustersDescriptor, "clusters")),
-		balancer:  registerLoadBalancer(),
 		aging:     registerAgingCodec(*reconnects),
 		log:       slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: template.Logging.Level})),
 		byAccount: map[string]stubAgent{},
-	})
-	if err != nil {
+	}
+	agents.balancer = registerLoadBalancer(agents.isConnected)
+	server := rpc.NewServer()
+	if err := server.RegisterName(stubrpc.AgentsService, agents); err != nil {
 		return err
 	}
 	serving, stop := context.WithCancel(ctx)
@@ -156,7 +156,7 @@ func (s *stubAgents) sessionConfig(request stubrpc.Agent) session.Config {
 	name := "fairlead-agent-" + request.Account
 	backoff := s.template.Clouddriver.Backoff
 	return session.Config{
-		Address:         loadBalancerAddress,
+		Address:         loadBalancerAddress(request.Account),
 		NoProxy:         true,
 		Trust:           session.TLSTrust{CAPin: request.CAPin, ServerName: "127.0.0.1"},
 		EnrollmentToken: func() (string, error) { return request.Token, nil },
@@ -209,6 +209,13 @@ func (s *stubAgents) Status(_ stubrpc.None, status *stubrpc.Status) error {
 	status.Sessions = int(s.aging.sessions.Load())
 	status.Comparisons = int(s.aging.comparisons.Load())
 	return nil
+}
+
+func (s *stubAgents) isConnected(account string) bool {
+	s.mu.Lock()
+	a := s.byAccount[account]
+	s.mu.Unlock()
+	return a.session.State().Connected
 }
 
 func (s *stubAgents) connectedAccounts() (accounts []string) {

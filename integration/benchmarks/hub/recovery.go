@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/wake"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -21,6 +22,8 @@ const (
 	// maxFailoverPeriod is the goal for the accounts of a killed bridge.
 	maxFailoverPeriod = time.Minute
 	recoveryTimeout   = 10 * time.Minute
+	// disconnectDelay lets the stubs notice a kill. It equals the agents' longest random delay before they reconnect.
+	disconnectDelay = 5 * time.Second
 	// minDisconnectedAccounts is 80% of a bridge's share. A bridge that has just started can have fewer agents.
 	minDisconnectedAccounts = goalAgents / goalBridges * 4 / 5
 )
@@ -117,6 +120,9 @@ func (i *installation) forEachBridge(run func(n int) error) error {
 func (i *installation) measureRecovery(ctx context.Context, clients []*bridgeClient, accounts []string,
 	began time.Time, goal time.Duration) error {
 	cpuBefore := i.readCPU()
+	if err := backoff.Sleep(ctx, disconnectDelay); err != nil {
+		return err
+	}
 	failures, err := i.awaitDeploys(ctx, clients, accounts)
 	if err != nil {
 		return err
