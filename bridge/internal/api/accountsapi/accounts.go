@@ -374,12 +374,13 @@ func (l *AccountsHandler) RemoveAccount(ctx context.Context,
 // problemServedByArmory is the problem of an account that is paused because the Armory Scale Agent serves it.
 const problemServedByArmory = "the Armory Scale Agent still serves this account, so caching is paused to avoid duplicate resources in Spinnaker"
 
-// markPaused sets the state of the connected accounts whose caching is paused.
+// markPaused marks the accounts whose caching is paused. Only connected accounts change their state.
 func (l *AccountsHandler) markPaused(list []*adminv1.Account) {
 	paused, waiting := l.Registry.PausedAccounts(), l.Registry.WaitingForArmory()
 	for _, a := range list {
-		since, ok := paused[a.GetName()]
-		if !ok || a.GetState() != "connected" {
+		since, isPaused := paused[a.GetName()]
+		a.Paused = isPaused
+		if !isPaused || a.GetState() != "connected" {
 			continue
 		}
 		a.State, a.Since = "paused", timestamppb.New(since)

@@ -111,14 +111,14 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 	}
 }
 
-// patternState returns the state by which a pattern selects an account. A reconnecting account counts as connected, so
-// that removing the disconnected accounts of a large fleet does not remove a few working accounts too.
-func patternState(a *adminv1.Account) string {
-	isBetweenSessions := a.GetState() == "stale" && accounthealth.ForAccount(a) != accounthealth.Disconnected
-	if isBetweenSessions {
-		return "connected"
+// hasAnyState reports whether a pattern for one of the states selects an account. A large fleet always has a few
+// reconnecting accounts, so the result must not depend on a reconnect.
+func hasAnyState(a *adminv1.Account, states []string) bool {
+	if a.GetPaused() && slices.Contains(states, "paused") {
+		return true
 	}
-	return a.GetState()
+	isBetweenSessions := a.GetState() == "stale" && accounthealth.ForAccount(a) != accounthealth.Disconnected
+	return !isBetweenSessions && slices.Contains(states, a.GetState())
 }
 
 // forEachAccount calls fn for each account name in args, and stops at the first error. An argument can also be a
@@ -136,7 +136,7 @@ func forEachAccount(ctx context.Context, client cmdutil.AdminClient, args, state
 			matched := slices.ContainsFunc(args, func(p string) bool {
 				return isPattern(p) && glob.Match(p, a.GetName())
 			})
-			if matched && slices.Contains(states, patternState(a)) && !slices.Contains(args, a.GetName()) {
+			if matched && hasAnyState(a, states) && !slices.Contains(args, a.GetName()) {
 				names = append(names, a.GetName())
 			}
 		}

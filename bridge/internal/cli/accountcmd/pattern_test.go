@@ -16,6 +16,7 @@ func (staleFleet) ListAccounts(context.Context, *adminv1.ListAccountsRequest) (*
 	return &adminv1.ListAccountsResponse{Accounts: []*adminv1.Account{
 		{Name: "lost", State: "stale", Health: "disconnected"},
 		{Name: "working", State: "stale", Health: "reconnecting"},
+		{Name: "paused", State: "stale", Health: "reconnecting", Paused: true},
 		{Name: "working-with-problem", State: "stale", Health: "degraded"},
 	}}, nil
 }
@@ -28,6 +29,18 @@ func TestForEachAccount_DoesNotSelectReconnectingAsDisconnected(t *testing.T) {
 	})
 	must.NoError(t, err)
 	if !slices.Equal(got, []string{"lost"}) {
+		t.Errorf("selected %v", got)
+	}
+}
+
+func TestForEachAccount_SelectsPausedAccountWithoutSession(t *testing.T) {
+	var got []string
+	err := forEachAccount(t.Context(), staleFleet{}, []string{"*"}, []string{"paused"}, func(name string) error {
+		got = append(got, name)
+		return nil
+	})
+	must.NoError(t, err)
+	if !slices.Equal(got, []string{"paused"}) {
 		t.Errorf("selected %v", got)
 	}
 }

@@ -133,7 +133,7 @@ func resolveAccountsToRemove(o *cmdutil.Options, c *cobra.Command, args []string
 			return nil, nil, err
 		}
 		for _, a := range all.GetAccounts() {
-			if patternState(a) == "stale" && glob.MatchAny(args, a.GetName()) {
+			if hasAnyState(a, []string{"stale"}) && glob.MatchAny(args, a.GetName()) {
 				names = append(names, a.GetName())
 			}
 		}

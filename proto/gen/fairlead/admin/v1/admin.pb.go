@@ -989,7 +989,9 @@ type Account struct {
 	// change. Later versions can add codes, and bridges of 0.3.0 and earlier send none.
 	ProblemCode string `protobuf:"bytes,20,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
 	// The fields that the agent sends to the cache: "reduced" or "full". Empty if no agent has reported the cluster.
-	CacheFields   string `protobuf:"bytes,21,opt,name=cache_fields,json=cacheFields,proto3" json:"cache_fields,omitempty"`
+	CacheFields string `protobuf:"bytes,21,opt,name=cache_fields,json=cacheFields,proto3" json:"cache_fields,omitempty"`
+	// Cache updates are paused. Unlike the state, this is also set while no agent is connected.
+	Paused        bool `protobuf:"varint,22,opt,name=paused,proto3" json:"paused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1169,6 +1171,13 @@ func (x *Account) GetCacheFields() string {
 		return x.CacheFields
 	}
 	return ""
+}
+
+func (x *Account) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
 }
 
 // ListFailure identifies resources whose cached rows may be out of date.
@@ -13676,7 +13685,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\bfindings\x18\x01 \x01(\bR\bfindings\x12\x19\n" +
 	"\bkinds_of\x18\x02 \x03(\tR\akindsOf\"N\n" +
 	"\x14ListAccountsResponse\x126\n" +
-	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\xf1\x06\n" +
+	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\x89\a\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -13702,7 +13711,8 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\rlist_failures\x18\x12 \x03(\v2\x1e.fairlead.admin.v1.ListFailureR\flistFailures\x12\x18\n" +
 	"\apolling\x18\x13 \x01(\bR\apolling\x12!\n" +
 	"\fproblem_code\x18\x14 \x01(\tR\vproblemCode\x12!\n" +
-	"\fcache_fields\x18\x15 \x01(\tR\vcacheFields\x1a9\n" +
+	"\fcache_fields\x18\x15 \x01(\tR\vcacheFields\x12\x16\n" +
+	"\x06paused\x18\x16 \x01(\bR\x06paused\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\x01\n" +
