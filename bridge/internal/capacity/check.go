@@ -23,12 +23,13 @@ const (
 
 // Check returns the most severe finding about the capacity of the live bridges, if there is one.
 func Check(bridges []Report) []problem.Finding {
+	emptyBridge := FindEmpty(bridges)
 	bridges = Serving(bridges)
 	slices.SortFunc(bridges, func(a, b Report) int { return strings.Compare(a.Bridge, b.Bridge) })
 
 	for _, b := range bridges {
 		if b.Rejected.Sessions > 0 && !HasRoom(bridges, b.Rejected) {
-			return exhaustedFinding(bridges, b)
+			return exhaustedFinding(bridges, b, emptyBridge)
 		}
 	}
 
@@ -50,7 +51,7 @@ func Check(bridges []Report) []problem.Finding {
 	return nil
 }
 
-func exhaustedFinding(bridges []Report, rejecting Report) []problem.Finding {
+func exhaustedFinding(bridges []Report, rejecting Report, emptyBridge string) []problem.Finding {
 	total := totalLoad(bridges)
 	text := fmt.Sprintf("agents are being rejected because every bridge is full (%d connected)", total.Sessions)
 
@@ -58,7 +59,12 @@ func exhaustedFinding(bridges []Report, rejecting Report) []problem.Finding {
 	agentAccounts := max(rejecting.Rejected.Accounts, 1)
 	waitingAccounts := max(rejecting.Limits.FleetAccounts-total.Accounts, agentAccounts)
 	waiting := Load{Sessions: waitingAccounts / agentAccounts, Accounts: waitingAccounts}
-	return finding(problem.Fault, reasoncode.CapacityExceeded, text, recommend(bridges, total.Add(waiting)))
+	fix := recommend(bridges, total.Add(waiting))
+	if emptyBridge != "" {
+		text += fmt.Sprintf(", apart from bridge %s, which no agent has reached", emptyBridge)
+		fix = fmt.Sprintf("add bridge %s to the agents' load balancer, or %s", emptyBridge, fix)
+	}
+	return finding(problem.Fault, reasoncode.CapacityExceeded, text, fix)
 }
 
 func unknownFinding(older Report, shortfall int) []problem.Finding {

@@ -36,6 +36,7 @@ func TestCheck_ReportsMissingRoom(t *testing.T) {
 		"setting":      {[]Report{newReport("a", 10), capped}, problem.Warning, "maximumSessions to at least 20"},
 		"exhausted":    {[]Report{rejecting, newReport("b", full)}, problem.Fault, "MiB, or run 4 bridges"},
 		"idle sidecar": {[]Report{rejecting, newReport("b", 0)}, problem.Fault, "every bridge is full"},
+		"new bridge":   {[]Report{rejecting, newReport("b", 0)}, problem.Fault, "add bridge b to"},
 		"new room":     {[]Report{rejecting, newReport("b", 1)}, problem.Warning, "no room for 1 of"},
 		"small, older": {[]Report{newReport("a", 10), older(10)}, problem.Skipped, "does not report"},
 		"large, older": {[]Report{newReport("a", 900), older(900)}, problem.Warning, "upgrade"},

@@ -51,9 +51,17 @@ func (r Report) SessionLimit() int {
 // Serving returns the bridges that have agents. The others may be out of the agents' reach, like the sidecar of a
 // Clouddriver that the agents' Service does not select, so their room does not count.
 func Serving(bridges []Report) []Report {
-	return slices.DeleteFunc(slices.Clone(bridges), func(r Report) bool {
-		return r.Open.Sessions+r.Reserved.Sessions == 0
-	})
+	return slices.DeleteFunc(slices.Clone(bridges), Report.isEmpty)
+}
+
+func (r Report) isEmpty() bool { return r.Open.Sessions+r.Reserved.Sessions == 0 }
+
+// FindEmpty returns the name of a bridge without agents, or "". Such a bridge is either new or out of their reach.
+func FindEmpty(bridges []Report) string {
+	if i := slices.IndexFunc(bridges, Report.isEmpty); i >= 0 {
+		return bridges[i].Bridge
+	}
+	return ""
 }
 
 // HasRoom reports whether any serving bridge accepts an agent.

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"fmt"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -22,11 +21,8 @@ const (
 	maxPendingSessions            = 600
 	maxPendingSessionsPerIdentity = 500
 
-	// A rejected agent waits at least redirectRetryDelay if another bridge has room, busyRetryDelay if it will soon be
-	// admitted, and fullRetryDelay otherwise.
-	redirectRetryDelay = time.Second
-	busyRetryDelay     = 3 * time.Second
-	fullRetryDelay     = 15 * time.Second
+	// busyRetryDelay is the minimum wait of a rejected agent that will soon be admitted.
+	busyRetryDelay = 3 * time.Second
 )
 
 // retryError rejects a session for now. The agent retries on a new connection, which may reach another bridge.
@@ -168,43 +164,6 @@ func (s *Service) removeFromLedger(sess *session) bool {
 	sess.ledgerEntry = nil
 	s.openSessionCount.Add(-1)
 	return true
-}
-
-// rejectForCapacity records that the bridge has no room for an agent, and returns the response.
-func (s *Service) rejectForCapacity(sess *session, agent capacity.Agent) *retryError {
-	rejection := &retryError{code: codes.ResourceExhausted, reason: describeFullBridge(s.Capacity())}
-	if capacity.HasRoom(s.peerCapacities(), agent.Load()) {
-		rejection.reason += ". Another bridge has room, so the agent tries again"
-		rejection.delay = redirectRetryDelay
-	} else {
-		rejection.reason += `. No other bridge has room; run "fairlead status" for the fix`
-		rejection.delay = s.retryDelayWithoutRoom(agent)
-		s.recordNoRoom(agent)
-	}
-
-	s.rejections.WithLabelValues(rejectedCapacity).Inc()
-	if allowed, _ := s.logLimiter.allow(rejectedCapacity, time.Now()); allowed {
-		s.cfg.Log.Warn("agent rejected", "what", rejectedCapacity, "identity", sess.identity.ID(),
-			"account", agent.Key.Account, "remote", sess.remoteAddr, "reason", rejection.reason)
-	}
-	return rejection
-}
-
-func (s *Service) retryDelayWithoutRoom(agent capacity.Agent) time.Duration {
-	mayHaveReservation := time.Since(s.cfg.Directory.LastServedAt(agent.Key.Account)) < capacity.ReservationTTL
-	if mayHaveReservation {
-		return busyRetryDelay
-	}
-	return fullRetryDelay
-}
-
-func describeFullBridge(r capacity.Report) string {
-	sessions := r.Open.Sessions + r.Reserved.Sessions
-	if r.Limits.ExceedsMaxSessions(sessions + 1) {
-		return fmt.Sprintf("bridge %s is full: agents.maximumSessions is %d", r.Bridge, r.Limits.MaxSessions)
-	}
-	return fmt.Sprintf("bridge %s is full: it holds %d agents with a memory limit of %d MiB", r.Bridge, sessions,
-		r.Limits.MemoryBytes>>20)
 }
 
 // decrement lowers a count, and deletes its entry at zero.

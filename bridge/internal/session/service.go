@@ -119,6 +119,7 @@ type Service struct {
 	streamWG           sync.WaitGroup
 	sessionRateLimiter *sessionRateLimiter
 	firstSyncs         *firstSyncGate
+	retries            retryPolicy
 	// unauthenticatedConns tracks the connections that have not authenticated yet.
 	unauthenticatedConns connTracker
 	rejections           *prometheus.CounterVec
@@ -188,6 +189,7 @@ func New(cfg Config) *Service {
 		ledger:               capacity.NewLedger(),
 		limits:               capacity.Limits{MemoryBytes: cfg.MemoryLimitBytes, MaxSessions: cfg.MaxSessions},
 		firstSyncs:           newFirstSyncGate(),
+		retries:              newRetryPolicy(),
 		sessionsByProcess:    map[string]*session{},
 		sessionsByInstanceID: map[string]*session{},
 		cachingSessions:      map[string]*session{},
