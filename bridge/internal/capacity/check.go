@@ -53,7 +53,10 @@ func Check(bridges []Report) []problem.Finding {
 
 func exhaustedFinding(bridges []Report, rejecting Report, emptyBridge string) []problem.Finding {
 	total := totalLoad(bridges)
-	text := fmt.Sprintf("agents are being rejected because every bridge is full (%d connected)", total.Sessions)
+	for _, b := range bridges {
+		total = total.Add(b.Reserved)
+	}
+	text := fmt.Sprintf("agents are being rejected because every bridge is full (%d admitted)", total.Sessions)
 
 	// The number of rejected agents is unknown, so assume that every account without an agent is waiting.
 	agentAccounts := max(rejecting.Rejected.Accounts, 1)

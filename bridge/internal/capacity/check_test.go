@@ -73,3 +73,14 @@ func TestParseReport_IgnoresReportOfAnotherVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestCheck_KeepsErrorStableWhileAgentsReconnect(t *testing.T) {
+	full := Report{Bridge: "a", Limits: Limits{MaxSessions: 4, FleetAccounts: 4}, Open: Load{4, 4}, Rejected: Load{1, 1}}
+	want := Check([]Report{full})[0].String()
+
+	full.Open = Load{1, 1}
+	full.Reserved = Load{3, 3}
+	if got := Check([]Report{full})[0].String(); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
