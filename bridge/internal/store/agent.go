@@ -140,7 +140,8 @@ func (s *Store) AgentsForAccounts(ctx context.Context, accounts []string) ([]Age
 	for part := range slices.Chunk(accounts, maxStatementRows) {
 		err := s.eachRow(ctx, `SELECT s.account, s.session, s.bridge, b.address, s.agent, s.instance,
  COALESCE(a.place, ''), a.session IS NOT NULL, NOT (`+bridgeAliveCondition+`)
- FROM fairlead_session s JOIN fairlead_bridge b ON b.name = s.bridge LEFT JOIN fairlead_agent a ON a.session = s.session
+ FROM fairlead_session s `+s.pick("STRAIGHT_JOIN", "JOIN")+` fairlead_bridge b ON b.name = s.bridge
+ LEFT JOIN fairlead_agent a ON a.session = s.session
  WHERE s.account IN (`+strings.Repeat(",?", len(part))[1:]+`) ORDER BY s.account`, append([]any{heartbeatTimeoutMillis()},
 			toArgs(part)...), func(rows *sql.Rows) error {
 			var a Agent

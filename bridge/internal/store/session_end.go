@@ -80,8 +80,9 @@ func (s *Store) deleteServedAccounts(ctx context.Context, tx *sql.Tx, condition 
 	if hasOlderBridge {
 		assignments += `, revision = ` + nextRevisionExpression
 	}
-	updateSQL := s.pick(`UPDATE fairlead_account a JOIN fairlead_session s ON s.account = a.name
- JOIN fairlead_bridge b ON b.name = s.bridge SET `+assignments+` WHERE `,
+	// With outdated statistics, a plain join can start at a bridge and read all of its sessions.
+	updateSQL := s.pick(`UPDATE fairlead_session s STRAIGHT_JOIN fairlead_account a ON a.name = s.account
+ STRAIGHT_JOIN fairlead_bridge b ON b.name = s.bridge SET `+assignments+` WHERE `,
 		`UPDATE fairlead_account a SET `+assignments+`
  FROM fairlead_session s JOIN fairlead_bridge b ON b.name = s.bridge WHERE s.account = a.name AND `)
 	if _, err := tx.ExecContext(ctx, updateSQL+condition, args...); err != nil {
