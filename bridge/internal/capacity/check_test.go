@@ -75,7 +75,7 @@ func TestParseReport_IgnoresReportOfAnotherVersion(t *testing.T) {
 }
 
 func TestCheck_KeepsErrorStableWhileAgentsReconnect(t *testing.T) {
-	full := Report{Bridge: "a", Limits: Limits{MaxSessions: 4, FleetAccounts: 4}, Open: Load{4, 4}, Rejected: Load{1, 1}}
+	full := Report{Limits: Limits{MaxSessions: 4, FleetAccounts: 4}, Open: Load{4, 4}, Rejected: Load{1, 1}}
 	want := Check([]Report{full})[0].String()
 
 	full.Open = Load{1, 1}

@@ -246,8 +246,8 @@ func (b *balancer) checkDrainedAgents(local []*session, now time.Time) bool {
 	switch {
 	case returned > 0 && returned >= 4*moved:
 		b.drainBackoff = min(max(2*b.drainBackoff, time.Minute), maxRebalanceDelay)
-		b.service.cfg.Log.Warn(
-			"agents that were moved to other bridges reconnected here; the load balancer is not distributing connections",
+		b.service.cfg.Log.Warn("agents that were moved to other bridges reconnected here; "+
+			"the load balancer is not distributing connections",
 			"returned", returned, "total", returned+moved, "next_try", b.drainBackoff.String())
 	case moved > 0:
 		b.drainBackoff = balanceInterval

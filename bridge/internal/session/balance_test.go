@@ -148,7 +148,7 @@ func TestBalancer_ToleratesRandomPlacement(t *testing.T) {
 		for _, share := range []int{10, 43, 500} {
 			reconnects, moved := simulateBalancing(slices.Repeat([]int{share}, bridges), 10*time.Hour)
 			if moved > reconnects/20 {
-				t.Errorf("%d bridges with %d agents each: %d moves for %d reconnects", bridges, share, moved, reconnects)
+				t.Errorf("%d bridges of %d agents: %d moves for %d reconnects", bridges, share, moved, reconnects)
 			}
 		}
 	}

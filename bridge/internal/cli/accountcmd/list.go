@@ -43,8 +43,8 @@ a bridge restart. Press Ctrl-C to stop it.`,
 		},
 	}
 	flags := list.Flags()
-	flags.StringSliceVar(&states, "state", nil, "filter by health (healthy, degraded, disconnected, reconnecting, paused, frozen) "+
-		"or by the state field of the JSON output")
+	flags.StringSliceVar(&states, "state", nil, "filter by health (healthy, degraded, disconnected, reconnecting, "+
+		"paused, frozen) or by the state field of the JSON output")
 	flags.StringVarP(&selector, "selector", "l", "", "filter by a Kubernetes label selector, such as env=prod,tier!=edge")
 	flags.BoolVarP(&watch, "watch", "w", false, "keep running and print accounts when they change")
 	return cmdutil.WithNameOutput(list)
