@@ -4,6 +4,7 @@ import com.netflix.spinnaker.cats.cache.Cache;
 import io.fairlead.clouddriver.reads.CacheDatabase;
 import io.fairlead.clouddriver.reads.FastReads;
 import java.lang.reflect.Field;
+import java.net.SocketTimeoutException;
 import java.sql.SQLTransientConnectionException;
 import java.time.Duration;
 import java.util.Arrays;
@@ -121,6 +122,10 @@ final class ReadInterceptor implements AutoCloseable {
       try {
         return reads.callProvider(method, Arrays.asList(arguments), original);
       } catch (RuntimeException | LinkageError e) {
+        if (isNetworkTimeout(e)) { // Clouddriver's own code would wait for the same database without a deadline.
+          recordFailure(method, e, "because the database did not respond");
+          throw e;
+        }
         if (!isPoolTimeout(e)) {
           Object result = original.get(); // If this throws too, fast reads are not the cause.
           recordFailure(method, e, "so Clouddriver's own code served the request");
@@ -137,6 +142,13 @@ final class ReadInterceptor implements AutoCloseable {
   /** Reports whether no connection was available. Clouddriver's own reads would then add to the overload. */
   private static boolean isPoolTimeout(Throwable e) {
     return e != null && (e instanceof SQLTransientConnectionException || isPoolTimeout(e.getCause()));
+  }
+
+  private static boolean isNetworkTimeout(Throwable e) {
+    if (e == null || e instanceof SQLTransientConnectionException) {
+      return false; // The cause of a pool timeout is the failure of another connection.
+    }
+    return e instanceof SocketTimeoutException || isNetworkTimeout(e.getCause());
   }
 
   private synchronized void recordFailure(String method, Throwable cause, String explanation) {

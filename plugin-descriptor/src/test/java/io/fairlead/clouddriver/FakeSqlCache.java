@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Semaphore;
 import java.util.function.Consumer;
+import java.util.zip.CRC32;
 import org.jooq.ConnectionProvider;
 
 /** Clouddriver's tables in an in-memory database, behind a pool of one connection. */
@@ -30,10 +31,22 @@ final class FakeSqlCache implements ConnectionProvider, AutoCloseable {
 
   FakeSqlCache() throws SQLException {
     connection = DriverManager.getConnection("jdbc:h2:mem:");
+    execute("CREATE ALIAS CRC32 FOR '" + Functions.class.getName() + ".crc32'");
     execute("CREATE TABLE fairlead_fence (account varchar, epoch bigint, tracked_epoch bigint)");
     execute("CREATE TABLE fairlead_cache_revision (slot int, account varchar, revision bigint)");
     for (String type : List.of("clusters", "pod")) {
       createTables(type);
+    }
+  }
+
+  /** The functions of MySQL that H2 lacks. */
+  public static final class Functions {
+    private Functions() {}
+
+    public static long crc32(String text) {
+      CRC32 checksum = new CRC32();
+      checksum.update(text.getBytes(StandardCharsets.UTF_8));
+      return checksum.getValue();
     }
   }
 

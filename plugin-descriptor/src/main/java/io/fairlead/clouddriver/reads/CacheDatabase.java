@@ -11,6 +11,7 @@ public final class CacheDatabase {
 
   final ConnectionProvider connections;
   final boolean isPostgres;
+  final TableCopy<Fence> fences;
   private final UnaryOperator<String> rowTables, linkTables;
   private final Set<String> typesWithTable = ConcurrentHashMap.newKeySet();
 
@@ -19,6 +20,7 @@ public final class CacheDatabase {
       UnaryOperator<String> linkTables) {
     this.connections = connections;
     this.isPostgres = isPostgres;
+    this.fences = Fence.copyTable(isPostgres);
     this.rowTables = rowTables;
     this.linkTables = linkTables;
   }

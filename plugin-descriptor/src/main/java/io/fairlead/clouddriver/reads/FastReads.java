@@ -87,7 +87,9 @@ public final class FastReads {
       boolean shares = sharesServerGroups || !method.equals(LIST_SERVER_GROUPS);
       Revisions revisions = new Revisions(session, shares ? agentAccounts.get() : name -> false, clockMillis.getAsLong());
       if (method.equals(LIST_APPLICATIONS)) { // The provider ignores its argument.
-        return applications.read(keys.listClusters(session, revisions), provider);
+        Map<String, List<String>> clusters = keys.listClusters(session, revisions);
+        session.release(); // The list has a lock.
+        return applications.read(clusters, provider);
       }
       Request request = new Request(session, revisions, keys, clouddriverSearch);
       return SEARCHES.contains(method) ? provider.apply(request)

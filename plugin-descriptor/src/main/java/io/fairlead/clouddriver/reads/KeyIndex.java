@@ -19,15 +19,19 @@ import java.util.stream.Stream;
 final class KeyIndex {
   /** If more than one in this many accounts has changed, one scan is faster than a query for each. */
   private static final int SCAN_RATIO = 4;
+  private static final AccountKeys NO_KEYS = new AccountKeys(List.of(), "", 0);
 
   private final String type;
-  private final int slot;
-  /** Is null before the first scan. The map is replaced, never modified. */
-  private Map<String, AccountKeys> accounts;
+  private final TableCopy<Long> slotRevisions;
+  /**
+   * Is null before the first scan. The map is replaced, never modified. Requests may overwrite each other's value,
+   * because each request compares all versions with the database.
+   */
+  private volatile Map<String, AccountKeys> accounts;
 
   KeyIndex(String type, int slot) {
     this.type = type;
-    this.slot = slot;
+    this.slotRevisions = Revisions.copySlot(slot);
   }
 
   /** The IDs of one account. An instance is reused for as long as the IDs are known to be the same. */
@@ -37,38 +41,66 @@ final class KeyIndex {
     final String lowercaseParts;
     private final long version;
 
-    private AccountKeys(List<String> ids, long version) {
+    private AccountKeys(List<String> ids, String lowercaseParts, long version) {
       this.ids = ids;
-      this.lowercaseParts = ids.stream().flatMap(id -> Stream.of(id.split(":"))).distinct()
-          .collect(Collectors.joining(":")).toLowerCase(Locale.ROOT);
+      this.lowercaseParts = lowercaseParts;
       this.version = version;
+    }
+
+    private AccountKeys update(List<String> newIds, long newVersion) {
+      if (ids.equals(newIds)) {
+        return new AccountKeys(ids, lowercaseParts, newVersion);
+      }
+      String parts = newIds.stream().flatMap(id -> Stream.of(id.split(":"))).distinct()
+          .collect(Collectors.joining(":"));
+      return new AccountKeys(newIds, parts.toLowerCase(Locale.ROOT), newVersion);
+    }
+
+    private boolean isCurrent(long currentVersion, boolean isTracked) {
+      if (version != currentVersion) {
+        return false;
+      }
+      return isTracked || ids.isEmpty(); // An untracked account can lose indexed rows, but cannot gain any.
     }
   }
 
-  /** Returns the current IDs by account. The session must already have its connection. */
-  synchronized Map<String, AccountKeys> refresh(SqlSession session, Revisions revisions) {
-    Map<String, AccountKeys> previous = accounts == null ? Map.of() : accounts;
-    Map<String, AccountKeys> current = new HashMap<>(2 * previous.size());
+  /** Returns the current IDs by account. It takes no lock, so a stalled query delays no other request. */
+  Map<String, AccountKeys> refresh(SqlSession session, Revisions revisions) {
+    Map<String, Long> revisionsByAccount = slotRevisions.read(session);
+    Map<String, Fence> fences = session.database.fences.read(session);
+    Map<String, AccountKeys> kept = accounts;
+    boolean isFirstScan = kept == null;
+    Map<String, AccountKeys> previous = isFirstScan ? Map.of() : kept;
+
     Map<String, Long> changed = new HashMap<>();
-    revisions.scanAccounts(slot, (account, version, isTracked) -> {
+    fences.forEach((account, fence) -> {
+      long version = revisions.versionOf(account, fence, revisionsByAccount.getOrDefault(account, 0L));
       AccountKeys keys = previous.get(account);
-      // An untracked account can lose indexed rows, but cannot gain any.
-      if (keys != null && keys.version == version && (isTracked || keys.ids.isEmpty())) {
-        current.put(account, keys);
-      } else {
+      if (keys == null || !keys.isCurrent(version, revisions.isTracked(account, fence))) {
         changed.put(account, version);
       }
     });
-    previous.forEach((account, keys) -> {
-      if (!current.containsKey(account) && !keys.ids.isEmpty()) {
-        changed.putIfAbsent(account, 0L); // Rows can outlive their fence, for example after a reinstall.
+    for (String account : previous.keySet()) {
+      if (!fences.containsKey(account)) {
+        changed.put(account, 0L); // Rows can outlive their fence, for example after a reinstall.
+      }
+    }
+    if (changed.isEmpty() && !isFirstScan) {
+      return previous;
+    }
+
+    boolean scans = isFirstScan || changed.size() * SCAN_RATIO > previous.size();
+    Map<String, List<String>> found = readIds(session, scans ? null : changed.keySet());
+    Map<String, AccountKeys> current = new HashMap<>(previous);
+    changed.forEach((account, version) -> {
+      List<String> ids = found.getOrDefault(account, List.of());
+      if (ids.isEmpty() && !fences.containsKey(account)) {
+        current.remove(account);
+      } else {
+        current.put(account, previous.getOrDefault(account, NO_KEYS).update(ids, version));
       }
     });
-    boolean scans = accounts == null || changed.size() * SCAN_RATIO > previous.size();
-    Map<String, List<String>> found = readIds(session, scans ? null : changed.keySet());
-    changed.forEach((account, version) ->
-        current.put(account, new AccountKeys(found.getOrDefault(account, List.of()), version)));
-    found.forEach((account, ids) -> current.computeIfAbsent(account, key -> new AccountKeys(ids, 0)));
+    found.forEach((account, ids) -> current.computeIfAbsent(account, key -> NO_KEYS.update(ids, 0)));
     accounts = current;
     return current;
   }

@@ -34,7 +34,7 @@ final class Request implements RowSource {
       if (ids.isPresent()) {
         return ids.get();
       }
-      session.close(); // Clouddriver takes its own connection.
+      session.release(); // Clouddriver takes its own connection.
       return clouddriverSearch.apply(type, glob);
     });
   }

@@ -1,8 +1,6 @@
 package io.fairlead.clouddriver.reads;
 
 import java.nio.charset.StandardCharsets;
-import java.sql.ResultSet;
-import java.sql.SQLException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -41,11 +39,6 @@ final class Revisions {
     this.nowMillis = nowMillis;
   }
 
-  interface AccountHandler {
-    /** An account is tracked if all its writes update revisions. Otherwise an equal version proves nothing. */
-    void handle(String account, long version, boolean isTracked);
-  }
-
   /** Throws if Clouddriver cannot read revisions. */
   static void checkAccess(SqlSession session) {
     session.queryStrings(ACCOUNTS_SQL + " LIMIT 0");
@@ -57,30 +50,31 @@ final class Revisions {
     return (int) (checksum.getValue() % SCOPE_SLOT_COUNT);
   }
 
-  /** Reads the version of one slot for each account that a bridge has ever attached. */
-  void scanAccounts(int slot, AccountHandler handler) {
-    Map<String, Long> revisions = new HashMap<>(); // Two scans are several times faster than a join.
-    session.query("SELECT account, revision FROM fairlead_cache_revision WHERE slot = " + slot, List.of(),
-        row -> revisions.put(row.getString(1), row.getLong(2)));
-    session.query("SELECT account, epoch, tracked_epoch FROM fairlead_fence", List.of(),
-        row -> readAccount(row, revisions.getOrDefault(row.getString(1), 0L), handler));
+  /** Returns a copy of all accounts' revisions of one slot. Revisions are random, so their sum is a checksum. */
+  static TableCopy<Long> copySlot(int slot) {
+    return new TableCopy<>("account, revision", "fairlead_cache_revision WHERE slot = " + slot, "revision",
+        row -> row.getLong(2));
   }
 
   /** Reads which of the accounts are tracked. It must precede {@link #loadSlots}. */
   void loadAccounts(Collection<String> accounts) {
-    session.queryIn(ACCOUNTS_SQL + " WHERE f.account IN", List.of(), accounts,
-        row -> readAccount(row, row.getLong(4), (account, version, isTracked) -> {
-          if (isTracked) {
-            accountVersions.put(account, version);
-          }
-        }));
+    session.queryIn(ACCOUNTS_SQL + " WHERE f.account IN", List.of(), accounts, row -> {
+      String account = row.getString(1);
+      Fence fence = new Fence(row);
+      if (isTracked(account, fence)) {
+        accountVersions.put(account, versionOf(account, fence, row.getLong(4)));
+      }
+    });
   }
 
-  private void readAccount(ResultSet row, long revision, AccountHandler handler) throws SQLException {
-    String account = row.getString(1);
-    String epoch = row.getString(2);
-    handler.handle(account, mix(mix(mix(0, periodOf(account)), Long.parseUnsignedLong(epoch)), revision),
-        epoch.equals(row.getString(3)) && isAgentAccount.test(account));
+  /** Reports whether all writes of an account update revisions. Otherwise an equal version proves nothing. */
+  boolean isTracked(String account, Fence fence) {
+    return fence.isTracked && isAgentAccount.test(account);
+  }
+
+  /** Returns a value that changes with a revision, with the account's epoch, and once in each TTL. */
+  long versionOf(String account, Fence fence, long revision) {
+    return mix(mix(mix(0, periodOf(account)), fence.epoch), revision);
   }
 
   /** Returns a value that changes once in each TTL. Accounts have different offsets, so that few expire together. */

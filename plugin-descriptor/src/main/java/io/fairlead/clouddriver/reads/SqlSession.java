@@ -16,10 +16,14 @@ import java.util.List;
 final class SqlSession implements AutoCloseable {
   /** MariaDB converts lists of 1,000 values to subqueries, which are slower. */
   static final int MAX_LIST_SIZE = 500;
+  /** How long the database may be silent. Unlike a query timeout, this also ends the wait on a dead connection. */
+  private static final int NETWORK_TIMEOUT_MILLIS = 30_000;
 
   final CacheDatabase database;
   private Connection connection;
   private boolean ownsTransaction;
+  /** The network timeout that the connection had in the pool. Zero means none. */
+  private int poolTimeoutMillis;
 
   SqlSession(CacheDatabase database) {
     this.database = database;
@@ -39,11 +43,16 @@ final class SqlSession implements AutoCloseable {
   }
 
   private Connection connect() throws SQLException {
-    if (connection == null) {
-      connection = database.connections.acquire();
-      ownsTransaction = connection.getAutoCommit();
-      connection.setAutoCommit(false);
+    if (connection != null) {
+      return connection;
     }
+    connection = database.connections.acquire();
+    poolTimeoutMillis = connection.getNetworkTimeout();
+    if (poolTimeoutMillis == 0) {
+      connection.setNetworkTimeout(Runnable::run, NETWORK_TIMEOUT_MILLIS);
+    }
+    ownsTransaction = connection.getAutoCommit();
+    connection.setAutoCommit(false);
     return connection;
   }
 
@@ -84,9 +93,13 @@ final class SqlSession implements AutoCloseable {
     return database.hasTable(this, type);
   }
 
-  /** Returns the connection to the pool. A later query takes another one. */
   @Override
   public void close() {
+    release();
+  }
+
+  /** Returns the connection to the pool with its original settings. A later query takes another one. */
+  void release() {
     Connection used = connection;
     connection = null;
     if (used == null) {
@@ -97,6 +110,7 @@ final class SqlSession implements AutoCloseable {
         used.rollback();
         used.setAutoCommit(true);
       }
+      used.setNetworkTimeout(Runnable::run, poolTimeoutMillis);
     } catch (SQLException e) {
       throw new QueryException(e);
     } finally {
