@@ -7,6 +7,7 @@ import java.util.Collections;
 import java.util.Iterator;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.springframework.util.ReflectionUtils;
@@ -71,7 +72,7 @@ final class AccountKinds {
         credentials.getMethod("getKindProperties", kind).getReturnType().getMethod("create", kind, boolean.class);
   }
 
-  private static Field findField(Class<?> type, String name) throws NoSuchFieldException {
+  static Field findField(Class<?> type, String name) throws NoSuchFieldException {
     Field field = type.getDeclaredField(name);
     field.setAccessible(true);
     return field;
@@ -82,14 +83,18 @@ final class AccountKinds {
     return factory.isInstance(bean);
   }
 
-  /** Returns a proxy that extends the credentials of each agent account before Clouddriver can use them. */
-  Object wrapFactory(Object bean) {
+  /**
+   * Returns a proxy that extends the credentials of each agent account, and passes them to a listener, before
+   * Clouddriver can use them.
+   */
+  Object wrapFactory(Object bean, Consumer<Object> listener) {
     return Subclasses.around(bean, "build", (arguments, original) -> {
       Object credentials = original.proceed();
       if (String.valueOf(kubectlExecutable.get(credentials)).startsWith(AgentJobExecutor.SCHEME)) {
         String account = (String) accountName.get(credentials);
         addHandlers(credentials, () -> findKinds.apply(account));
         addScopes(kindRegistry.get(credentials), () -> findKinds.apply(account));
+        listener.accept(credentials);
       }
       return credentials;
     });

@@ -65,6 +65,7 @@ import org.springframework.util.ReflectionUtils;
  *                       KubernetesCredentials.Factory, KubernetesKindRegistry, ResourcePropertyRegistry,
  *                       KubernetesKind, KubernetesKindProperties, KubernetesResourceProperties, KubernetesHandler and
  *                       CustomKubernetesResource (see the constructor of {@link AccountKinds}),
+ *                       KubernetesSpinnakerKindMap and KubernetesCredentials.Memoizer (see {@link AccountListing}),
  *                       DefaultOrchestrationProcessor (its field taskRepository), KubernetesDeployManifestDescription
  *                       (getManifests, getManifest), KubernetesRunJobOperationDescription (getManifest),
  *                       ManifestController (its field requestQueue), RequestQueue (execute), JobController (its field

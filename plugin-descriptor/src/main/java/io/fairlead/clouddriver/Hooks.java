@@ -214,7 +214,7 @@ final class Hooks implements BeanPostProcessor {
         return wrapDispatcher(bean);
       }
       if (kinds != null && kinds.isFactory(bean)) {
-        return kinds.wrapFactory(bean);
+        return kinds.wrapFactory(bean, new AccountListing()::optimize);
       }
       if (Clouddriver.isLoader(bean)) {
         return new SerialLoader<>((AbstractCredentialsLoader<?>) bean, accounts());
