@@ -56,7 +56,8 @@ func (p *pacer) delay(now time.Time) time.Duration {
 	return max(p.nextStart.Sub(now), 0)
 }
 
-// awaitBatch waits until a worker may take tasks. It returns false if ctx or the queue has changed before then.
+// awaitBatch reports whether a worker may take tasks now. Otherwise, it waits until the worker should ask again. All
+// workers wake up together, and the first one's transaction delays the others.
 func (w *Writer) awaitBatch(ctx context.Context) bool {
 	delay := w.batchDelay(time.Now())
 	if delay == 0 {
@@ -64,7 +65,6 @@ func (w *Writer) awaitBatch(ctx context.Context) bool {
 	}
 	select {
 	case <-time.After(delay):
-		return true
 	case <-w.queue.wakeCh:
 	case <-ctx.Done():
 	}

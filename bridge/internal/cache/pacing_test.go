@@ -66,3 +66,20 @@ func TestWriter_EndsDelayForWaitingCaller(t *testing.T) {
 		}
 	})
 }
+
+func TestWriter_DelaysWorkerAfterAnotherWorkersTransaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := New(Options{})
+		began := time.Now()
+		w.pacer = pacer{periodStart: began, previousCount: minPacedAccounts, nextStart: began.Add(batchInterval)}
+		time.AfterFunc(batchInterval/2, func() { w.pacer.recordTransaction(time.Now(), nil) })
+
+		for isReady := false; !isReady; {
+			isReady = w.awaitBatch(t.Context())
+		}
+
+		if got, want := time.Since(began), batchInterval*3/2; got != want {
+			t.Errorf("the worker waited for %s, want %s", got, want)
+		}
+	})
+}
