@@ -44,6 +44,7 @@ type Directory interface {
 	RemoteSessions(account string) []*store.Agent
 	// LastServedAt returns the last time that this bridge saw the account being served.
 	LastServedAt(account string) time.Time
+	IsServed(account string) bool
 	// OtherBridges returns the other running bridges.
 	OtherBridges() []store.Bridge
 	// PollingSince returns when the directory's current period of uninterrupted database polling began. A long gap

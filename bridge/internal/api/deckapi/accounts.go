@@ -21,8 +21,12 @@ func (v *Views) getAccounts(ctx context.Context, r *request) *response {
 	user, pausedAt := r.GetAccess(), v.Accounts.PausedAccounts()
 	all, _ := v.Groups.Accounts.List()
 	view := &clouddriverv1.AccountsView{Behind: v.listBehind(r, missed, all), BehindUnknown: err != nil}
+	possiblyStale := v.Accounts.PossiblyStaleNames()
 	for _, account := range all {
 		name := account.Declaration.GetName()
+		if _, isFrozen := v.FindFreeze(name); !isFrozen && !possiblyStale.Has(name) {
+			continue
+		}
 		if notice := v.newNotice(name, pausedAt[name]); notice != nil && registry.CanRead(user, account.Declaration) {
 			view.Notices = append(view.Notices, notice)
 		}

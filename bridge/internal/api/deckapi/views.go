@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/api/groupapi"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
@@ -41,6 +43,7 @@ type RolloutFinder interface {
 type AccountRegistry interface {
 	Get(name string) (accounts.Account, bool)
 	PausedAccounts() map[string]time.Time
+	PossiblyStaleNames() sets.Set[string]
 }
 
 // Views implements plugin.DeckViews.

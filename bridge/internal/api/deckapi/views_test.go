@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/config"
@@ -44,6 +45,10 @@ func (fakeFleet) Get(name string) (accounts.Account, bool) {
 		"eu-offline":  {DeclaringAgent: "agent-1", LastSeen: time.Unix(60, 0)},
 	}[name]
 	return account, found
+}
+
+func (fakeFleet) PossiblyStaleNames() sets.Set[string] {
+	return sets.New("eu-paused", "vault", "eu-degraded", "eu-offline")
 }
 
 func (fakeFleet) PausedAccounts() map[string]time.Time {

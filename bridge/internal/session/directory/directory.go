@@ -350,6 +350,13 @@ func (d *Directory) Sessions(account string) []*store.Agent {
 	return append(d.localSessionsLocked(account), d.remoteByAccount[account]...)
 }
 
+// IsServed reports whether a local or remote session serves an account.
+func (d *Directory) IsServed(account string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.localByAccount[account]) > 0 || len(d.remoteByAccount[account]) > 0
+}
+
 // LastServedAt returns when this bridge last saw the account being served, or the zero time if it never did.
 func (d *Directory) LastServedAt(account string) time.Time {
 	d.mu.Lock()
