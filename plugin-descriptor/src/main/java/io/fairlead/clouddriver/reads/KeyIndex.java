@@ -67,7 +67,7 @@ final class KeyIndex {
   /** Returns the current IDs by account. It takes no lock, so a stalled query delays no other request. */
   Map<String, AccountKeys> refresh(SqlSession session, Revisions revisions) {
     Map<String, Long> revisionsByAccount = slotRevisions.read(session);
-    Map<String, Fence> fences = session.database.fences.read(session);
+    Map<String, Fence> fences = revisions.allFences();
     Map<String, AccountKeys> kept = accounts;
     boolean isFirstScan = kept == null;
     Map<String, AccountKeys> previous = isFirstScan ? Map.of() : kept;

@@ -32,6 +32,7 @@ final class Revisions {
   /** Has only the tracked accounts. */
   private final Map<String, Long> accountVersions = new HashMap<>();
   private final Map<Integer, Map<String, Long>> revisionsBySlot = new HashMap<>();
+  private Map<String, Fence> allFences;
 
   Revisions(SqlSession session, Predicate<String> isAgentAccount, long nowMillis) {
     this.session = session;
@@ -54,6 +55,14 @@ final class Revisions {
   static TableCopy<Long> copySlot(int slot) {
     return new TableCopy<>("account, revision", "fairlead_cache_revision WHERE slot = " + slot, "revision",
         row -> row.getLong(2));
+  }
+
+  /** Returns the fences of all accounts. A request reads them once, although a search uses several indexes. */
+  Map<String, Fence> allFences() {
+    if (allFences == null) {
+      allFences = session.database.fences.read(session);
+    }
+    return allFences;
   }
 
   /** Reads which of the accounts are tracked. It must precede {@link #loadSlots}. */
