@@ -32,6 +32,10 @@ type Finding struct {
 	Level Level
 	// Text describes the result in one sentence. Fix is the remedy, or empty if none is needed.
 	Text, Fix string
+	// Command is the next command to run, or empty. It is shown on its own line, so that it can be copied.
+	Command string
+	// Accounts has all accounts that the finding is about. It is empty for a finding about the installation.
+	Accounts []string
 	// Code is the reason for the result. A check that passed or was skipped can leave it empty.
 	Code reasoncode.Code
 	// ProblemCode replaces Code in the list of problems. It is set where status and doctor have released different
