@@ -57,7 +57,7 @@ func (s *Server) Problems() (findings []problem.Finding) {
 	for _, process := range slices.Sorted(maps.Keys(s.problems.reports)) {
 		report := s.problems.reports[process]
 		for _, f := range report.findings {
-			if time.Now().Before(report.expiresAt) && !slices.Contains(findings, f) {
+			if time.Now().Before(report.expiresAt) && !slices.ContainsFunc(findings, f.Equal) {
 				findings = append(findings, f)
 			}
 		}

@@ -7,6 +7,7 @@ package problem
 
 import (
 	"cmp"
+	"reflect"
 
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -48,6 +49,9 @@ type Finding struct {
 
 // IsProblem reports whether the finding belongs in the list of problems.
 func (f Finding) IsProblem() bool { return (f.Level == Fault || f.Level == Warning) && !f.IsNote }
+
+// Equal reports whether two findings are the same in every field.
+func (f Finding) Equal(other Finding) bool { return reflect.DeepEqual(f, other) }
 
 // String returns the text and the fix on one line.
 func (f Finding) String() string {

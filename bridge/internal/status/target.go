@@ -49,7 +49,7 @@ func (m *Monitor) pluginStatus() *doctor.PluginStatus {
 		p.LastCallAt = activity.IdleSince
 	}
 	for _, findings := range m.opts.Peers.RemoteProblems() {
-		if slices.Contains(findings, pluginIsConnected()) {
+		if slices.ContainsFunc(findings, pluginIsConnected().Equal) {
 			m.remotePluginSeenAt.Store(time.Now().UnixNano())
 		}
 	}
