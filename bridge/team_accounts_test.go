@@ -78,7 +78,6 @@ func TestTeamRole_CannotChangeForeignGroupWithDynamicAccount(t *testing.T) {
 	f.team.expect(http.StatusForbidden, put, accountDefinition("team-a-member", `,"labels":{}`))
 	f.team.expect(http.StatusForbidden, put, accountDefinition("team-a-member", `,"permissions":{"WRITE":["a"]}`))
 	f.team.expect(http.StatusAccepted, "PUT /armory/accounts/dynamic", accountDefinition("team-a-member"))
-	f.manager.expect(http.StatusOK, put, accountDefinition("team-a-managed", lab, prod))
 	if _, body := f.operator.post("ListAudit", `{"target":"team-a-2"}`); !strings.Contains(body, "PermissionDenied") {
 		t.Errorf("the denial is not in the audit log: %s", body)
 	}
@@ -245,7 +244,7 @@ func TestTeamRole_SeesWhyItsOwnAgentWasRejected(t *testing.T) {
 		_, body = f.team.post("ListAccounts", "{}")
 		return strings.Count(body, "but rejected") == 4
 	})
-	for _, want := range []string{"a group that the team cannot manage", "only by case", "(hidden)"} {
+	for _, want := range []string{"a group that the role cannot manage", "only by case", "(hidden)"} {
 		if !strings.Contains(body, want) {
 			t.Errorf("the team does not see %q: %s", want, body)
 		}

@@ -25,6 +25,8 @@ type Scope interface {
 	Subject() string
 	// TeamPatterns returns the account patterns of the team that issued the agent's token, or nil.
 	TeamPatterns() []string
+	// ManagerPatterns returns the account patterns of the manager, of either role, that issued the token, or nil.
+	ManagerPatterns() []string
 }
 
 // Declare validates and stores an agent's account declarations. It returns one linkv1.AccountVerdict for each
@@ -125,12 +127,15 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 		return reason, nil
 	}
 	d = r.policyFor(name).applyTo(withAgentZone(agent, withClusterBinding(existing, d)))
-	if reason, err := r.checkTeamDeclaration(ctx, scope, dynamicAccounts, d); reason != "" || err != nil {
+	if reason, err := r.checkTeamDeclaration(scope, dynamicAccounts, d); reason != "" || err != nil {
 		return reason, err
 	}
-	owner := r.ownerAfter(existing, scope)
+	if reason, err := r.checkForeignGroups(ctx, scope, dynamicAccounts, existing, d); reason != "" || err != nil {
+		return reason, err
+	}
+	owner := withManagerPrefix(r.ownerAfter(existing, scope), scope)
 	if existing != nil && !removing && existing.DeclaringAgent == declaredBy && proto.Equal(existing.Declaration, d) &&
-		(!r.isTeamOwned(existing) || existing.owner == owner) {
+		!r.changesManager(existing, owner) {
 		return "", nil
 	}
 	next := &accountEntry{

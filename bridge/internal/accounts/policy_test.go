@@ -14,6 +14,7 @@ import (
 
 type allowAllScope struct{}
 
+func (allowAllScope) ManagerPatterns() []string  { return nil }
 func (allowAllScope) TeamPatterns() []string     { return nil }
 func (allowAllScope) DenialReason(string) string { return "" }
 

@@ -58,6 +58,8 @@ type Identity struct {
 	// It is nil unless the built-in CA issued the agent's certificate.
 	CheckKey func(agentName string) error
 
+	// creatorPatterns is TokenSpec.ManagerPatterns of an agent's token.
+	creatorPatterns []string
 	// matchedRules are the rules that accepted an OIDC token.
 	matchedRules []*TokenRule
 }

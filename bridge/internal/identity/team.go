@@ -20,6 +20,18 @@ func (i Identity) TeamPatterns() []string {
 // ActsForTeam reports whether the limits of team roles apply. See TeamPatterns.
 func (i Identity) ActsForTeam() bool { return len(i.TeamPatterns()) > 0 }
 
+// ManagerPatterns returns the account patterns of a manager of either role, or of the manager that created an agent's
+// token, or nil. The identity cannot add a cluster to a group that these patterns do not cover.
+func (i Identity) ManagerPatterns() []string {
+	if i.Role.IsManager() {
+		return i.Patterns
+	}
+	return i.creatorPatterns
+}
+
+// ActsForManager reports whether the limits of any manager role apply.
+func (i Identity) ActsForManager() bool { return len(i.ManagerPatterns()) > 0 || i.ActsForTeam() }
+
 // TeamTokenPatterns returns the account patterns of the token with the given Identity.Subject, or nil unless a team
 // issued that token. It reads only the cache.
 func (t *TokenManager) TeamTokenPatterns(subject string) []string {

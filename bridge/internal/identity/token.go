@@ -304,7 +304,7 @@ func (t *TokenManager) toIdentity(k cachedToken) (Identity, error) {
 	t.recentlyUsedIDs[k.ID] = true
 	t.mu.Unlock()
 	return Identity{Name: "token " + k.ID, TokenID: k.ID, Patterns: k.AccountPatterns, Role: Role(k.Role),
-		IssuerPatterns: k.IssuerPatterns, Invalidated: k.done}, nil
+		IssuerPatterns: k.IssuerPatterns, creatorPatterns: k.ManagerPatterns, Invalidated: k.done}, nil
 }
 
 // updateCache caches tokens that were read from the database, and returns a copy of the last one.

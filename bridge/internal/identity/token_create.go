@@ -28,6 +28,8 @@ type TokenSpec struct {
 	// IssuerPatterns are the TeamPatterns of the user who creates an enrollment token. Its agents share that user's
 	// limits.
 	IssuerPatterns []string
+	// ManagerPatterns are the ManagerPatterns of that user.
+	ManagerPatterns []string
 }
 
 // Validate returns an error if the spec is invalid.
@@ -93,6 +95,7 @@ func (t *TokenManager) generateAndStore(ctx context.Context, spec TokenSpec) (id
 		Hash:            sha256.Sum256([]byte(secret)),
 		AccountPatterns: spec.Patterns,
 		IssuerPatterns:  spec.IssuerPatterns,
+		ManagerPatterns: spec.ManagerPatterns,
 		Description:     spec.Description,
 		MaxUses:         spec.MaxUses,
 		Role:            string(spec.Role),

@@ -41,6 +41,7 @@ type fixture struct {
 
 type allowAll struct{}
 
+func (allowAll) ManagerPatterns() []string  { return nil }
 func (allowAll) TeamPatterns() []string     { return nil }
 func (allowAll) DenialReason(string) string { return "" }
 

@@ -52,7 +52,7 @@ func (s *Service) Run(ctx context.Context) error {
 			s.schedulePolledRowCleanup(ctx)
 		case <-fences.C:
 			s.checkFences(ctx)
-			s.retryTeamRejections()
+			s.retryManagerRejections()
 		}
 	}
 }
@@ -63,7 +63,7 @@ func (s *Service) Run(ctx context.Context) error {
 //     declaration is rejected but kept, so that it can be accepted again if the user reverses the release. The agent
 //     would not declare the account a second time.
 //   - The declaration was already rejected, because the account name belonged to another cluster or was denied to a
-//     team. That name is about to become available.
+//     manager. That name is about to become available.
 func (s *Service) RemoveAccount(account string) {
 	_, released := s.cfg.Accounts.ReleasedAccounts()[account]
 	entry, _ := s.cfg.Accounts.Get(account)
@@ -72,8 +72,8 @@ func (s *Service) RemoveAccount(account string) {
 			continue
 		}
 		served := sess.servesAccount(account)
-		if !released && !served && sess.identity.ActsForTeam() {
-			continue // retryTeamRejections accepts the declaration after the removal.
+		if !released && !served && sess.identity.ActsForManager() {
+			continue // retryManagerRejections accepts the declaration after the removal.
 		}
 		sess.updateStateMachine(func(now time.Time) {
 			if released {
@@ -196,11 +196,11 @@ func (sess *session) servesFormerCluster(d *linkv1.Account) bool {
 	return sess.accounts.get(d.GetName()).isAccepted && !sess.service.cfg.Accounts.MatchesBinding(d)
 }
 
-// retryTeamRejections checks the rejected accounts of teams' agents again. A team's limits depend on groups and on the
+// retryManagerRejections checks the rejected accounts of managers' agents again. Their limits depend on groups and on the
 // owners of accounts, which any bridge can change.
-func (s *Service) retryTeamRejections() {
+func (s *Service) retryManagerRejections() {
 	s.reconsiderPending(func(d declarer) bool {
-		return d.session.identity.ActsForTeam() && d.session.isUnaccepted(d.declaration.GetName())
+		return d.session.identity.ActsForManager() && d.session.isUnaccepted(d.declaration.GetName())
 	})
 }
 

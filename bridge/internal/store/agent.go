@@ -78,7 +78,7 @@ func (s *Store) queryAgents(ctx context.Context, condition string, args []any) (
 		}
 		if a.HasAgentRow {
 			bySession[a.SessionID] = &a
-			a.AccountPatterns, a.IssuerPatterns, err = decodePatterns(patterns)
+			a.AccountPatterns, a.IssuerPatterns, _, err = decodePatterns(patterns)
 			return err
 		}
 
@@ -202,7 +202,7 @@ func (s *Store) putAgents(ctx context.Context, tx *sql.Tx, agents []Agent) error
 	for part := range slices.Chunk(agents, maxStatementRows) {
 		var args []any
 		for _, a := range part {
-			patterns, err := encodePatterns(a.AccountPatterns, a.IssuerPatterns)
+			patterns, err := encodePatterns(a.AccountPatterns, a.IssuerPatterns, nil)
 			if err != nil {
 				return err
 			}

@@ -32,6 +32,7 @@ func (s *Store) TeamLimitsStart(ctx context.Context) (start int64, hasEarlierEnt
 type TokenGrant struct {
 	ID, Role                        string
 	AccountPatterns, IssuerPatterns []string
+	ManagerPatterns                 []string
 	CreatedAt                       int64
 	// IsUsable is false if the token is revoked, or has expired and is not bound to an agent.
 	IsUsable bool
@@ -47,7 +48,7 @@ func (s *Store) TokenGrants(ctx context.Context) (list []TokenGrant, err error) 
 			if err := rows.Scan(&grant.ID, &grant.Role, &patterns, &grant.CreatedAt, &grant.IsUsable); err != nil {
 				return err
 			}
-			grant.AccountPatterns, grant.IssuerPatterns, err = decodePatterns(patterns)
+			grant.AccountPatterns, grant.IssuerPatterns, grant.ManagerPatterns, err = decodePatterns(patterns)
 			list = append(list, grant)
 			return err
 		})

@@ -5,30 +5,38 @@ import (
 	"strings"
 )
 
-// issuerPatternPrefix marks the patterns of the team that issued a token, in the list of the token's own patterns. No
-// account name contains a slash, so bridges of 0.4.0 and earlier grant nothing for such an entry.
-const issuerPatternPrefix = "issuer/"
+// These prefixes mark Token.IssuerPatterns and Token.ManagerPatterns in the list of the token's own patterns. No
+// account name contains a slash, so a bridge that does not know a prefix grants nothing for such an entry.
+const (
+	issuerPatternPrefix  = "issuer/"
+	managerPatternPrefix = "manager/"
+)
 
 // encodePatterns returns the patterns column of a token or an agent.
-func encodePatterns(accounts, team []string) ([]byte, error) {
+func encodePatterns(accounts, team, manager []string) ([]byte, error) {
 	all := append([]string{}, accounts...)
 	for _, pattern := range team {
 		all = append(all, issuerPatternPrefix+pattern)
+	}
+	for _, pattern := range manager {
+		all = append(all, managerPatternPrefix+pattern)
 	}
 	return json.Marshal(all)
 }
 
 // decodePatterns is the inverse of encodePatterns.
-func decodePatterns(column string) (accounts, team []string, err error) {
+func decodePatterns(column string) (accounts, team, manager []string, err error) {
 	var all []string
 	err = json.Unmarshal([]byte(column), &all)
 	accounts = all[:0]
 	for _, entry := range all {
 		if pattern, isTeam := strings.CutPrefix(entry, issuerPatternPrefix); isTeam {
 			team = append(team, pattern)
+		} else if pattern, isManager := strings.CutPrefix(entry, managerPatternPrefix); isManager {
+			manager = append(manager, pattern)
 		} else {
 			accounts = append(accounts, entry)
 		}
 	}
-	return accounts, team, err
+	return accounts, team, manager, err
 }

@@ -16,7 +16,10 @@ type Token struct {
 	AccountPatterns []string
 	// IssuerPatterns are the account patterns of the team that created the token, or nil if no team did.
 	IssuerPatterns []string
-	Description    string
+	// ManagerPatterns are the account patterns of the team-manager or account-manager that created the token. Releases
+	// up to 0.5.0 did not record them.
+	ManagerPatterns []string
+	Description     string
 	// MaxUses is how many distinct agent public keys may enroll with the token; 0 means no limit. UseCount is how many
 	// keys have enrolled, and is tracked only if there is a limit.
 	MaxUses, UseCount int
@@ -43,7 +46,7 @@ const tokenColumns = "id, hash, patterns, description, uses, (SELECT COUNT(*) FR
 
 // PutToken stores a new token that expires after ttl milliseconds, or never if ttl is 0.
 func (s *Store) PutToken(ctx context.Context, t Token, ttl int64) error {
-	patterns, err := encodePatterns(t.AccountPatterns, t.IssuerPatterns)
+	patterns, err := encodePatterns(t.AccountPatterns, t.IssuerPatterns, t.ManagerPatterns)
 	if err != nil {
 		return err
 	}
@@ -228,7 +231,7 @@ func scanToken(row interface{ Scan(...any) error }) (Token, error) {
 		return Token{}, fmt.Errorf("token %s: invalid hash length of %d bytes", t.ID, len(hash))
 	}
 	var err error
-	if t.AccountPatterns, t.IssuerPatterns, err = decodePatterns(patterns); err != nil {
+	if t.AccountPatterns, t.IssuerPatterns, t.ManagerPatterns, err = decodePatterns(patterns); err != nil {
 		return Token{}, fmt.Errorf("token %s: patterns: %w", t.ID, err)
 	}
 	return t, nil

@@ -217,6 +217,9 @@ func (s *Service) syncAssignments(ctx context.Context) error {
 		}
 	}
 	s.mu.Unlock()
+	if err := errors.Join(s.withholdForeignMembers(ctx, due), s.withholdForeignMembers(ctx, duePrevious)); err != nil {
+		return err
+	}
 	if len(duePrevious) > 0 {
 		if err := s.assignPreviousRevisions(ctx, duePrevious); err != nil {
 			return err

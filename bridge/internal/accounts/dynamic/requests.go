@@ -45,6 +45,8 @@ type ChangeRequest struct {
 	UpdateSource bool
 	// Team has the requester's account patterns if the limits of team roles apply.
 	Team []string
+	// Manager has the requester's account patterns if it is a manager of either role.
+	Manager []string
 	// Placement is the placement that a new account tries first. It may be empty.
 	Placement string
 	// DryRun returns the result without applying the change.
@@ -86,7 +88,7 @@ func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, acti
 		row.Source = teamSourcePrefix + row.Source
 	}
 	if err := cmp.Or(checkTeamCredentials(req, d),
-		s.checkTeamChange(ctx, req, store.DynamicAccount{}, row)); err != nil {
+		s.checkForeignGroups(ctx, req, store.DynamicAccount{}, row, nil)); err != nil {
 		return store.DynamicAccount{}, err
 	}
 	placement, err := s.checkHandover(ctx, req, &d, row)
@@ -201,7 +203,8 @@ func (s *Service) updateWithRetry(ctx context.Context, req ChangeRequest, name s
 		if err != nil {
 			return row, err
 		}
-		if err := cmp.Or(s.checkTeamChange(ctx, req, row, next), s.checkZoneChange(row, next)); err != nil {
+		if err := cmp.Or(checkTeamChange(req, row, next), s.checkForeignGroups(ctx, req, row, next, encrypted),
+			s.checkZoneChange(row, next)); err != nil {
 			return row, err
 		}
 		if !r.Changed && next.Zone == row.Zone && next.ImportedFrom == row.ImportedFrom || req.DryRun {

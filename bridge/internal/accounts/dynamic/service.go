@@ -31,7 +31,8 @@ const (
 
 // Registry is the part of accounts.Registry that a Service uses.
 type Registry interface {
-	HasForeignGroup(ctx context.Context, team []string, candidates ...accounts.Candidate) (bool, error)
+	HasForeignGroup(ctx context.Context, manager []string, candidates ...accounts.Candidate) (bool, error)
+	CheckAssignment(ctx context.Context, scope accounts.Scope, c accounts.Candidate) (reason string, err error)
 	Get(name string) (accounts.Account, bool)
 	IsComplete() bool
 	Changed() <-chan struct{}

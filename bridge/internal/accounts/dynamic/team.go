@@ -1,11 +1,9 @@
 package dynamic
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -23,7 +21,7 @@ import (
 // teamSourcePrefix starts the Source of an account that a team owns.
 const teamSourcePrefix = "team/"
 
-// ErrDeniedForTeam means that a change exceeds what a team role may do.
+// ErrDeniedForTeam means that a change exceeds what a team role may do, or would change a foreign group.
 var ErrDeniedForTeam = errors.New("this change requires the operator or account-manager role")
 
 // SourceOf returns how an account was added, whether or not a team owns it.
@@ -70,9 +68,8 @@ func checkTeamCredentials(req ChangeRequest, d Definition) error {
 	return teamDenial(d.Name, "the kubeconfig has no credentials of its own, and would use the agent's cloud identity")
 }
 
-// checkTeamChange returns an error if a team may not change an account from row to next. For a new account, row is the
-// zero value.
-func (s *Service) checkTeamChange(ctx context.Context, req ChangeRequest, row, next store.DynamicAccount) error {
+// checkTeamChange returns an error if a team may not change an account from row to next.
+func checkTeamChange(req ChangeRequest, row, next store.DynamicAccount) error {
 	if len(req.Team) == 0 {
 		return nil
 	}
@@ -82,26 +79,7 @@ func (s *Service) checkTeamChange(ctx context.Context, req ChangeRequest, row, n
 		return teamDenial(row.Name, "the account is limited to some namespaces and the team did not add it, "+
 			"so only its kubeconfig, labels and zone can change")
 	}
-	wasInactive := row.Name == "" || State(row.State) == Inactive
-	isActivated := wasInactive && State(next.State) == ToMigrate
-	if !isRedefined && !isActivated && row.Zone == next.Zone && maps.Equal(row.Labels, next.Labels) {
-		return nil
-	}
-	candidates := []accounts.Candidate{candidateOf(next)}
-	if !wasInactive {
-		candidates = append(candidates, candidateOf(row))
-	}
-	if isSelected, err := s.opts.Registry.HasForeignGroup(ctx, req.Team, candidates...); !isSelected || err != nil {
-		return err
-	}
-	if next.Zone == "" {
-		return teamDenial(next.Name, accounts.ForeignGroupReason+" (an account without a zone matches every zone)")
-	}
-	return teamDenial(next.Name, accounts.ForeignGroupReason)
-}
-
-func candidateOf(row store.DynamicAccount) accounts.Candidate {
-	return accounts.Candidate{Name: row.Name, Zone: row.Zone, Labels: row.Labels, MayHaveAnyZone: row.Zone == ""}
+	return nil
 }
 
 // limitsNamespaces reports whether a stored definition excludes any namespace.

@@ -83,6 +83,8 @@ type User struct {
 	IsOperator bool
 	// CanChange reports whether the user has permission to change an account.
 	CanChange func(account string) bool
+	// ManagerPatterns are the account patterns of a user who is not an operator.
+	ManagerPatterns []string
 }
 
 // Result is the outcome of a migration or rollback for one account. Succeeded is true if the account reached the
@@ -325,7 +327,8 @@ func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step
 }
 
 func (s *Service) applyIntent(ctx context.Context, user User, intent string, step Step) (store.DynamicAccount, error) {
-	req := dynamic.ChangeRequest{Actor: user.Name, Source: sourceMigration, Origin: step.origin}
+	req := dynamic.ChangeRequest{Actor: user.Name, Manager: user.ManagerPatterns, Source: sourceMigration,
+		Origin: step.origin}
 	if step.Comparison != nil {
 		req.Placement = step.Comparison.Placement
 	}

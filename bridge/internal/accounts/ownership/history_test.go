@@ -96,3 +96,24 @@ func TestReport_SeparatesTeamTokensFromUnknownOnes(t *testing.T) {
 		t.Error("the accounts of a revoked token are no longer the team's")
 	}
 }
+
+func TestHistory_FindsOlderTokensOfManagers(t *testing.T) {
+	own := []string{"shop-1"}
+	role := []string{"shop-*"}
+	for name, c := range map[string]struct {
+		actor, role    string
+		recorded, want []string
+	}{
+		"user token":     {actor: "token robot", role: "account-manager", want: role},
+		"single sign-on": {actor: "manager", role: "account-manager", want: own},
+		"operator":       {actor: "operator", role: "operator"},
+		"with limits":    {actor: "token robot", role: "account-manager", recorded: role},
+	} {
+		token := store.TokenGrant{ID: "t", AccountPatterns: own, ManagerPatterns: c.recorded, IsUsable: true}
+		h := newTestHistory(token, store.TokenGrant{ID: "robot", Role: "account-manager", AccountPatterns: role})
+		h.add(tokenEntry(token.ID, c.actor, c.role, "shop-1"))
+		if got := h.rolePatternsOf(token); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}

@@ -134,8 +134,8 @@ func (d *DynamicAccountsHandler) PutAccount(ctx context.Context, content []byte,
 		return result
 	}
 	caller := admin.CallerFromContext(ctx)
-	req := dynamic.ChangeRequest{Actor: caller.Actor(), Team: caller.TeamPatterns(), Source: opts.Source,
-		Origin: opts.Origins[definition.Name], DryRun: opts.DryRun}
+	req := dynamic.ChangeRequest{Actor: caller.Actor(), Team: caller.TeamPatterns(), Manager: caller.ManagerPatterns(),
+		Source: opts.Source, Origin: opts.Origins[definition.Name], DryRun: opts.DryRun}
 	var row store.DynamicAccount
 	created := true
 	if opts.CreateOnly {
@@ -219,7 +219,8 @@ func (d *DynamicAccountsHandler) TransitionAccounts(ctx context.Context, names [
 			}
 		}
 		caller := admin.CallerFromContext(ctx)
-		req := dynamic.ChangeRequest{Actor: caller.Actor(), Team: caller.TeamPatterns(), DryRun: dryRun}
+		req := dynamic.ChangeRequest{Actor: caller.Actor(), Team: caller.TeamPatterns(),
+			Manager: caller.ManagerPatterns(), DryRun: dryRun}
 		row, err := d.Accounts.Transition(ctx, req, name, kind, zone)
 		result := &adminv1.DynamicResult{Name: name}
 		if err != nil {

@@ -57,12 +57,13 @@ func (i *IdentitiesHandler) CreateToken(ctx context.Context,
 			fmt.Errorf("ttl_seconds: %d is too large", m.GetTtlSeconds()))
 	}
 	spec := identity.TokenSpec{
-		Patterns:       m.GetAccounts(),
-		TTL:            time.Duration(m.GetTtlSeconds()) * time.Second,
-		Description:    m.GetDescription(),
-		MaxUses:        int(m.GetUses()),
-		Role:           identity.Role(m.GetRole()),
-		IssuerPatterns: admin.CallerFromContext(ctx).TeamPatterns(),
+		Patterns:        m.GetAccounts(),
+		TTL:             time.Duration(m.GetTtlSeconds()) * time.Second,
+		Description:     m.GetDescription(),
+		MaxUses:         int(m.GetUses()),
+		Role:            identity.Role(m.GetRole()),
+		IssuerPatterns:  admin.CallerFromContext(ctx).TeamPatterns(),
+		ManagerPatterns: admin.CallerFromContext(ctx).ManagerPatterns(),
 	}
 	if err := spec.Validate(); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)

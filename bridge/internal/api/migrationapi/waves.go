@@ -175,7 +175,8 @@ func (a *WavesHandler) RollbackMigration(ctx context.Context,
 
 func userFromContext(ctx context.Context) migration.User {
 	caller := admin.CallerFromContext(ctx)
-	return migration.User{Name: caller.Actor(), IsOperator: caller.IsOperator(), CanChange: caller.CanManage}
+	return migration.User{Name: caller.Actor(), IsOperator: caller.IsOperator(), CanChange: caller.CanManage,
+		ManagerPatterns: caller.ManagerPatterns()}
 }
 
 func resultsToProto(list []migration.Result) (messages []*adminv1.MigrationResult) {

@@ -12,9 +12,10 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// checkGroups reports the stored groups that this version cannot read, and the groups whose behavior changes.
-func checkGroups(groups []groupspec.Spec, stored []store.Group,
-	pendingMigrations []string) (findings []doctor.Finding) {
+// parseGroups returns the groups that are in effect, and reports the stored groups that this version cannot read.
+func parseGroups(configured []groupspec.Spec,
+	stored []store.Group) (groups []groupspec.Spec, findings []doctor.Finding) {
+	groups = slices.Clone(configured)
 	for _, row := range stored {
 		g, err := config.ParseGroup(row.Definition)
 		if err != nil {
@@ -27,6 +28,12 @@ func checkGroups(groups []groupspec.Spec, stored []store.Group,
 			groups = append(groups, g)
 		}
 	}
+	return groups, findings
+}
+
+// checkGroups reports the stored groups that this version cannot read, and the groups whose behavior changes.
+func checkGroups(configured []groupspec.Spec, stored []store.Group, pendingMigrations []string) []doctor.Finding {
+	groups, findings := parseGroups(configured, stored)
 	findings = append(findings, checkGroupNotes(groups, pendingMigrations)...)
 
 	var names []string

@@ -7,12 +7,14 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/ownership"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// checkTokens reports the enrollment tokens that teams must replace, and their accounts.
-func checkTokens(ctx context.Context, s *store.Store, pendingMigrations []string) ([]doctor.Finding, error) {
+// checkTokens reports the tokens that teams and other managers must replace.
+func checkTokens(ctx context.Context, s *store.Store, groups []groupspec.Spec,
+	pendingMigrations []string) ([]doctor.Finding, error) {
 	if len(pendingMigrations) > 0 && slices.Min(pendingMigrations) <= migrationOf040 {
 		return nil, nil // Earlier releases have no team roles.
 	}
@@ -20,8 +22,12 @@ func checkTokens(ctx context.Context, s *store.Store, pendingMigrations []string
 	if err != nil {
 		return nil, err
 	}
+	managerTokens, err := ownership.LoadManagerTokens(ctx, s)
+	if err != nil {
+		return nil, err
+	}
 
-	var findings []doctor.Finding
+	findings := checkManagerTokens(managerTokens, groups, pendingMigrations)
 	for _, token := range report.TeamTokens {
 		f := doctor.DescribeTeamToken(report, token)
 		f.Check = "tokens"

@@ -105,7 +105,8 @@ func checkDatabase(ctx context.Context, s *store.Store,
 	if err != nil && !store.IsNoTable(err) {
 		return nil, err
 	}
-	tokenFindings, err := checkTokens(ctx, s, pending)
+	allGroups, _ := parseGroups(groups, stored)
+	tokenFindings, err := checkTokens(ctx, s, allGroups, pending)
 	if err != nil {
 		return nil, err
 	}

@@ -74,6 +74,7 @@ func (s observedStream) RecvMsg(m any) error {
 
 type allowAll struct{}
 
+func (allowAll) ManagerPatterns() []string  { return nil }
 func (allowAll) TeamPatterns() []string     { return nil }
 func (allowAll) DenialReason(string) string { return "" }
 
