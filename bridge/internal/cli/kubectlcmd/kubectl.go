@@ -33,6 +33,7 @@ top and rollout.
 In a terminal, "get" prints tables. Elsewhere, resources are printed as JSON. To choose the format,
 use -o json, yaml, name, table or wide. -f takes a file, a directory, or "-" for standard input.
 "delete -f" deletes the resources one at a time, in reverse order, and stops at the first failure.
+Without -o, apply, create and replace omit the values of Secrets.
 
 If ACCOUNT is a group, a change rolls out to all its member clusters in waves. A terminal shows the
 progress of each wave, and tables have a row for each cluster.

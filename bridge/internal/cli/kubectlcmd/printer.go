@@ -13,16 +13,26 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/logs"
 )
+
+// redactedFormat is the bridge's JSON without the values of Secrets. It is the default for a change in a pipe, which
+// often ends in a CI log.
+const redactedFormat = "redacted"
 
 // printer formats the JSON from the bridge with kubectl's printers.
 type printer struct{ verb, outputFormat string }
 
 // newPrinter returns nil if the output of the bridge must be printed unchanged. terminalFormat is the CLI's own
-// --output. It applies only in a terminal, because scripts that set it rely on JSON.
+// --output. It selects the format only in a terminal, because scripts that set it rely on JSON.
 func newPrinter(command kubectl.ClientCommand, isTerminal bool, terminalFormat string) (*printer, error) {
+	hasFormat := command.OutputFormat != "" || terminalFormat == "json" || terminalFormat == "yaml"
+	if command.SendsManifests && !isTerminal && !hasFormat {
+		return &printer{verb: command.Verb, outputFormat: redactedFormat}, nil
+	}
+
 	format := cmp.Or(command.OutputFormat, "json")
 	if isTerminal {
 		format = cmp.Or(command.OutputFormat, terminalFormat)
@@ -45,6 +55,12 @@ func (p *printer) isTable() bool {
 func (p *printer) format(content []byte, list *linkv1.List) (text, note string, err error) {
 	if p.isTable() {
 		return formatTables(content, list, p.outputFormat == "wide")
+	}
+	if p.outputFormat == redactedFormat {
+		if content, err = redact.Resources(content); err != nil {
+			return "", "", errInvalidOutput
+		}
+		return string(content), "", nil
 	}
 	if len(bytes.TrimSpace(content)) == 0 {
 		return "", "", nil

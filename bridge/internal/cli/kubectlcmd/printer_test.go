@@ -50,3 +50,43 @@ func TestNewPrinter_KeepsTheOutputOfScripts(t *testing.T) {
 		}
 	}
 }
+
+// printInPipe returns what a command prints for the bridge's output if standard output is not a terminal.
+func printInPipe(t *testing.T, line, content string) (string, error) {
+	t.Helper()
+	p, err := newPrinter(kubectl.SplitClientFlags(strings.Fields(line)), false, "table")
+	must.NoError(t, err)
+	if p == nil {
+		return content, nil
+	}
+	text, _, err := p.format([]byte(content), nil)
+	return text, err
+}
+
+func TestPrinter_OmitsOnlySecretValuesInAPipe(t *testing.T) {
+	const secret = `{"apiVersion":"v1",  "data": {"a": VALUE ,"b":VALUE},
+		"kind":"Secret","metadata":{"annotations":{"kubernetes.io/change-cause":VALUE,"owner":"<ada>",
+		"kubectl.kubernetes.io/last-applied-configuration": APPLIED},"name":"db"}}` + "\n"
+	const other = `{"kind":"ConfigMap","data":{"reference":"{\"metadata\":{},\"kind\":\"Secret\"}"},"n":[1.0,null,[]]}`
+	withValues := strings.NewReplacer("VALUE", `"aHVudGVyMg=="`,
+		"APPLIED", `"{\"kind\":\"Secret\",\"stringData\":{\"a\":\"hunter2\"}}\n"`)
+	withoutValues := strings.NewReplacer("VALUE", `"(omitted)"`, "APPLIED", `"(omitted)"`)
+
+	for _, template := range []string{
+		"", secret, other, secret + other + secret, `{"items":[` + other + "," + secret + `],"kind":"List"}`,
+	} {
+		content := withValues.Replace(template)
+		redacted := withoutValues.Replace(template)
+		for line, want := range map[string]string{
+			"apply -f -": redacted, "create -f -": redacted, "replace -f -": redacted,
+			"apply -o json -f -": content, "get secret db": content,
+		} {
+			if got, err := printInPipe(t, line, content); err != nil || got != want {
+				t.Errorf("%s: got %s, %v; want %s", line, got, err, want)
+			}
+		}
+	}
+	if got, err := printInPipe(t, "apply -f -", `{"data":{"a":"aHVudGVyMg=="},"ki`); err == nil || got != "" {
+		t.Errorf("truncated output: got %q, %v", got, err)
+	}
+}

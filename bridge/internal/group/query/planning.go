@@ -47,7 +47,7 @@ func (q *Reader) PlanningRead(ctx context.Context, group string, planning *cloud
 		return member.GroupFailure(r, err), call.ReadScopeMember, nil
 	}
 	if isMerged {
-		return q.readMerged(ctx, q.planningClient(r), r, members, op, output), call.ReadScopeMerged, nil
+		return q.readMerged(ctx, q.planningClient(r), r, members, op, true, output), call.ReadScopeMerged, nil
 	}
 	if account == "" {
 		return nil, call.ReadScopeMemberRequired, fmt.Errorf("group %s: cannot run this read-only command on the whole group; specify a member account", group)
@@ -87,7 +87,7 @@ func (q *Reader) readForNewMember(ctx context.Context, r *groupspec.Spec, member
 			Message: ref.String() + " not found",
 		}}}
 	}
-	return q.readMerged(ctx, q.planningClient(r), r, members, op, output)
+	return q.readMerged(ctx, q.planningClient(r), r, members, op, true, output)
 }
 
 // readWithSharedBuffer runs a read on one member. The output counts toward limits.GroupOutputBytes, which all

@@ -51,12 +51,12 @@ func (q *Reader) Read(ctx context.Context, r *groupspec.Spec, members []string, 
 	if account, _ := wait.FindFailedJob(); slices.Contains(members, account) {
 		members = []string{account}
 	}
-	return q.readMerged(ctx, q.Pool.Client(r.Name).ForPolling(), r, members, op, output)
+	return q.readMerged(ctx, q.Pool.Client(r.Name).ForPolling(), r, members, op, isFromClouddriver, output)
 }
 
 // readMerged runs a read that is already authorized.
 func (q *Reader) readMerged(ctx context.Context, client member.Client, r *groupspec.Spec, members []string,
-	op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
+	op *linkv1.Operation, isFromClouddriver bool, output io.Writer) *linkv1.Outcome {
 	var merge func([]member.Result) ([]byte, error)
 	switch op.GetOperation().(type) {
 	case *linkv1.Operation_Get:
@@ -84,13 +84,12 @@ func (q *Reader) readMerged(ctx context.Context, client member.Client, r *groups
 		outcome.Warnings = []string{"the result omits disconnected members" + rollout.FormatList(disconnected)}
 	}
 	if op.GetGet().GetTable() || op.GetList().GetTable() {
-		missing := slices.DeleteFunc(withoutNames(members, disconnected), func(name string) bool {
-			return slices.ContainsFunc(found, func(a member.Result) bool { return a.Member == name })
-		})
-		if merge = joinTables; len(missing) > 0 {
-			_, _, target := operations.VerbAndTarget(ctx, op)
-			outcome.Warnings = append(outcome.Warnings, "these members lack "+target+rollout.FormatList(missing))
-		}
+		merge = joinTables
+	}
+	isGet := op.GetGet() != nil || op.GetList() != nil
+	if isGet && !isFromClouddriver {
+		connected := withoutNames(members, disconnected)
+		outcome.Warnings = append(outcome.Warnings, describeMissing(ctx, op, connected, found)...)
 	}
 	merged, err := merge(found)
 	if err != nil {
@@ -98,6 +97,20 @@ func (q *Reader) readMerged(ctx context.Context, client member.Client, r *groups
 	}
 	_, _ = output.Write(merged) // A write error means that the caller has disconnected.
 	return outcome
+}
+
+// describeMissing returns a warning that names the members without a result, if there are any.
+func describeMissing(ctx context.Context, op *linkv1.Operation, members []string, found []member.Result) []string {
+	var included []string
+	for _, result := range found {
+		included = append(included, result.Member)
+	}
+	missing := withoutNames(members, included)
+	if len(missing) == 0 {
+		return nil
+	}
+	_, _, target := operations.VerbAndTarget(ctx, op)
+	return []string{"these members lack " + target + rollout.FormatList(missing)}
 }
 
 // readMembers runs a read-only operation on all members. The function adapt returns the operation for each
