@@ -3,6 +3,7 @@
 // Invariants:
 //   - A reduced resource of a built-in kind has only the fields in Table, whatever its shape. Every path ends in a
 //     scalar, so a field that a later Kubernetes release adds is not sent.
+//   - A reduced custom resource has no known schema, so it keeps every field that custom.go does not name.
 //   - Empty objects and the order of lists are kept, because Clouddriver and the console depend on both.
 //   - A reduced resource has no resourceVersion, so a change to an omitted field does not change its row.
 //   - No Selection has managedFields or a Secret's data.
@@ -71,8 +72,7 @@ var compiledSelections = sync.OnceValue(func() *selections {
 	all := &selections{
 		full:       Selection{Sent: full, Decoded: full},
 		fullSecret: Selection{Sent: secret, Decoded: secret},
-		custom: Selection{Sent: allExcept(OmittedFromCustomKinds()...),
-			Decoded: allExcept(managedFields, lastApplied)},
+		custom:     compileCustomKinds(),
 		otherKinds: compileKind(""),
 		byKind:     map[string]Selection{},
 	}

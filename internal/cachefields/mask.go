@@ -74,7 +74,7 @@ func (m *Mask) Prune(object map[string]any) {
 
 // pruneValue prunes a value in place. isShorter is true if the result is a list that has lost elements.
 func (m *Mask) pruneValue(value any) (pruned any, isShorter bool) {
-	if m.shape == anyShape {
+	if m == everything {
 		return value, false
 	}
 	switch v := value.(type) {

@@ -38,10 +38,6 @@ const (
 	lastApplied     = "metadata.annotations['kubectl.kubernetes.io/last-applied-configuration']"
 )
 
-// OmittedFromCustomKinds returns the fields that a reduced custom resource lacks. It keeps all others, because health
-// rules and the handlers of other Clouddriver plugins can read any of them.
-func OmittedFromCustomKinds() []string { return []string{managedFields, resourceVersion, lastApplied} }
-
 // Table returns the fields of reduced resources of built-in kinds. A bridge may not rely on a new entry, because older
 // agents do not send it. After a change, run "go test ./internal/repocheck -update".
 func Table() []Entry { return slices.Concat(commonEntries(), workloadEntries(), otherEntries()) }

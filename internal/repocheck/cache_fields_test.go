@@ -18,7 +18,11 @@ func TestDataPage_ListsCachedFields(t *testing.T) {
 				strings.Join(e.Paths, "`<br>`"))
 		}
 	}
-	fmt.Fprintf(&text, "\nA reduced custom resource lacks only `%s`.\n",
+	text.WriteString("\nA reduced custom resource keeps its labels and all other fields, with these exceptions:\n\n")
+	fmt.Fprintf(&text, "* Of its own annotations, it has only `%s`.\n",
+		strings.Join(cachefields.AnnotationsOfCustomKinds(), "`, `"))
+	fmt.Fprintf(&text, "* Of the containers at any depth, it has only `%s`.\n", cachefields.ContainersOfCustomKinds)
+	fmt.Fprintf(&text, "* It lacks `metadata.resourceVersion`, and these fields at any depth: `%s`.\n",
 		strings.Join(cachefields.OmittedFromCustomKinds(), "`, `"))
 	checkSection(t, manual+"/secure/data.md", "fields", text.String())
 }

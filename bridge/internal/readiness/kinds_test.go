@@ -1,12 +1,15 @@
 package readiness
 
 import (
+	"encoding/json"
 	"os"
 	"strings"
 	"testing"
 
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/yaml"
 
+	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -43,7 +46,33 @@ func TestAssess_AppliesBuiltInRulesOnlyAfterOptIn(t *testing.T) {
 				if got := (Policy{}).Assess(object, nil); got.State != health.Healthy || got.OverridesClouddriver {
 					t.Errorf("without opting in: got %+v", got)
 				}
+				if reduced := policy.Assess(reducedCopy(t, object), nil); reduced.Status != got.Status {
+					t.Errorf("from a reduced row: got %+v, want %+v", reduced, got)
+				}
 			})
+		}
+	}
+}
+
+func reducedCopy(t *testing.T, object map[string]any) (reduced map[string]any) {
+	t.Helper()
+	content, err := json.Marshal(object)
+	must.NoError(t, err)
+	must.NoError(t, json.Unmarshal(content, &reduced))
+	cachefields.Reduced.Select(schema.GroupKind{Group: typeOf(object).group}).Sent.Prune(reduced)
+	return reduced
+}
+
+func TestNeedsWholeObject_OnlyForExpressions(t *testing.T) {
+	expression, err := Compile("has(metadata.annotations.error)")
+	must.NoError(t, err)
+	policy := Policy{Rules: NewRules(
+		Rule{APIGroup: "argoproj.io", Kind: "*", Wait: true},
+		Rule{APIGroup: "*", Kind: "*", Wait: true, Failed: expression},
+	)}
+	for version, want := range map[string]bool{"example.com/v1": true, "argoproj.io/v1": false, "apps/v1": false} {
+		if got := policy.NeedsWholeObject(map[string]any{"apiVersion": version, "kind": "Deployment"}); got != want {
+			t.Errorf("%s: got %t, want %t", version, got, want)
 		}
 	}
 }

@@ -94,6 +94,17 @@ func (p Policy) ShouldWaitFor(object map[string]any) bool {
 	return p.Rules.find(t).Wait
 }
 
+// NeedsWholeObject reports whether the object's health depends on an expression, which can read the fields that a
+// reduced row lacks.
+func (p Policy) NeedsWholeObject(object map[string]any) bool {
+	t := typeOf(object)
+	if !t.isCustom() || !p.ShouldWaitFor(object) {
+		return false
+	}
+	rule := p.Rules.find(t)
+	return rule.Healthy != nil || rule.Failed != nil
+}
+
 func newAssessment(status health.Status) Assessment {
 	return Assessment{Status: status, Summary: status.Reason}
 }

@@ -33,7 +33,14 @@ func TestReduced_KeepsOnlyExpectedShapes(t *testing.T) {
 		{"", "Event", `"message":"x","lastTimestamp":"x","series":{"lastObservedTime":"x"}`, ``},
 		{"example.com", "Service", `"metadata":{"resourceVersion":"1","managedFields":[],` +
 			`"annotations":{"a":"b",` + applied + `}},"spec":[null,{"a":1}]`,
-			`"metadata":{"annotations":{"a":"b"}},"spec":[null,{"a":1}]`},
+			`"metadata":{"annotations":{}},"spec":[null,{"a":1}]`},
+		{"argoproj.io", "Rollout", `"metadata":{"annotations":{"a":"x","moniker.spinnaker.io/cluster":"c"},` +
+			`"labels":{"env":"prod"}},"spec":{"replicas":2,"template":{"metadata":{"annotations":{"a":"x"}},` +
+			`"spec":{"containers":[{"name":"c","image":"i","env":[{"value":"x"}],"new":"x"}],"volumes":["x"]}}}`,
+			`"metadata":{"annotations":{"moniker.spinnaker.io/cluster":"c"},"labels":{"env":"prod"}},` +
+				`"spec":{"replicas":2,"template":{"metadata":{},"spec":{"containers":[{"image":"i","name":"c"}]}}}`},
+		{"example.com", "Task", `"status":{"steps":[[{"args":["x"],"image":"i","livenessProbe":{"path":"x"}}]]}`,
+			`"status":{"steps":[[{"image":"i"}]]}`},
 		{"example.com", "Widget", `"metadata":{"annotations":[{` + applied + `}]}`, `"metadata":{}`},
 	} {
 		kind := schema.GroupVersionKind{Group: c.group, Version: "v1", Kind: c.kind}

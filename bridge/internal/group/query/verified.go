@@ -93,7 +93,7 @@ func (q *Reader) healthyObjects(ctx context.Context, group string, ref plan.Ref)
 // isHealthyRow reports whether a member's cache row has a healthy object with the tracked change.
 func (q *Reader) isHealthyRow(account string, row plan.Object, t history.TrackedObject) bool {
 	object := row.NestedObject("attributes", "manifest")
-	if object == nil {
+	if object == nil || q.HealthPolicy.For(account).NeedsWholeObject(object) {
 		return false
 	}
 	// A reduced row lacks most of the spec, but an unchanged generation proves that the spec is the same.
