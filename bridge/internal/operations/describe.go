@@ -26,6 +26,7 @@ func newDescription(op *linkv1.Operation) *operationDescription {
 		digest:         sync.OnceValue(func() []byte { return mutationDigest(op) }),
 		objectKeys:     sync.OnceValue(func() string { return ObjectKeys(op, nil) }),
 		mayTouchSecret: sync.OnceValue(func() bool { return redact.MayTouchSecret(op) }),
+		valueFilter:    sync.OnceValue(func() func(string) string { return redact.NewValueFilter(op) }),
 	}
 }
 
@@ -37,6 +38,7 @@ type operationDescription struct {
 	objectKeys   func() string // called for mutations only
 
 	mayTouchSecret func() bool
+	valueFilter    func() func(message string) string
 }
 
 // descriptionKey is the context key of an operationDescription.
@@ -50,6 +52,9 @@ func (e *operationRecord) setDescription(op *linkv1.Operation) {
 	e.mayTouchSecret = d.mayTouchSecret
 	if e.mutation {
 		e.digest, e.objectKeys = d.digest(), d.objectKeys()
+	}
+	if e.mutation || op.GetRehearsal() != nil {
+		e.removeValues = func(message string) string { return d.valueFilter()(message) }
 	}
 	if op.GetDelete() != nil {
 		e.deletion = op

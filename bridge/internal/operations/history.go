@@ -97,6 +97,7 @@ func (h *History) recordEnd(e operationRecord) {
 	}
 	switch {
 	case row.SecretFree:
+		row.Reason = e.reasonWithoutValues(row.Outcome, row.Reason)
 	case row.Outcome == "failed":
 		row.Reason = redact.FailureMessage(e.outcome.GetFailures()[0])
 	default:
@@ -106,6 +107,21 @@ func (h *History) recordEnd(e operationRecord) {
 	row.Waited, row.Begun, row.Ended = e.timeline()
 	row.Duration = e.respondedAt.Sub(e.receivedAt)
 	h.enqueue(queuedRow{row: row, receivedAt: e.receivedAt})
+}
+
+// reasonWithoutValues removes manifest values from a result of classifyOutcome that quotes the cluster.
+func (e *operationRecord) reasonWithoutValues(outcome, reason string) string {
+	if e.removeValues == nil {
+		return reason
+	}
+	switch outcome {
+	case "succeeded":
+		return e.removeValues(reason)
+	case "failed":
+		status, message, _ := strings.Cut(reason, " ")
+		return status + " " + e.removeValues(message)
+	}
+	return reason
 }
 
 func (h *History) newRow(e operationRecord) store.Operation {

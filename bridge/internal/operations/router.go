@@ -67,6 +67,8 @@ type operationRecord struct {
 	// mayTouchSecret reports whether the operation may involve a Secret, in which case the cluster's messages are
 	// redacted. A nil function counts as true.
 	mayTouchSecret func() bool
+	// removeValues removes the values of the manifests or the patch from a message. It is nil for a read.
+	removeValues func(message string) string
 	// group is the group through which the operation was sent, or "".
 	group string
 	// objectKeys is the result of ObjectKeys before the outcome is known. deletion is the operation if it is a delete.

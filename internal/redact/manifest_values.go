@@ -1,0 +1,66 @@
+package redact
+
+import (
+	"regexp"
+	"slices"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file removes the values of other kinds than Secrets from the messages in the operation history.
+
+var (
+	// rejectedValuePattern matches the value in a validation error, which can be short or come from the live object.
+	rejectedValuePattern = regexp.MustCompile(
+		`((?:Invalid|Unsupported|Duplicate) value: )(?:"(?:\\.|[^"\\])*"?|\[.*\]|-?\d[\d.]*)`)
+	// specDiffPattern matches the diff that ends the rejection of a changed pod or claim.
+	specDiffPattern = regexp.MustCompile(`(?s)\n[\s\x{a0}]*(?:@@ |--- |core\.\w+\{).*`)
+)
+
+// NewValueFilter returns a function that removes quoted objects, and the values of op's manifests or patch, from a
+// message. Field paths, the cluster's explanation and the values that identify a resource stay.
+func NewValueFilter(op *linkv1.Operation) func(message string) string {
+	if inner := op.GetRehearsal().GetOperation(); inner != nil {
+		op = inner
+	}
+	r := inspectRequest(op)
+	payload := slices.Concat(op.GetApply().GetManifests(), op.GetCreate().GetManifests(),
+		op.GetReplace().GetManifests(), op.GetPatch().GetPatch())
+	r.addManifestValues(decodeDocuments(payload))
+	slices.Sort(r.values)
+	r.values = slices.Compact(r.values)
+
+	return func(message string) string {
+		message = specDiffPattern.ReplaceAllString(message, " "+omittedValue)
+		message = r.redactMessage(message)
+		return rejectedValuePattern.ReplaceAllString(message, "${1}"+omittedValue)
+	}
+}
+
+func (r *secretRequest) addManifestValues(value any) {
+	switch value := value.(type) {
+	case map[string]any:
+		for name, inner := range value {
+			r.addManifestField(name, inner)
+		}
+	case []any:
+		for _, inner := range value {
+			r.addManifestValues(inner)
+		}
+	default:
+		r.addValues(value)
+	}
+}
+
+func (r *secretRequest) addManifestField(name string, value any) {
+	switch name {
+	case "apiVersion", "kind", "name", "namespace", "image", "labels", "matchLabels", "selector":
+		return // Reduced rows have these values too.
+	case "apiGroup", "apiGroups", "verbs", "op":
+		return // These are the words of a denial, such as "patch".
+	case "annotations", "data": // Users choose the keys, so the exceptions above do not apply.
+		r.addValues(value)
+	default:
+		r.addManifestValues(value)
+	}
+}
