@@ -50,6 +50,7 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 		FindGroup:         registry.NameIndex{Store: b.store, ConfiguredSpecs: b.policies.Groups}.FindGroupName,
 		GroupNames:        b.groupNames,
 		LoadGroups:        b.loadGroups,
+		CachedGroups:      b.cachedGroups,
 		Reconsider:        func() { b.sessionService.ReevaluateAccounts() },
 		IsSealed:          b.isSealed,
 		IsOlderTeamToken:  func(subject string) bool { return b.teamOwnership.IsOlderTeamToken(subject) },

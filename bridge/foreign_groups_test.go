@@ -83,6 +83,15 @@ func TestManager_CannotAddAgentToForeignGroup(t *testing.T) {
 		expect(true, f.operator, "takeover", member("team-a-handed-over"))
 		expect(false, manager, "after-takeover", member("team-a-handed-over"))
 
+		squatter := manager.connectAgent("squatter", &linkv1.Account{Name: "team-a-next"})
+		squatter.WaitForFrame("the acceptance", func(f *linkv1.SessionDown) bool {
+			return f.GetVerdict().GetAccepted()
+		})
+		expect(true, f.operator, "next", member("team-a-next"))
+		squatter.WaitForFrame("the rejection", func(f *linkv1.SessionDown) bool {
+			return f.GetVerdict().GetReason() != ""
+		})
+
 		moved := member("team-a-early")
 		moved.FormerCluster = moved.GetCluster()
 		moved.Cluster = []string{"uid:2"}
@@ -95,12 +104,15 @@ func TestManager_AgentGetsNoKubeconfigOfForeignMember(t *testing.T) {
 	f := newTeamFixture(t)
 	const put, lab = "POST /v1/accounts?activate=true", `,"zoneId":"lab"`
 	f.addForeignGroups()
-	agent := f.manager.connectAgent("hub", &linkv1.Account{Name: "team-a-hub"})
+	member := accountDefinition("team-a-1", lab, `,"labels":{"env":"prod"}`)
+	f.operator.expect(http.StatusOK, "POST /v1/accounts", member)
+	// Declaring the name without the label must not entitle the agent to the kubeconfig.
+	agent := f.manager.connectAgent("hub", &linkv1.Account{Name: "team-a-1"})
 	awaitVerdict(agent)
 
-	f.operator.expect(http.StatusAccepted, put, accountDefinition("team-a-edge", lab))
+	f.operator.expect(http.StatusAccepted, "POST /v1/accounts/team-a-1/activate", "")
 	f.WaitFor("the account has the reason", func() bool {
-		_, body := f.Get("/v1/accounts/team-a-edge")
+		_, body := f.Get("/v1/accounts/team-a-1")
 		return strings.Contains(body, "ask an operator for a token")
 	})
 

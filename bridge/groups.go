@@ -33,6 +33,9 @@ func (b *Bridge) circuitBreakerPercent() int {
 	return b.policies.CircuitBreakerPercent()
 }
 
+// cachedGroups calls the registry of groups, which may be created after its callers.
+func (b *Bridge) cachedGroups() []groupspec.Spec { return b.groupRegistry.Specs() }
+
 // loadGroups returns the definitions of all groups, including those that another bridge has just stored.
 func (b *Bridge) loadGroups(ctx context.Context) ([]groupspec.Spec, error) {
 	if err := b.groupRegistry.Refresh(ctx); err != nil {

@@ -48,10 +48,14 @@ func (r *Registry) HasForeignGroup(ctx context.Context, manager []string, candid
 		return false, nil
 	}
 	specs, err := r.opts.LoadGroups(ctx)
+	return hasForeignGroup(specs, manager, candidates...), err
+}
+
+func hasForeignGroup(specs []groupspec.Spec, manager []string, candidates ...Candidate) bool {
 	return slices.ContainsFunc(specs, func(spec groupspec.Spec) bool {
 		isSelected := slices.ContainsFunc(candidates, func(c Candidate) bool { return c.isSelectedBy(spec) })
 		return isSelected && IsForeignGroup(manager, spec)
-	}), err
+	})
 }
 
 // IsForeignGroup reports whether a manager cannot manage a group as a whole.
@@ -62,13 +66,46 @@ func IsForeignGroup(manager []string, spec groupspec.Spec) bool {
 
 // CheckAssignment returns the reason why an agent must not receive the kubeconfig of a dynamic account, or "".
 func (r *Registry) CheckAssignment(ctx context.Context, scope Scope, c Candidate) (reason string, err error) {
-	r.mu.Lock()
-	existing := r.accounts[c.Name]
-	r.mu.Unlock()
-	if !r.isNewToManagers(scope, existing) {
+	if len(scope.ManagerPatterns()) == 0 {
 		return "", nil
 	}
+	if existing := r.findEntry(c.Name); !r.isNewToManagers(scope, existing) {
+		// A static declaration, or one from another zone, may have been accepted because no group selected it.
+		if d := existing.Declaration; d.GetDynamic() != 0 && d.GetZone() == c.Zone {
+			return "", nil
+		}
+	}
 	return r.rejectIfSelected(ctx, scope.ManagerPatterns(), c)
+}
+
+// IsLostToForeignGroup reports whether a manager's agent must stop serving an account, because an operator's agent has
+// declared it as a member of a foreign group. It reads only memory.
+func (r *Registry) IsLostToForeignGroup(scope Scope, dynamicAccounts DynamicAccounts, name string) bool {
+	if len(scope.ManagerPatterns()) == 0 {
+		return false
+	}
+	existing := r.findEntry(name)
+	if existing == nil || !r.isNewToManagers(scope, existing) {
+		return false
+	}
+	dynamic, err := describeDynamic(dynamicAccounts, name)
+	if err != nil {
+		return true
+	}
+	return hasForeignGroup(r.opts.CachedGroups(), scope.ManagerPatterns(), dynamic.candidate(existing.Declaration))
+}
+
+func (r *Registry) findEntry(name string) *accountEntry {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.accounts[name]
+}
+
+func describeDynamic(dynamicAccounts DynamicAccounts, name string) (DynamicAccountInfo, error) {
+	if dynamicAccounts == nil {
+		return DynamicAccountInfo{}, nil
+	}
+	return dynamicAccounts.Describe(name)
 }
 
 // checkForeignGroups returns the reason to reject a declaration that would change a foreign group, or "". existing is
@@ -83,11 +120,9 @@ func (r *Registry) checkForeignGroups(ctx context.Context, scope Scope, dynamicA
 		return "", nil
 	}
 
-	var dynamic DynamicAccountInfo
-	if dynamicAccounts != nil {
-		if dynamic, err = dynamicAccounts.Describe(d.GetName()); err != nil {
-			return "", err
-		}
+	dynamic, err := describeDynamic(dynamicAccounts, d.GetName())
+	if err != nil {
+		return "", err
 	}
 	after := dynamic.candidate(d)
 	if existing == nil {

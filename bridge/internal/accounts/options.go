@@ -93,6 +93,8 @@ type Options struct {
 	GroupNames func() []string
 	// LoadGroups reads the definitions of all groups. It is called only for the changes of a team.
 	LoadGroups func(ctx context.Context) ([]groupspec.Spec, error)
+	// CachedGroups is like LoadGroups, but reads only memory.
+	CachedGroups func() []groupspec.Spec
 	// Reconsider is called when accounts that were rejected because of a built-in account may have become acceptable.
 	// It may be nil.
 	Reconsider func()

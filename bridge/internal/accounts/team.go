@@ -82,11 +82,9 @@ func (r *Registry) checkTeamDeclaration(scope Scope, dynamicAccounts DynamicAcco
 	if len(team) == 0 && (takeover == "" || d.GetDynamic() == 0) {
 		return "", nil
 	}
-	var dynamic DynamicAccountInfo
-	if dynamicAccounts != nil {
-		if dynamic, err = dynamicAccounts.Describe(name); err != nil {
-			return "", err
-		}
+	dynamic, err := describeDynamic(dynamicAccounts, name)
+	if err != nil {
+		return "", err
 	}
 	existing := r.Declaration(name)
 	switch {

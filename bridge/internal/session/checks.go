@@ -143,6 +143,7 @@ func (s *Service) allSessions() []*session {
 //   - an accepted account is missing from the registry, or a database restore has reverted its row
 //   - the account's name no longer belongs to another cluster
 //   - an accepted account has moved to another cluster
+//   - an operator's agent has taken an account of a manager's agent into a foreign group
 func (s *Service) reevaluateStaleSessions() {
 	if !s.cfg.Accounts.IsComplete() {
 		return
@@ -174,8 +175,13 @@ func (s *Service) reconsiderPending(isDue func(declarer) bool) {
 func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
 	registry := sess.service.cfg.Accounts
 	account := d.GetName()
+	isLost := registry.IsLostToForeignGroup(sess.identity, sess.service.cfg.DynamicAccounts, account)
+
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
+	if isLost && sess.accounts.get(account).isAccepted {
+		return true
+	}
 	if sess.servesFormerCluster(d) {
 		return true
 	}
@@ -196,8 +202,8 @@ func (sess *session) servesFormerCluster(d *linkv1.Account) bool {
 	return sess.accounts.get(d.GetName()).isAccepted && !sess.service.cfg.Accounts.MatchesBinding(d)
 }
 
-// retryManagerRejections checks the rejected accounts of managers' agents again. Their limits depend on groups and on the
-// owners of accounts, which any bridge can change.
+// retryManagerRejections checks the rejected accounts of managers' agents again. Their limits depend on groups and on
+// the owners of accounts, which any bridge can change.
 func (s *Service) retryManagerRejections() {
 	s.reconsiderPending(func(d declarer) bool {
 		return d.session.identity.ActsForManager() && d.session.isUnaccepted(d.declaration.GetName())
