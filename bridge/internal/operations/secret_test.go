@@ -41,7 +41,7 @@ func TestHistory_StoresNoClusterMessageForSecrets(t *testing.T) {
 		{secret, &linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: "timeout"}, "timeout"},
 		{dryRun, failure("Forbidden"), "Forbidden " + omitted},
 		{newApply("kind: ConfigMap\n---\nkind: Secret\n"), failure("Conflict"), "Conflict " + omitted},
-		{newApply(`{"kind":"ConfigMap"}`), failure("Invalid"), `Invalid patch: Invalid value: "hunter2"`},
+		{newApply(`{"kind":"ConfigMap"}`), failure("Invalid"), `Invalid patch: Invalid value: (omitted)`},
 	} {
 		ended := w.runAsync(t.Context(), "a", c.op, call.Options{IsMutation: c.op != dryRun}, io.Discard)
 		id, _ := agent.expectStart("the operation")
