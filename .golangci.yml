@@ -14,6 +14,7 @@ linters:
     - depguard       # the import rules that the layers in ARCHITECTURE.md cannot express
     - errcheck
     - errorlint      # errors are compared with errors.Is and errors.As
+    - forbidigo      # YAML is decoded only by internal/safeyaml, which limits its expanded size
     - govet
     - ineffassign
     - lll            # 120 columns, except for long strings, which must stay searchable
@@ -90,6 +91,18 @@ linters:
             - {pkg: google.golang.org/grpc, desc: "pure: no network"}
             - {pkg: os, desc: "pure: no I/O"}
             - {pkg: database/sql, desc: "pure: no I/O"}
+    forbidigo:
+      analyze-types: true
+      forbid:
+        - pattern: '^\w+\.(Unmarshal(Strict)?|New\w*(Decoder|Reader)|YAMLToJSON\w*|ToJSON|(Must)?Parse|ReadFile|FromBytes|ByteReader)$'
+          pkg: '^(go\.yaml\.in|gopkg\.in|k8s\.io|sigs\.k8s\.io|github\.com/(ghodss|goccy))/.*yaml'
+          msg: decode YAML with internal/safeyaml
+        - pattern: '^clientcmd\.(Load\w*|\w+From(Bytes|KubeConfig|Flags|File\w*)|NewDefault(ClientConfigLoadingRules|PathOptions))$'
+          msg: read kubeconfigs with internal/kubeconfig, or through safeyaml.DecodeWith
+        - pattern: '^(resource\.(Builder\.(Stream|Stdin|Path|URL|FilenameParam)|NewStreamVisitor)|krusty\.MakeKustomizer)$'
+          msg: this function decodes YAML, so measure its input with internal/safeyaml first
+        - pattern: '^(genericclioptions\.NewConfigFlags|json\.NewYAMLSerializer|serializer\.CodecFactory\.UniversalDe\w+)$'
+          msg: this function decodes YAML without limits; use internal/safeyaml
     errcheck:
       # A failed write to standard output cannot be reported.
       exclude-functions: [fmt.Fprint, fmt.Fprintf, fmt.Fprintln]
@@ -115,6 +128,9 @@ linters:
       # The error of a deferred Close after reading does not matter.
       - linters: [errcheck]
         source: "^\\s*defer .*\\.(Close|Body\\.Close)\\(\\)"
+      # These are the YAML reader itself, and code that is in no released program.
+      - path: '(^|/)(internal/(safeyaml|testing)|testenv|integration|images)/|_test\.go$'
+        linters: [forbidigo]
       # A test helper closes these bodies, which the linter cannot see.
       - path: bridge/internal/plugin/.*_test\.go
         linters: [bodyclose]

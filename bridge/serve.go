@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/scrub"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/protolimit"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/proto/link"
@@ -197,6 +198,7 @@ func (b *Bridge) agentServerOptions() []grpc.ServerOption {
 	options := []grpc.ServerOption{
 		// Accept the largest frame that an agent sends. One frame declares all of an agent's accounts.
 		grpc.MaxRecvMsgSize(link.MaxFrameBytes),
+		protolimit.ServerOption(),
 		grpc.MaxConcurrentStreams(maxStreamsPerAgent),
 		// Use a fixed window that matches the link protocol's window. Dynamic window sizing sends a ping after each
 		// small frame, and after a restart those pings would be larger than the digests themselves.

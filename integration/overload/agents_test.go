@@ -73,7 +73,9 @@ func (p *fixture) agentCases() []limitCase {
 		{"FactsBytes", p.sendLargeFacts,
 			[]string{fmt.Sprint(limits.FactsBytes), "restrict the account to specific namespaces"}},
 		{"FactsPerAgentBytes", p.sendManyFacts, []string{fmt.Sprint(limits.FactsPerAgentBytes), "to another agent"}},
-		{"ChangesPerUpdate", p.sendManyChanges, []string{"1000000 changes (limit 100000)"}},
+		// Ten times as many changes are rejected before they are decoded.
+		{"ChangesPerUpdate", p.changesSender(2 * limits.ChangesPerUpdate), []string{"200000 changes (limit 100000)"}},
+		{"DecodedMessageBytes", p.changesSender(10 * limits.ChangesPerUpdate), []string{"too many elements"}},
 		{"BodyDepth", object(strings.Repeat(`{"a":`, 10*limits.BodyDepth) + "1" +
 			strings.Repeat("}", 10*limits.BodyDepth)), []string{"500"}},
 		{"BodyNumberLength", object(`{"a":` + strings.Repeat("1", 10*limits.BodyNumberLength) + "}"), []string{"500"}},
@@ -136,14 +138,15 @@ func (p *fixture) attach(ctx context.Context, account string) (*rawagent.Invento
 	return s.Attach(account)
 }
 
-func (p *fixture) sendManyChanges(ctx context.Context) (string, error) {
-	inventory, err := p.attach(ctx, "by-hand-changes")
-	if err != nil {
-		return "", err
+func (p *fixture) changesSender(count int) func(context.Context) (string, error) {
+	return func(ctx context.Context) (string, error) {
+		inventory, err := p.attach(ctx, fmt.Sprint("by-hand-changes-", count))
+		if err != nil {
+			return "", err
+		}
+		_, err = inventory.Send(slices.Repeat([]cats.Change{{Kind: cats.DeleteRow, Key: cats.Key{Type: "pod"}}}, count))
+		return fmt.Sprint(err), nil
 	}
-	_, err = inventory.Send(slices.Repeat([]cats.Change{{Kind: cats.DeleteRow, Key: cats.Key{Type: "pod"}}},
-		10*limits.ChangesPerUpdate))
-	return fmt.Sprint(err), nil
 }
 
 // sendBody sends a resource that contains value, and returns why the bridge rejected it.

@@ -38,6 +38,10 @@ type limitCase struct {
 // testedElsewhere maps limits to the package tests that cover them. Testing these limits here would take a database or
 // a fleet several minutes.
 var testedElsewhere = map[string]string{
+	"FileBytes":              "integration/overload TestExpansion_ProgramsRejectFilesUnderMemoryCap",
+	"ExpansionBytes":         "integration/overload TestExpansion_BridgeSurvivesUnderMemoryCap",
+	"ManifestValues":         "integration/overload TestExpansion_BridgeSurvivesUnderMemoryCap",
+	"MappingKeys":            "internal/safeyaml TestParse_LimitsMappings",
 	"AssignedAccounts":       "agent/internal/fleet TestFleet_EnforcesDynamicAccountLimit",
 	"Tables":                 "bridge/internal/cache TestKindAndTableLimits_HoldAtTenTimesTheLimit",
 	"KindsPerAccount":        "bridge/internal/cache TestKindAndTableLimits_HoldAtTenTimesTheLimit",

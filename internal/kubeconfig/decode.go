@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -35,16 +34,19 @@ func (d decoder) mappingKeys(n *yaml.Node) ([]yamltree.MappingEntry, error) {
 	if invalid != nil {
 		return nil, errNotMapping
 	}
-	var list []yamltree.MappingEntry
-	for _, k := range all {
-		previous := slices.IndexFunc(list, func(m yamltree.MappingEntry) bool { return m.Key.Value == k.Key.Value })
-		if previous >= 0 {
-			if list[previous].Value.Value != k.Value.Value {
-				d.file.addWarning(list[previous].Key.Line, fmt.Sprintf("ignored because the key is repeated%s and the last value takes precedence", onLineSuffix(k.Key.Line)))
-			}
-			list = slices.Delete(list, previous, previous+1)
+	lastIndex := map[string]int{}
+	for i, k := range all {
+		previous, isRepeated := lastIndex[k.Key.Value]
+		if isRepeated && all[previous].Value.Value != k.Value.Value {
+			d.file.addWarning(all[previous].Key.Line, fmt.Sprintf("ignored because the key is repeated%s and the last value takes precedence", onLineSuffix(k.Key.Line)))
 		}
-		list = append(list, k)
+		lastIndex[k.Key.Value] = i
+	}
+	var list []yamltree.MappingEntry
+	for i, k := range all {
+		if lastIndex[k.Key.Value] == i {
+			list = append(list, k)
+		}
 	}
 	return list, nil
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/fairlead/fairlead/internal/textfile"
@@ -77,7 +76,7 @@ func (c *Context) ResolvePaths(dir string) {
 }
 
 // InlineFiles replaces all file references with the content of the files.
-func (c *Context) InlineFiles() error { return c.InlineFilesWith(os.ReadFile) }
+func (c *Context) InlineFiles() error { return c.InlineFilesWith(textfile.ReadBytes) }
 
 // InlineFilesWith is like InlineFiles, but calls read to get the content of each file.
 func (c *Context) InlineFilesWith(read func(path string) ([]byte, error)) error {
@@ -102,7 +101,7 @@ func (c *Context) InlineFilesWith(read func(path string) ([]byte, error)) error 
 // wrapped over several lines.
 func (c *Context) InlineMalformedFiles() error {
 	for _, r := range c.FileReferences() {
-		content, err := os.ReadFile(r.Path)
+		content, err := textfile.ReadBytes(r.Path)
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.Field, err)
 		}

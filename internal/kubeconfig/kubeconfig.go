@@ -14,13 +14,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-	kubectls "sigs.k8s.io/yaml"
 
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
@@ -50,8 +50,12 @@ func Parse(content []byte) (*File, error) {
 	}
 	decoded, decodeErr := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(string(content)), ""))
 	if decodeErr == nil && len(decoded) > 0 {
-		if f, decodeErr := parseText(decoded); decodeErr == nil {
+		f, decodeErr = parseText(decoded)
+		if decodeErr == nil {
 			return f, nil
+		}
+		if safeyaml.IsRejection(decodeErr) {
+			err = decodeErr
 		}
 	}
 	return nil, fmt.Errorf("not a valid kubeconfig: %w", err)
@@ -99,24 +103,25 @@ func parseText(content []byte) (*File, error) {
 
 // firstDocument returns the first non-empty YAML document.
 func (f *File) firstDocument(text []byte) (*yaml.Node, error) {
-	documents := yaml.NewDecoder(bytes.NewReader(text))
-	var first *yaml.Node
-	for first == nil {
-		var document yaml.Node
-		switch err := documents.Decode(&document); {
-		case errors.Is(err, io.EOF):
-			return nil, errors.New("the file is empty")
-		case err != nil:
-			return parseAsKubectl(text)
-		case len(document.Content) > 0 && !yamltree.IsNull(document.Content[0]):
-			first = document.Content[0]
-		}
+	documents, err := safeyaml.Parse(text)
+	if safeyaml.IsRejection(err) {
+		return nil, err
 	}
-	var next yaml.Node
-	if documents.Decode(&next) == nil && len(next.Content) > 0 && !yamltree.IsNull(next.Content[0]) {
-		f.addWarning(next.Content[0].Line, "a second YAML document is ignored; only the first document is used")
+	first := slices.IndexFunc(documents, hasContent)
+	if first < 0 && err != nil {
+		return parseAsKubectl(text)
 	}
-	return first, nil
+	if first < 0 {
+		return nil, errors.New("the file is empty")
+	}
+	if rest := documents[first+1:]; len(rest) > 0 && hasContent(rest[0]) {
+		f.addWarning(rest[0].Content[0].Line, "a second YAML document is ignored; only the first document is used")
+	}
+	return documents[first].Content[0], nil
+}
+
+func hasContent(document *yaml.Node) bool {
+	return len(document.Content) > 0 && !yamltree.IsNull(document.Content[0])
 }
 
 // parseAsKubectl parses text with kubectl's YAML parser, which accepts some input that the primary parser rejects. The
@@ -126,12 +131,12 @@ func parseAsKubectl(text []byte) (*yaml.Node, error) {
 	if json.Unmarshal(text, &decoded) == nil { // Re-encode JSON, because YAML lacks some JSON escapes.
 		text, _ = json.Marshal(decoded)
 	}
-	converted, err := kubectls.YAMLToJSON(text)
+	converted, err := safeyaml.ToJSON(text)
 	if err != nil {
 		return nil, syntaxError(text, err)
 	}
 	var document yaml.Node
-	if err := yaml.Unmarshal(converted, &document); err != nil || len(document.Content) == 0 {
+	if err := safeyaml.Unmarshal(converted, &document); err != nil || len(document.Content) == 0 {
 		return nil, errors.New("invalid YAML")
 	}
 	clearLineNumbers(&document)
@@ -178,6 +183,9 @@ func syntaxError(text []byte, err error) error {
 		if tabIndentPattern.Match(line) {
 			return fmt.Errorf("line %d: indented with a tab; YAML requires spaces", i+1)
 		}
+	}
+	if safeyaml.IsRejection(err) {
+		return err
 	}
 	match := parserErrorPattern.FindStringSubmatch(err.Error())
 	if match == nil || !safeMessagePattern.MatchString(match[2]) {

@@ -117,9 +117,27 @@ const (
 	AccountsPerMigration = 5000
 	// TokenUses is the value of --uses for a token: the request is rejected.
 	TokenUses = 10_000
-	// ConfigurationValues is the number of values in an agent configuration, with YAML aliases expanded: the agent
-	// keeps its previous configuration.
+)
+
+// Decoded input.
+const (
+	// FileBytes is the size of a configuration, kubeconfig or values file: the file is rejected.
+	FileBytes = 64 << 20
+	// ExpansionBytes is the size that aliases, escape sequences and deep nesting add to YAML or JSON: the input is
+	// rejected.
+	ExpansionBytes = 16 << 20
+	// ManifestValues is the number of keys and values in a command's manifests or patch, with YAML aliases expanded:
+	// the command is rejected.
+	ManifestValues = 500_000
+	// ConfigurationValues is the number of keys and values in other YAML, with aliases expanded: the input is rejected,
+	// and a running bridge or agent keeps its previous configuration.
 	ConfigurationValues = 1_000_000
+	// MappingKeys is the number of keys in one mapping of a configuration, kubeconfig or values file: the file is
+	// rejected.
+	MappingKeys = 20_000
+	// DecodedMessageBytes is the memory for the elements of an admin API request or agent message: the request is
+	// rejected, or the session is closed.
+	DecodedMessageBytes = 128 << 20
 )
 
 // HTTP connections.

@@ -2,6 +2,7 @@ package redact
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -70,10 +71,24 @@ func mayBeDecodingError(f *linkv1.Failure) bool {
 
 // redactMessage removes quoted objects first, because they can have live values that are not in the request.
 func (r *secretRequest) redactMessage(text string) string {
+	if r.isIncomplete && text != "" {
+		return r.omitMessage(text)
+	}
 	text = kubectlPatchPattern.ReplaceAllString(text, "$1 "+omittedValue+" for:")
 	text = parserExcerptPattern.ReplaceAllString(text, "$1$2$3$4"+omittedValue)
 	// Truncate only after removing the objects, because the cause of an error often follows a large object.
 	return r.removeValues(truncateMessage(removeObjects(text)))
+}
+
+// omitMessage replaces a message that may quote unknown values. It keeps only the phrases that classify the error.
+func (r *secretRequest) omitMessage(text string) string {
+	parts := []string{"(omitted, because YAML in the request is too large or invalid and may contain Secret values)"}
+	for _, phrase := range r.phrases {
+		if strings.Contains(text, phrase) && !slices.Contains(parts, phrase) {
+			parts = append(parts, phrase)
+		}
+	}
+	return strings.Join(parts, " ")
 }
 
 // truncateMessage truncates a text that exceeds maxMessageBytes, and drops the last word, which may be incomplete.

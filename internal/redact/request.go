@@ -11,8 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/util/yaml"
-
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -20,6 +19,9 @@ import (
 
 // maxFieldProblems limits the fields that one message names.
 const maxFieldProblems = 5
+
+// maxEmbeddedBytes limits all manifests in the strings of a request. Each one can have aliases and further manifests.
+const maxEmbeddedBytes = 4 << 20
 
 var secretKeyPattern = regexp.MustCompile(`^[\w.-]{1,253}$`)
 
@@ -31,6 +33,10 @@ type secretRequest struct {
 	phrases []string
 	// problems describes the malformed values, by path only.
 	problems []string
+	// embeddedBytes is the expanded size of the manifests that were found in strings.
+	embeddedBytes int
+	// isIncomplete is true if a limit has stopped the search, so that values may be missing.
+	isIncomplete bool
 }
 
 func inspectRequest(op *linkv1.Operation) *secretRequest {
@@ -43,13 +49,14 @@ func inspectRequest(op *linkv1.Operation) *secretRequest {
 	r.addName(op.GetApply().GetNamespace() + op.GetCreate().GetNamespace() + op.GetReplace().GetNamespace() +
 		op.GetPatch().GetNamespace())
 	r.addName(op.GetPatch().GetName())
-	for _, patch := range decodeDocuments(op.GetPatch().GetPatch()) {
+	patches, _ := r.decodeDocuments(op.GetPatch().GetPatch())
+	for _, patch := range patches {
 		if mayNameSecret(op.GetPatch().GetKind()) {
 			r.addPatch(patch)
 		}
 		r.addEmbeddedSecrets(patch)
 	}
-	documents := decodeDocuments(slices.Concat(op.GetApply().GetManifests(), op.GetCreate().GetManifests(),
+	documents, _ := r.decodeDocuments(slices.Concat(op.GetApply().GetManifests(), op.GetCreate().GetManifests(),
 		op.GetReplace().GetManifests()))
 	for _, document := range documents {
 		r.addManifest(document, len(documents) > 1)
@@ -60,21 +67,27 @@ func inspectRequest(op *linkv1.Operation) *secretRequest {
 	return r
 }
 
-// decodeDocuments returns the YAML or JSON documents that precede the first syntax error. Numbers keep their text.
-func decodeDocuments(text []byte) (documents []any) {
-	const sniffBytes = 4096
-	for stream := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(text), sniffBytes); ; {
-		var raw json.RawMessage
-		if stream.Decode(&raw) != nil {
-			return documents
-		}
-		decoder := json.NewDecoder(bytes.NewReader(raw))
+// decodeDocuments returns the YAML or JSON documents that precede the first syntax error, and their size as JSON.
+// Numbers keep their text.
+func (r *secretRequest) decodeDocuments(text []byte) (documents []any, size int) {
+	if len(text) == 0 {
+		return nil, 0
+	}
+	err := safeyaml.VisitManifests(text, func(content []byte) error {
+		decoder := json.NewDecoder(bytes.NewReader(content))
 		decoder.UseNumber()
 		var document any
-		if decoder.Decode(&document) == nil && document != nil {
-			documents = append(documents, document)
+		if err := decoder.Decode(&document); err != nil {
+			return err
 		}
+		documents = append(documents, document)
+		size += len(content)
+		return nil
+	})
+	if safeyaml.IsRejection(err) {
+		r.isIncomplete = true
 	}
+	return documents, size
 }
 
 func (r *secretRequest) addName(name any) {
@@ -161,10 +174,16 @@ func (r *secretRequest) addEmbeddedSecrets(value any) {
 			r.addEmbeddedSecrets(inner)
 		}
 	case string:
-		if !valueHoldsSecret(value) {
+		if r.isIncomplete || !valueHoldsSecret(value) {
 			return
 		}
-		for _, document := range decodeDocuments([]byte(value)) {
+		documents, size := r.decodeDocuments([]byte(value))
+		r.embeddedBytes += size
+		if r.embeddedBytes > maxEmbeddedBytes {
+			r.isIncomplete = true
+			return
+		}
+		for _, document := range documents {
 			if _, isString := document.(string); !isString { // Plain text decodes to itself.
 				r.addEmbeddedSecrets(document)
 			}

@@ -1,15 +1,12 @@
 package redact
 
 import (
-	"bytes"
-	"errors"
-	"io"
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/util/yaml"
-
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -85,18 +82,17 @@ func manifestsMayHoldSecret(manifests []byte) bool {
 	if secretKindPattern.Match(manifests) {
 		return true
 	}
-	const sniffBytes = 4096
-	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(manifests), sniffBytes)
-	for empty := true; ; {
+	var hasDocuments, hasSecret bool
+	err := safeyaml.VisitManifests(manifests, func(content []byte) error {
 		var document any
-		switch err := decoder.Decode(&document); {
-		case errors.Is(err, io.EOF):
-			return empty
-		case err != nil, document != nil && mayBeSecret(document):
-			return true
+		err := json.Unmarshal(content, &document)
+		hasDocuments = true
+		if mayBeSecret(document) {
+			hasSecret = true
 		}
-		empty = empty && document == nil
-	}
+		return err
+	})
+	return err != nil || hasSecret || !hasDocuments
 }
 
 // mayBeSecret reports whether a decoded resource, or any item of a list, is a Secret or has no kind.

@@ -14,7 +14,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"os"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -43,7 +42,7 @@ func (e *Error) Error() string {
 
 // ReadFile reads a file and normalizes its content with Decode.
 func ReadFile(file string) ([]byte, error) {
-	content, err := os.ReadFile(file)
+	content, err := ReadBytes(file)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +52,7 @@ func ReadFile(file string) ([]byte, error) {
 // ReadSecret returns the password, token or key in a file, without trailing line endings. Content that is not valid
 // text is not decoded, because a password may contain any bytes.
 func ReadSecret(file string) (string, error) {
-	content, err := os.ReadFile(file)
+	content, err := ReadBytes(file)
 	if err != nil {
 		return "", err
 	}

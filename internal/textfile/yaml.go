@@ -2,15 +2,15 @@ package textfile
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // ParseYAMLDocument returns the root node of a YAML file with one document, or nil if the file is empty. It ignores
@@ -40,25 +40,24 @@ func ParseYAMLDocuments(file string, content []byte) ([]*yaml.Node, error) {
 		text = bytes.ToValidUTF8(text, []byte(string(utf8.RuneError)))
 	}
 	text = replaceNoBreakSpaces(text)
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	parsed, err := safeyaml.Parse(text)
+	if safeyaml.IsRejection(err) {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	if err != nil {
+		return nil, syntaxError(file, text, err)
+	}
 	var documents []*yaml.Node
-	for {
-		var document yaml.Node
-		err := decoder.Decode(&document)
-		if errors.Is(err, io.EOF) {
-			return documents, nil
-		}
-		if err != nil {
-			return nil, syntaxError(file, text, err)
-		}
+	for _, document := range parsed {
 		root := document.Content[0]
-		if line := firstInvalidLine(&document); hasInvalidUTF8 && line > 0 {
+		if line := firstInvalidLine(document); hasInvalidUTF8 && line > 0 {
 			return nil, &Error{File: file, Line: line, Cause: invalidUTF8Message}
 		}
 		if root.Kind != yaml.ScalarNode || root.Tag != "!!null" {
 			documents = append(documents, root)
 		}
 	}
+	return documents, nil
 }
 
 // firstInvalidLine returns the first line on which a key or value contains U+FFFD, or 0 if there is none.
@@ -106,16 +105,23 @@ func syntaxError(file string, text []byte, err error) error {
 	if match := errorLinePattern.FindStringSubmatch(err.Error()); match != nil {
 		line, _ = strconv.Atoi(match[1]) // The pattern matches only digits.
 	}
-	lines := strings.Split(string(text), "\n")
 	for _, near := range []int{line, line + 1, line - 1} {
-		if near < 1 || near > len(lines) {
-			continue
-		}
-		if cause := diagnoseLine(lines[near-1]); cause != "" {
+		if cause := diagnoseLine(lineAt(text, near)); cause != "" {
 			return &Error{File: file, Line: near, Cause: "invalid YAML: " + cause}
 		}
 	}
 	return fmt.Errorf("%s: invalid YAML: %w", file, err)
+}
+
+// lineAt returns a line of a text, or "" if there is no such line. The first line has the number 1.
+func lineAt(text []byte, number int) string {
+	for line := range bytes.Lines(text) {
+		number--
+		if number == 0 {
+			return string(line)
+		}
+	}
+	return ""
 }
 
 // diagnoseLine returns the reason why a line that looks correct is invalid, or "" if it finds none.

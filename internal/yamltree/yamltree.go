@@ -2,7 +2,6 @@
 package yamltree
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -85,30 +84,4 @@ func Lookup(mapping *yaml.Node, path ...string) (found *MappingEntry) {
 		found, mapping = &keys[index], keys[index].Value
 	}
 	return found
-}
-
-// CheckAliases returns an error if aliases are recursive, or expand to more than maxValues values.
-func CheckAliases(n *yaml.Node, maxValues int) error {
-	return checkAliases(n, map[*yaml.Node]bool{}, new(int), maxValues)
-}
-
-func checkAliases(n *yaml.Node, ancestors map[*yaml.Node]bool, count *int, maxValues int) error {
-	*count++
-	switch {
-	case ancestors[n]:
-		return fmt.Errorf("line %d: an alias refers to itself", n.Line)
-	case *count > maxValues:
-		return fmt.Errorf("more than %d values after expanding aliases", maxValues)
-	}
-	ancestors[n] = true
-	defer delete(ancestors, n)
-	for _, child := range n.Content {
-		if err := checkAliases(child, ancestors, count, maxValues); err != nil {
-			return err
-		}
-	}
-	if n.Kind == yaml.AliasNode {
-		return checkAliases(n.Alias, ancestors, count, maxValues)
-	}
-	return nil
 }

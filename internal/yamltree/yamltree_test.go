@@ -59,17 +59,3 @@ func TestLookup_IgnoresCase(t *testing.T) {
 		t.Errorf("%+v", k)
 	}
 }
-
-func TestCheckAliases_RejectsCyclesAndExcessiveExpansion(t *testing.T) {
-	if err := yamltree.CheckAliases(parse(t, "[&a [1, 2], *a, *a]"), 20); err != nil {
-		t.Error(err)
-	}
-	for text, want := range map[string]string{
-		"a: &a [*a]": "line 1: an alias refers to itself",
-		"[&a [1, 2, 3, 4], &b [*a, *a, *a, *a], [*b, *b, *b, *b]]": "more than 50 values after expanding aliases",
-	} {
-		if err := yamltree.CheckAliases(parse(t, text), 50); err == nil || err.Error() != want {
-			t.Errorf("%s: %v, want %s", text, err, want)
-		}
-	}
-}

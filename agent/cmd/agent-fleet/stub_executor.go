@@ -8,8 +8,7 @@ import (
 	"io"
 	"net/http"
 
-	"sigs.k8s.io/yaml"
-
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/testing/stubrpc"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -43,7 +42,7 @@ func (e stubExecutor) execute(ctx context.Context, op *linkv1.Operation) ([]byte
 	case op.GetList() != nil:
 		return e.list(ctx, op.GetList())
 	case op.GetApply() != nil:
-		return yaml.YAMLToJSON(op.GetApply().GetManifests())
+		return safeyaml.ToJSON(op.GetApply().GetManifests())
 	}
 	return nil, fmt.Errorf("a stub cluster does not support %T", op.GetOperation())
 }

@@ -14,6 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
@@ -65,7 +66,7 @@ func Inspect(o Options) (c *Config, missing, loadErr error) {
 	var trees []*configTree
 	sum := sha256.New()
 	for _, file := range files {
-		content, err := os.ReadFile(file)
+		content, err := textfile.ReadBytes(file)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%w; specify the agent configuration with --config", err)
 		}
@@ -104,7 +105,7 @@ func Fingerprint(o Options) (string, error) {
 	}
 	sum := sha256.New()
 	for _, file := range files {
-		content, err := os.ReadFile(file)
+		content, err := textfile.ReadBytes(file)
 		if err != nil {
 			return "", err
 		}
@@ -117,7 +118,7 @@ func Fingerprint(o Options) (string, error) {
 // hashPinFile adds the mounted CA pin to a fingerprint, so that the agent reloads it. The file is optional.
 func hashPinFile(sum io.Writer, o Options) {
 	file := o.Root + filepath.Join(identityDir, pinFileName)
-	if content, err := os.ReadFile(file); err == nil {
+	if content, err := textfile.ReadBytes(file); err == nil {
 		hashFile(sum, file, content)
 	}
 }

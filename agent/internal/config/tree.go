@@ -10,7 +10,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/fairlead/fairlead/agent/internal/secrets"
-	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/internal/yamltree"
@@ -46,9 +45,6 @@ func parseTree(file string, content []byte) (*configTree, error) {
 	if err != nil || top == nil {
 		return t, err
 	}
-	if err := yamltree.CheckAliases(top, maxYAMLNodes); err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
-	}
 	t.root = yamltree.ResolveAlias(top)
 	if t.root.Kind != yaml.MappingNode {
 		return nil, fmt.Errorf("%s:%d: expected a mapping at the top level, got %s", file, t.root.Line, describeKind(t.root))
@@ -57,10 +53,6 @@ func parseTree(file string, content []byte) (*configTree, error) {
 	t.validateMapping(t.root, knownKeys(), "", nil)
 	return t, nil
 }
-
-// maxYAMLNodes limits the number of nodes in a file after aliases are expanded. The limit is far higher than a file
-// with 10,000 accounts needs.
-const maxYAMLNodes = limits.ConfigurationValues
 
 // validateMapping validates each key of a mapping and rewrites it to its canonical spelling. account is the enclosing
 // account's node, or nil.

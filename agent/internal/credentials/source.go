@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/secrets"
 	kubeconfigs "github.com/fairlead/fairlead/internal/kubeconfig"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // Location specifies where an account's credentials come from. Exactly one of InCluster, KubeconfigFile,
@@ -143,7 +144,7 @@ func (s *sourceReader) load(ctx context.Context) (*ClusterAccess, []string, erro
 		return access, nil, nil
 	}
 	files := []string{s.location.KubeconfigFile}
-	content, err := os.ReadFile(s.location.KubeconfigFile)
+	content, err := textfile.ReadBytes(s.location.KubeconfigFile)
 	if err != nil {
 		return nil, files, err
 	}
@@ -177,7 +178,7 @@ func podNamespace() string {
 	if ns := os.Getenv("POD_NAMESPACE"); ns != "" {
 		return ns
 	}
-	if content, err := os.ReadFile(namespaceFile); err == nil {
+	if content, err := textfile.ReadBytes(namespaceFile); err == nil {
 		if ns := strings.TrimSpace(string(content)); ns != "" {
 			return ns
 		}
@@ -199,7 +200,7 @@ func digestFiles(files []string, contents ...[]byte) (string, error) {
 		if f == "" {
 			continue
 		}
-		content, err := os.ReadFile(f)
+		content, err := textfile.ReadBytes(f)
 		if err != nil {
 			return "", err
 		}

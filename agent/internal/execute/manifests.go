@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/kubectl/pkg/util"
 	"k8s.io/kubectl/pkg/validation"
 
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -24,9 +26,13 @@ const stdinSource = "STDIN"
 // readManifests parses manifests as kubectl parses standard input. It first checks that the API server is reachable,
 // because kubectl would report a connection failure as a validation error.
 func (r *execution) readManifests(manifests []byte, namespace, selector string) (*resource.Result, error) {
+	if err := safeyaml.CheckManifests(manifests); err != nil { // Earlier bridges do not check the limits.
+		return nil, fmt.Errorf("cannot read the manifests: %w", err)
+	}
 	if _, err := r.ToDiscoveryClient(); err != nil {
 		return nil, err
 	}
+	//nolint:forbidigo // safeyaml has measured the stream
 	b := resource.NewBuilder(r).
 		Unstructured().
 		Schema(serverValidationSchema()).

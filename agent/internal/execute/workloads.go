@@ -8,11 +8,11 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/cli-runtime/pkg/resource"
 	"k8s.io/kubectl/pkg/cmd/scale"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -51,7 +51,10 @@ func (r *execution) patch(op *linkv1.Patch) error {
 	if !ok {
 		return fmt.Errorf("--type must be one of [json merge strategic], not %q", op.GetType())
 	}
-	body, err := yaml.ToJSON(op.GetPatch())
+	body, err := safeyaml.PatchToJSON(op.GetPatch())
+	if safeyaml.IsRejection(err) {
+		return fmt.Errorf("cannot read the patch: %w", err)
+	}
 	if err != nil {
 		return fmt.Errorf("unable to parse %q: %w", op.GetPatch(), err)
 	}

@@ -12,12 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v3"
 	"k8s.io/client-go/rest"
 
 	"github.com/fairlead/fairlead/agent/internal/cloud"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // requestTimeout limits one read from a secret engine.
@@ -141,7 +141,11 @@ func (r *Reader) keyExtractor(ref Reference, lookup func(content []byte, key str
 // lookupYAMLKey returns the value at a dotted path in a YAML document.
 func lookupYAMLKey(content []byte, key string) ([]byte, error) {
 	var node any
-	if err := yaml.Unmarshal(content, &node); err != nil {
+	err := safeyaml.Unmarshal(content, &node)
+	if safeyaml.IsRejection(err) {
+		return nil, fmt.Errorf("cannot look up a key in the secret: %w", err)
+	}
+	if err != nil {
 		return nil, errors.New("cannot look up a key because the secret is not valid YAML") // Omit the YAML parser's error, which would quote the secret.
 	}
 	for _, name := range strings.Split(key, ".") {

@@ -15,6 +15,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // Config is the bridge configuration.
@@ -240,7 +242,7 @@ func readConfigFile(file string, lookupEnv func(string) (string, bool)) ([]byte,
 	if file == "" {
 		return nil, nil
 	}
-	content, err := os.ReadFile(file)
+	content, err := textfile.ReadBytes(file)
 	if envFile, _ := lookupEnv(FileVariable); envFile == file && errors.Is(err, fs.ErrNotExist) {
 		if _, statErr := os.Stat(filepath.Dir(file)); statErr == nil {
 			return nil, nil

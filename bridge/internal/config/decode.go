@@ -24,7 +24,13 @@ type decoder struct {
 	omittedPrefix string
 }
 
+// maxProblems limits the reported problems, because a few bytes of input can cause a long message.
+const maxProblems = 200
+
 func (r *decoder) addProblem(node *yaml.Node, path, format string, args ...any) {
+	if len(r.problems) >= maxProblems {
+		return
+	}
 	r.problems = append(r.problems, fmt.Errorf("%s:%d: %w", r.file, node.Line, &groupspec.FieldError{
 		Field: strings.TrimPrefix(path, r.omittedPrefix), Description: fmt.Sprintf(format, args...)}))
 }

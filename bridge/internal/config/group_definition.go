@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
@@ -21,7 +22,11 @@ const singleGroupPath = "group"
 // the *groupspec.FieldError of the first, whose description also lists the others.
 func ParseGroup(definition string) (groupspec.Spec, error) {
 	var items []yaml.Node // In a list, the parser cannot ignore text after the group.
-	if yaml.Unmarshal(fmt.Appendf(nil, "[%s]", normalizeJSON([]byte(definition))), &items) != nil || len(items) != 1 {
+	err := safeyaml.Unmarshal(fmt.Appendf(nil, "[%s]", normalizeJSON([]byte(definition))), &items)
+	if safeyaml.IsRejection(err) {
+		return groupspec.Spec{}, fmt.Errorf("the group's definition: %w", err)
+	}
+	if err != nil || len(items) != 1 {
 		return groupspec.Spec{}, errors.New("expected exactly one group in JSON")
 	}
 	r := &decoder{omittedPrefix: singleGroupPath + "."}

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // listSetting is a setting whose value is a list of YAML mappings. Each such setting has its own decode method.
@@ -96,7 +97,11 @@ func issuerFieldDecoders(r *decoder, rule *identity.TokenRule) fieldDecoders {
 // parseListSetting parses a list from a YAML or JSON string, such as an environment variable.
 func parseListSetting(into listSetting, text string) error {
 	var document yaml.Node
-	if err := yaml.Unmarshal([]byte(text), &document); err != nil || len(document.Content) == 0 {
+	err := safeyaml.Unmarshal([]byte(text), &document)
+	if safeyaml.IsRejection(err) {
+		return err
+	}
+	if err != nil || len(document.Content) == 0 {
 		return errors.New("expected a list of rules in YAML or JSON")
 	}
 	r := &decoder{file: "value"}

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // CachePolicy controls what is cached for the matching accounts. It corresponds to the settings cacheKinds,
@@ -122,7 +124,11 @@ func (r *decoder) validateCachePolicy(n *yaml.Node, path string, p *CachePolicy)
 // parseCachePolicies parses cache.policies from a YAML or JSON string, such as an environment variable.
 func parseCachePolicies(text string) ([]CachePolicy, error) {
 	var document yaml.Node
-	if err := yaml.Unmarshal([]byte(text), &document); err != nil || len(document.Content) == 0 {
+	err := safeyaml.Unmarshal([]byte(text), &document)
+	if safeyaml.IsRejection(err) {
+		return nil, err
+	}
+	if err != nil || len(document.Content) == 0 {
 		return nil, fmt.Errorf("%q is not a list of policies in YAML or JSON", text)
 	}
 	r := &decoder{file: "value"}

@@ -29,10 +29,16 @@ func ObjectKeys(op *linkv1.Operation, outcome *linkv1.Outcome) string {
 		}
 	}
 	var keys []string
+	size := 0
 	for _, ref := range refs {
 		// A generated name is unknown, but it is never that of an existing object.
 		if ref.Name != "" || op.GetDelete() != nil {
-			keys = append(keys, ref.Key())
+			key := ref.Key()
+			keys = append(keys, key)
+			size += len(key)
+		}
+		if size > maxObjectKeysBytes {
+			break // Each further key could repeat a long --namespace.
 		}
 	}
 	lines := strings.Join(keys, "\n") + "\n"

@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"sigs.k8s.io/yaml"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // firstManifestTarget returns the namespace, kind and name of the first resource in data. The result includes no other
@@ -22,8 +22,11 @@ func firstManifestTarget(data []byte) string {
 	}
 	// Try JSON first, because Clouddriver sends JSON and only the first value has to be decoded. Fall back to YAML,
 	// which users may send and which is much slower to parse.
-	if json.NewDecoder(bytes.NewReader(data)).Decode(&first) != nil && yaml.Unmarshal(data, &first) != nil ||
-		first.Kind == "" {
+	err := json.NewDecoder(bytes.NewReader(data)).Decode(&first)
+	if err != nil {
+		err = safeyaml.UnmarshalObject(data, &first)
+	}
+	if err != nil || first.Kind == "" {
 		return "manifests"
 	}
 	name := cmp.Or(first.Metadata.Name, first.Metadata.GenerateName+"…")

@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
@@ -65,7 +66,7 @@ func ReadFiles(path string) ([]File, error) {
 		}
 		path = config
 	}
-	content, err := os.ReadFile(path)
+	content, err := textfile.ReadBytes(path)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +84,7 @@ func ReadFiles(path string) ([]File, error) {
 		return nil, err
 	}
 	for _, path := range paths {
-		if content, err = os.ReadFile(path); err != nil {
+		if content, err = textfile.ReadBytes(path); err != nil {
 			return nil, err
 		}
 		files = append(files, File{Path: path, Content: content, IsImplicit: true})

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/protolimit"
 )
 
 var errIncompatibleStream = status.Error(codes.Internal,
@@ -87,7 +89,7 @@ func decompressFrame(compression string, message mem.BufferSlice, maxBytes int) 
 func unmarshalFrame(message mem.BufferSlice, frame proto.Message) error {
 	buffer := message.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer buffer.Free()
-	if err := proto.Unmarshal(buffer.ReadOnlyData(), frame); err != nil {
+	if err := protolimit.Unmarshal(buffer.ReadOnlyData(), frame); err != nil {
 		return status.Errorf(codes.Internal, "cannot decode the frame: %v", err)
 	}
 	return nil

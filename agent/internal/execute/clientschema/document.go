@@ -13,7 +13,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"sigs.k8s.io/yaml"
+
+	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // This file reads the protobuf encoding of an OpenAPI v2 document one definition at a time.
@@ -141,7 +142,7 @@ func parseDefinition(namedSchema []byte) (definition, error) {
 		}
 		if extension.GetName() == kindExtension {
 			// Like kubectl, ignore a malformed list, so that one extension API server cannot affect other kinds.
-			_ = yaml.Unmarshal([]byte(extension.GetValue().GetYaml()), &d.kinds)
+			_ = safeyaml.UnmarshalObject([]byte(extension.GetValue().GetYaml()), &d.kinds)
 		}
 		return nil
 	})

@@ -234,3 +234,11 @@ func TestParseStored_AcceptsStreamingAccountsOnlyForTheSameServer(t *testing.T) 
 		}
 	}
 }
+
+func TestMinifyKubeconfig_LimitsExpansion(t *testing.T) {
+	token := "&t " + strings.Repeat("x", 1000) + ", as: a, as-groups: [" + strings.Repeat("*t,", 1000) + "]"
+	_, err := MinifyKubeconfig([]byte(strings.Replace(twoContextKubeconfig, "s3cret-a", token, 1)), "", nil)
+	if err == nil || !strings.Contains(err.Error(), "the context expands") {
+		t.Errorf("got %v, want an error about the expansion", err)
+	}
+}

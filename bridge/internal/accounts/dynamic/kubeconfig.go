@@ -17,6 +17,9 @@ import (
 // MaxKubeconfigBytes is the maximum size of a kubeconfig.
 const MaxKubeconfigBytes = limits.KubeconfigBytes
 
+// maxKubeconfigGrowthBytes leaves room for the formatting and the ordinary aliases of a small kubeconfig.
+const maxKubeconfigGrowthBytes = 16 << 10
+
 // MinifyKubeconfig validates a kubeconfig and reduces it to one context. It accepts every format that an agent accepts
 // from a file. An empty context selects the current context.
 //
@@ -39,7 +42,16 @@ func MinifyKubeconfig(content []byte, context string, servers []string) ([]byte,
 	if err := validateContext(selected, servers); err != nil {
 		return nil, err
 	}
-	return selected.Marshal()
+	minified, err := selected.Marshal()
+	if err != nil {
+		return nil, err
+	}
+	// One request has up to a thousand kubeconfigs, and the bridge keeps all of them.
+	if len(minified) > 2*len(content)+maxKubeconfigGrowthBytes {
+		return nil, fmt.Errorf("the context expands from %d to %d bytes (maximum: twice the size plus %d KiB); "+
+			"replace its YAML aliases with their values", len(content), len(minified), maxKubeconfigGrowthBytes>>10)
+	}
+	return minified, nil
 }
 
 // checkServer returns an error if an account's server setting contradicts its minified kubeconfig.

@@ -26,6 +26,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
+	"github.com/fairlead/fairlead/bridge/internal/protolimit"
 	"github.com/fairlead/fairlead/internal/httplimits"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/wake"
@@ -111,7 +112,7 @@ func (s *Server) serve(ctx context.Context, listener net.Listener) error {
 func (s *Server) Handler() http.Handler {
 	authenticated := http.NewServeMux()
 	path, api := s.opts.NewConnectHandler(
-		connect.WithReadMaxBytes(maxRequestBytes),
+		protolimit.HandlerOption(maxRequestBytes),
 		connect.WithInterceptors(authzInterceptor{s.opts.Audit}, limitLists()),
 		connect.WithRecover(func(_ context.Context, spec connect.Spec, _ http.Header, p any) error {
 			s.opts.Log.Error("panic while handling a request", "procedure", spec.Procedure,

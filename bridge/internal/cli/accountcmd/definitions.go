@@ -14,9 +14,10 @@ import (
 // readDefinitions reads account definitions from a JSON or YAML file, in the format of Clouddriver and Halyard. The
 // file may contain one definition, several documents, or a list.
 func readDefinitions(file string) ([]string, error) {
-	name, read := file, os.ReadFile
+	name, read := file, textfile.ReadBytes
 	if file == "-" {
-		name, read = "standard input", func(string) ([]byte, error) { return io.ReadAll(os.Stdin) }
+		name = "standard input"
+		read = func(string) ([]byte, error) { return textfile.ReadAll(name, os.Stdin) }
 	}
 	content, err := read(file)
 	if err == nil {

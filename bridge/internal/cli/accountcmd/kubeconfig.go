@@ -2,16 +2,16 @@ package accountcmd
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/fairlead/fairlead/internal/kubeconfig"
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // inlineKubeconfig reads a kubeconfig file and returns a kubeconfig that contains only the named context. An empty name
 // selects the current context. The result embeds all referenced files, because those files exist only on this machine.
 func inlineKubeconfig(file, context string) (string, error) {
-	content, err := os.ReadFile(file)
+	content, err := textfile.ReadBytes(file)
 	if err != nil {
 		return "", err
 	}

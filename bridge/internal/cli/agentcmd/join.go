@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity/join"
 	"github.com/fairlead/fairlead/internal/humantime"
 	"github.com/fairlead/fairlead/internal/shell"
+	"github.com/fairlead/fairlead/internal/textfile"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -162,7 +163,7 @@ func readValues(files []string) (join.Values, error) {
 	case files[0] == "" || files[0] == "-":
 		return join.Values{}, cmdutil.UsageErrorf("--values: got %q; specify a file, such as values.yaml", files[0])
 	}
-	content, err := os.ReadFile(files[0])
+	content, err := textfile.ReadBytes(files[0])
 	if err != nil {
 		return join.Values{}, cmdutil.UsageErrorf("--values: %v", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/manifestfile"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
@@ -19,7 +20,7 @@ import (
 const maxStdinBytes = 16 << 20
 
 // readManifests reads standard input only if the command requests it, so that an open pipe cannot block other
-// commands. Standard input alone is not parsed, so that its errors are kubectl's.
+// commands. Standard input alone is only measured, so that its other errors are kubectl's.
 func readManifests(stdin io.Reader, command kubectl.ClientCommand) ([]byte, error) {
 	if !command.SendsManifests {
 		return nil, nil
@@ -39,7 +40,14 @@ func readManifests(stdin io.Reader, command kubectl.ClientCommand) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	return textfile.DecodeFile("standard input", content)
+	content, err = textfile.DecodeFile("standard input", content)
+	if err != nil {
+		return nil, err
+	}
+	if err := safeyaml.CheckManifests(content); err != nil { // Earlier bridges do not check the limits.
+		return nil, fmt.Errorf("standard input: %w", err)
+	}
+	return content, nil
 }
 
 // mayBePartial reports whether kubectl has rejected one of several manifests. It then prints none of the others.

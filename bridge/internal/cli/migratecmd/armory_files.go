@@ -7,14 +7,13 @@ import (
 	"path/filepath"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/fairlead/fairlead/bridge/internal/armory/definitions"
 	"github.com/fairlead/fairlead/bridge/internal/armory/settings"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/configcmd"
 	"github.com/fairlead/fairlead/bridge/internal/profile"
 	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/textfile"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -32,7 +31,7 @@ func readAgentAccounts(file string, inline bool) ([]*adminv1.MigrationEntry, err
 			Accounts []map[string]any `yaml:"accounts"`
 		} `yaml:"kubernetes"`
 	}
-	if err := yaml.Unmarshal(content, &parsed); err != nil {
+	if err := safeyaml.Unmarshal(content, &parsed); err != nil {
 		return nil, cmdutil.NewError(cmdutil.ExitUsage, fmt.Sprintf("--agent-config: %s is not a valid agent configuration: %v", file, err))
 	}
 	var entries []*adminv1.MigrationEntry

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"time"
 
@@ -182,8 +183,8 @@ func readReceipts(c *cobra.Command, file string) (string, error) {
 		if content, err = io.ReadAll(c.InOrStdin()); err == nil {
 			content, err = textfile.DecodeFile("standard input", content)
 		}
-	} else {
-		content, err = textfile.ReadFile(file)
+	} else if content, err = os.ReadFile(file); err == nil { // An export can exceed the limit of textfile.ReadFile.
+		content, err = textfile.DecodeFile(file, content)
 	}
 	if err != nil {
 		return "", cmdutil.UsageErrorf("cannot read receipts: %v", err)

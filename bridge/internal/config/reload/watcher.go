@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
@@ -45,7 +46,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 		return nil
 	}
 	read := func() string {
-		content, err := os.ReadFile(w.cfg.File)
+		content, err := textfile.ReadBytes(w.cfg.File)
 		if err != nil {
 			return "error: " + err.Error()
 		}

@@ -7,6 +7,7 @@ package planset
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -85,12 +86,8 @@ func (s *Set) HasVerification() bool {
 	})
 }
 
-const (
-	// maxSubstitutedBytes limits the total size of the distinct substituted manifests that one request keeps in memory.
-	maxSubstitutedBytes = 64 << 20
-	// maxSnapshotBytes limits the values that a rollout records, because each write to the journal includes them.
-	maxSnapshotBytes = 2 << 20
-)
+// maxSnapshotBytes limits the values that a rollout records, because each write to the journal includes them.
+const maxSnapshotBytes = 2 << 20
 
 // Substitute replaces each plan of a request with the plan that has the member's values. A resumed rollout uses the
 // values that it started with, even if the group has disabled substitution since.
@@ -139,14 +136,16 @@ func (s *Set) Substitute(ctx context.Context, directory *registry.Directory, exi
 		}
 		before := t.RenderedBytes()
 		p, err := t.Render(s.Values.Lookup(member, current(member)))
+		if errors.Is(err, substitution.ErrTooLarge) {
+			return err
+		}
 		if s.Plans[member] = (MemberPlan{Plan: p}); err != nil {
 			problem := rollout.Problemf(reasoncode.SubstitutionFailed, "%s", err)
 			problem.Summary = problem.Reason // Equal problems of several members share one line.
 			s.Plans[member] = MemberPlan{Problem: problem}
 		}
-		if size += t.RenderedBytes() - before; size > maxSubstitutedBytes {
-			return fmt.Errorf("the substituted manifests of all members exceed %d MiB; "+
-				"move the placeholders to a smaller manifest", maxSubstitutedBytes>>20)
+		if size += t.RenderedBytes() - before; size > substitution.MaxRenderedBytes {
+			return substitution.ErrTooLarge
 		}
 	}
 	return nil

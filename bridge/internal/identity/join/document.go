@@ -1,10 +1,8 @@
 package join
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -12,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/fairlead/fairlead/agent/deploy"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // yamlDocument is a YAML resource that keeps its key order and comments when it is edited. Errors from edits are
@@ -23,17 +22,15 @@ type yamlDocument struct {
 
 // parseDocuments parses a stream of YAML documents.
 func parseDocuments(content []byte) ([]*yamlDocument, error) {
+	nodes, err := safeyaml.Parse(content)
+	if err != nil {
+		return nil, err
+	}
 	var documents []*yamlDocument
-	decoder := yaml.NewDecoder(bytes.NewReader(content))
-	for {
-		var node yaml.Node
-		if err := decoder.Decode(&node); errors.Is(err, io.EOF) {
-			return documents, nil
-		} else if err != nil {
-			return nil, err
-		}
+	for _, node := range nodes {
 		documents = append(documents, &yamlDocument{root: node.Content[0]})
 	}
+	return documents, nil
 }
 
 // loadEmbeddedResources reads embedded files below agent/deploy/kustomize, and returns their resources by kind.

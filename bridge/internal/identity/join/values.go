@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/podfields"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
@@ -80,7 +81,7 @@ func (v *Values) decode(root *yamlv3.Node) error {
 		return err
 	}
 	// Helm uses this library, which reads YAML 1.1.
-	if text, err = yaml.YAMLToJSON(text); err != nil {
+	if text, err = safeyaml.ToJSON(text); err != nil {
 		return err
 	}
 	return decodeStrict(text, v)

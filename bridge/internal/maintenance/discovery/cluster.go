@@ -153,8 +153,8 @@ func ListContexts(file string, getenv func(string) string) ([]string, error) {
 
 // loadingRules returns kubectl's rules for finding the kubeconfig. It disables kubectl's migration of old kubeconfig
 // files, so that loading never moves or creates a file.
-func loadingRules(file string, getenv func(string) string) *clientcmd.ClientConfigLoadingRules {
-	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+func loadingRules(file string, getenv func(string) string) kubeconfigLoader {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules() //nolint:forbidigo // kubeconfigLoader reads the files
 	rules.ExplicitPath, rules.MigrationRules, rules.WarnIfAllMissing = file, nil, false
 
 	var files []string
@@ -166,5 +166,5 @@ func loadingRules(file string, getenv func(string) string) *clientcmd.ClientConf
 	if len(files) > 0 {
 		rules.Precedence = files
 	}
-	return rules
+	return kubeconfigLoader{rules}
 }

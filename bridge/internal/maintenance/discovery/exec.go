@@ -12,8 +12,8 @@ import (
 
 	"k8s.io/client-go/tools/remotecommand"
 	utilexec "k8s.io/client-go/util/exec"
-	"sigs.k8s.io/yaml"
 
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
@@ -54,7 +54,7 @@ func (c *Client) readAdminSettings(ctx context.Context, pod bridgePod) (adminSet
 	}
 	// Ignore parse errors. The file may have become invalid since the bridge started, and the error could quote a
 	// secret.
-	_ = yaml.Unmarshal(content, &file)
+	_ = safeyaml.UnmarshalObject(content, &file)
 	return adminSettings{
 		Address:   cmp.Or(settings.Address, file.Admin.Address),
 		TokenFile: cmp.Or(settings.TokenFile, file.Admin.TokenFile),

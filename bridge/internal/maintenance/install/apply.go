@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -24,6 +23,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/profile"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 const (
@@ -230,7 +230,7 @@ func (a applier) deployWithHalyard(ctx context.Context) (err error) {
 	files := map[string][]byte{}
 	for _, file := range a.Files {
 		if name, ok := strings.CutPrefix(file, render.HalyardDir+"/"); ok {
-			if files[name], err = os.ReadFile(filepath.Join(a.plan.OutputDir, file)); err != nil {
+			if files[name], err = textfile.ReadBytes(filepath.Join(a.plan.OutputDir, file)); err != nil {
 				return err
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/render"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // RemoveFromHalyard removes Fairlead from the current deployment in Halyard's directory. The report lists the files
@@ -38,7 +39,7 @@ func RemoveFromHalyard(directory string) (result *report.Report, backup string, 
 func replaceFiles(directory string, files map[string][]byte) (backup string, err error) {
 	previous := map[string][]byte{}
 	for name, content := range files {
-		existing, err := os.ReadFile(filepath.Join(directory, name))
+		existing, err := textfile.ReadBytes(filepath.Join(directory, name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", err
 		}

@@ -14,11 +14,11 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/proto"
-	"sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -93,7 +93,7 @@ func joinProblems(problems []string) error {
 // patchedAnnotations returns the annotations that a patch sets. It omits the annotations that the patch removes, so
 // that a patch can remove an invalid annotation.
 func patchedAnnotations(patch *linkv1.Patch) map[string]any {
-	content, err := yaml.YAMLToJSON(patch.GetPatch())
+	content, err := safeyaml.ToJSON(patch.GetPatch())
 	if err != nil {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -198,6 +199,9 @@ func parseReplace(f *flags, arguments []string, stdin []byte) (*linkv1.Operation
 func (f *flags) requireManifests(positional []string, stdin []byte) error {
 	if err := f.requireStdin(positional, stdin); err != nil {
 		return err
+	}
+	if err := safeyaml.CheckManifests(stdin); err != nil {
+		return usageErrorf("cannot read the manifests: %v", err)
 	}
 	return f.requireJSON()
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -120,6 +121,9 @@ func parsePatch(f *flags, arguments []string, _ []byte) (*linkv1.Operation, erro
 	}
 	if f.patch == "" {
 		return nil, usageErrorf("must specify --patch or --patch-file containing the contents of the patch")
+	}
+	if err := safeyaml.CheckDocument([]byte(f.patch)); err != nil {
+		return nil, usageErrorf("cannot read the patch: %v", err)
 	}
 	f.patchType = cmp.Or(f.patchType, "strategic")
 	if !slices.Contains(patchTypes, strings.ToLower(f.patchType)) {

@@ -3,7 +3,6 @@ package diff
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -11,10 +10,10 @@ import (
 
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
-	"k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -74,15 +73,23 @@ func Predict(live plan.Object, op *linkv1.Operation) plan.Object {
 	return withEncodedStringData(patched)
 }
 
+// maxPointerSegments limits the fields that WithPatchTargets creates, because one byte of a path creates a map.
+const maxPointerSegments = 10_000
+
 // WithPatchTargets returns a manifest with an empty field for each missing field that a JSON patch sets. Such a patch
 // is written for the live object, which also has default values.
 func WithPatchTargets(manifest plan.Object, patch *linkv1.Patch) plan.Object {
 	var operations []struct{ Op, Path string }
-	body, _ := yaml.ToJSON(patch.GetPatch())
+	body, _ := safeyaml.PatchToJSON(patch.GetPatch())
 	if manifest == nil || patch.GetType() != "json" || json.Unmarshal(body, &operations) != nil {
 		return manifest
 	}
+	segments := 0
 	for _, o := range operations {
+		segments += strings.Count(o.Path, "/")
+		if segments > maxPointerSegments {
+			break
+		}
 		if o.Op == "add" || o.Op == "replace" {
 			manifest, _ = withField(map[string]any(manifest), strings.Split(o.Path, "/")[1:]).(map[string]any)
 		}
@@ -114,7 +121,7 @@ func applyPatch(live plan.Object, patch *linkv1.Patch) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	body, err := yaml.ToJSON(patch.GetPatch())
+	body, err := safeyaml.PatchToJSON(patch.GetPatch())
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +129,7 @@ func applyPatch(live plan.Object, patch *linkv1.Patch) ([]byte, error) {
 	case "merge":
 		return jsonpatch.MergePatch(original, body)
 	case "json":
-		return applyJSONPatch(original, body)
+		return ApplyJSONPatch(original, body)
 	}
 	return strategicpatch.StrategicMergePatchUsingLookupPatchMeta(original, body, patchSchema{})
 }
@@ -158,24 +165,4 @@ func (s patchSchema) LookupPatchMetadataForSlice(name string) (_ strategicpatch.
 		meta.SetPatchMergeKey(key)
 	}
 	return patchSchema{parent: name}, meta, nil
-}
-
-// maxCopyOperations limits the copy operations of a JSON patch, each of which can double the size of the object.
-const maxCopyOperations = 4
-
-func applyJSONPatch(original, body []byte) ([]byte, error) {
-	operations, err := jsonpatch.DecodePatch(body)
-	if err != nil {
-		return nil, err
-	}
-	copies := 0
-	for _, operation := range operations {
-		if operation.Kind() == "copy" {
-			copies++
-		}
-	}
-	if copies > maxCopyOperations {
-		return nil, fmt.Errorf("the patch has more than %d copy operations", maxCopyOperations)
-	}
-	return operations.Apply(original)
 }

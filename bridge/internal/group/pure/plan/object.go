@@ -1,19 +1,18 @@
 package plan
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
-	"io"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/yaml"
 
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -25,6 +24,10 @@ const (
 
 	artifactNameAnnotation    = "artifact.spinnaker.io/name"
 	artifactVersionAnnotation = "artifact.spinnaker.io/version"
+
+	// maxManifests and maxListTypeBytes bound the expansion of a list, whose items inherit its apiVersion and kind.
+	maxManifests     = 20_000
+	maxListTypeBytes = 512
 )
 
 // errInvalidManifest is returned instead of the JSON or YAML decoder's error, which could quote the contents of a
@@ -43,26 +46,22 @@ func Decode(content []byte) (Object, error) {
 
 // DecodeManifests returns the objects in a stream of manifests, with lists flattened. It uses kubectl's decoder.
 func DecodeManifests(manifests []byte) (objects []Object, err error) {
-	const bufferBytes = 4096
-	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(manifests), bufferBytes)
-	for {
-		var document json.RawMessage
-		switch err := decoder.Decode(&document); {
-		case errors.Is(err, io.EOF):
-			return objects, nil
-		case err != nil:
-			return nil, errInvalidManifest
-		case len(document) == 0 || string(document) == "null":
-			continue
-		}
+	var objectErr error
+	err = safeyaml.VisitManifests(manifests, func(document []byte) error {
 		o, err := Decode(document)
-		if err == nil {
-			objects, err = appendFlattened(objects, o, "", "")
-		}
 		if err != nil {
-			return nil, err
+			return err
 		}
+		objects, objectErr = appendFlattened(objects, o, "", "")
+		return objectErr
+	})
+	if objectErr != nil || safeyaml.IsRejection(err) {
+		return nil, err
 	}
+	if err != nil {
+		return nil, errInvalidManifest
+	}
+	return objects, nil
 }
 
 // appendFlattened appends o to objects. If o is a list, it appends the list's items instead. As in kubectl, an item
@@ -75,8 +74,14 @@ func appendFlattened(objects []Object, o Object, apiVersion, kind string) (_ []O
 		return nil, errors.New("a manifest has no kind")
 	}
 	items, isList := o["items"].([]any)
+	if len(objects) >= maxManifests {
+		return nil, fmt.Errorf("more than %d manifests; split them into smaller deployments", maxManifests)
+	}
 	if !isList {
 		return append(objects, o), nil
+	}
+	if len(o.StringField("apiVersion"))+len(o.StringField("kind")) > maxListTypeBytes {
+		return nil, fmt.Errorf("the apiVersion and kind of a list exceed %d bytes; correct them", maxListTypeBytes)
 	}
 	for _, item := range items {
 		fields, _ := item.(map[string]any)

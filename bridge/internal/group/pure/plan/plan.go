@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -136,6 +137,16 @@ func splitIntoSteps(op *linkv1.Operation, seed string) (steps []Step, err error)
 	}
 	// Forward a single JSON object unchanged instead of re-encoding it. That is the form that Clouddriver sends.
 	verbatim := len(documents) == 1 && isSingleJSONObject(source.manifests)
+	if len(documents) > 1 {
+		// Each step gets a copy of the command, which must not include the other manifests.
+		if op, err = WithManifest(op, nil); err != nil {
+			return nil, err
+		}
+		if int64(proto.Size(op))*int64(len(documents)) > limits.ExpansionBytes {
+			return nil, fmt.Errorf("the flags of the command exceed %d MiB when repeated for each manifest; shorten them",
+				limits.ExpansionBytes>>20)
+		}
+	}
 	for i, manifest := range documents {
 		if !selector.Matches(labels.Set(manifest.Labels())) {
 			continue

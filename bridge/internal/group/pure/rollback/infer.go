@@ -90,10 +90,7 @@ func (c Change) inferPatched(live plan.Object) (plan.Object, bool) {
 	case "merge":
 		content, err = jsonpatch.MergePatch(content, patch)
 	case "json":
-		var operations jsonpatch.Patch
-		if operations, err = jsonpatch.DecodePatch(patch); err == nil {
-			content, err = operations.Apply(content)
-		}
+		content, err = diff.ApplyJSONPatch(content, patch)
 	default:
 		// Merging a strategic patch needs the kind's schema, so check that the live object has the patch's fields.
 		fields := decode(patch)

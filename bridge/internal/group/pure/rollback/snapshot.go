@@ -7,9 +7,9 @@ import (
 	"fmt"
 
 	"github.com/klauspost/compress/zstd"
-	"k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // This file defines what a rollout stores for a rollback.
@@ -82,7 +82,7 @@ func (in *Intent) AddStep(step plan.Step) {
 	case op.GetRolloutRestart() != nil:
 		in.Restarts = true
 	case patch != nil:
-		content, _ := yaml.ToJSON(patch.GetPatch()) // The dry run has rejected an invalid patch.
+		content, _ := safeyaml.PatchToJSON(patch.GetPatch()) // The dry run has rejected an invalid patch.
 		in.PatchType, in.Patch, in.IsTrafficPatch = patch.GetType(), string(content), step.IsTrafficPatch
 	}
 }

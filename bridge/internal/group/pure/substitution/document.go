@@ -17,6 +17,9 @@ import (
 // maxPlaceholders limits the placeholders and escape sequences in one manifest or patch.
 const maxPlaceholders = 1000
 
+// maxFieldPathBytes limits the path of a field with a placeholder, because each placeholder keeps a copy of its path.
+const maxFieldPathBytes = 2048
+
 // embeddedSecretPattern matches a Secret's manifest inside a string, as in the template of a custom resource.
 var embeddedSecretPattern = regexp.MustCompile(`kind["']?\s*:\s*["']?Secret\b`)
 
@@ -88,6 +91,9 @@ func (d *document) visitString(text string, location path, inSecret bool) error 
 	if !setsField {
 		return d.errorAt(location, errors.New(`a JSON patch can have a placeholder only in "value"`))
 	}
+	if len(strings.Join(field, "/")) > maxFieldPathBytes {
+		return d.errorAt(field, fmt.Errorf("the field's path exceeds %d bytes; move the placeholder", maxFieldPathBytes))
+	}
 	if err := validateField(d.ref, field); err != nil {
 		return d.errorAt(field, err)
 	}
@@ -119,6 +125,8 @@ func (d *document) fieldAt(location path) (field path, found bool) {
 		return nil, false
 	}
 	pointer, _ := path{location[0], "path"}.get(d.root).(string)
+	// visitString rejects a placeholder at a truncated path, even if the path has only escape sequences.
+	pointer = pointer[:min(len(pointer), 3*maxFieldPathBytes)]
 	for _, key := range strings.Split(pointer, "/")[1:] {
 		field = append(field, strings.ReplaceAll(strings.ReplaceAll(key, "~1", "/"), "~0", "~"))
 	}

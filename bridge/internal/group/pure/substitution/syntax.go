@@ -70,7 +70,8 @@ func formatPlaceholder(reference string) string { return "((fairlead." + referen
 
 // parseString splits text into segments. An error quotes an invalid placeholder only if mayQuote is true.
 func parseString(text string, mayQuote bool) (segments []segment, err error) {
-	for text != "" {
+	// At least every second segment counts toward maxPlaceholders, so the caller rejects an incomplete result.
+	for text != "" && len(segments) < 2*(maxPlaceholders+1) {
 		var next segment
 		switch marker := markerPattern.FindStringIndex(text); {
 		case marker == nil:

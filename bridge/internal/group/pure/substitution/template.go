@@ -14,12 +14,19 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"k8s.io/apimachinery/pkg/labels"
-	"sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
+
+// MaxRenderedBytes limits the total size of the distinct substituted manifests that one request keeps in memory.
+const MaxRenderedBytes = 64 << 20
+
+// ErrTooLarge means that the substituted manifests exceed MaxRenderedBytes.
+var ErrTooLarge = fmt.Errorf("the substituted manifests of all members exceed %d MiB; "+
+	"move the placeholders to a smaller manifest", MaxRenderedBytes>>20)
 
 // Template is a plan with placeholders. It is safe for concurrent use.
 type Template struct {
@@ -72,7 +79,7 @@ func parseStep(step plan.Step) (*document, error) {
 	d := &document{ref: step.Ref, root: map[string]any(step.Manifest), mayQuote: !step.MayTouchSecret}
 	if patch := step.Op.GetPatch(); patch != nil {
 		d.isSecret = step.MayTouchSecret // A patch has no manifest that states its kind.
-		content, err := yaml.YAMLToJSON(patch.GetPatch())
+		content, err := safeyaml.ToJSON(patch.GetPatch())
 		decoder := json.NewDecoder(bytes.NewReader(content))
 		decoder.UseNumber()
 		if d.root, d.isJSONPatch = nil, patch.GetType() == "json"; err == nil {
@@ -191,6 +198,9 @@ func (t *Template) Render(lookup Lookup) (*plan.Plan, error) {
 			return nil, err
 		}
 		size += proto.Size(steps[i].Op)
+		if t.renderedBytes+size > MaxRenderedBytes {
+			return nil, ErrTooLarge
+		}
 	}
 	t.plans[digest], t.renderedBytes = p, t.renderedBytes+size
 	return p, nil

@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 const (
@@ -117,7 +117,7 @@ func (a *AgentAccess) resolveAgentService(s *sources) {
 // generated manifests must copy this value to FAIRLEAD_AGENTS_ADVERTISE, because that variable overrides the setting.
 func configuredAdvertiseAddress(bridgeConfig []byte) string {
 	var config struct{ Agents struct{ Advertise string } }
-	if yaml.Unmarshal(bridgeConfig, &config) != nil {
+	if safeyaml.Unmarshal(bridgeConfig, &config) != nil {
 		return ""
 	}
 	return config.Agents.Advertise

@@ -3,7 +3,6 @@ package detect
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/extras"
@@ -78,7 +77,7 @@ func (b *BridgeSettings) resolveFiatURL(s *sources) error {
 func (b *BridgeSettings) readConfig(s *sources) (err error) {
 	const setting = "Bridge configuration"
 	if b.ConfigFile = s.BridgeConfigFile; b.ConfigFile != "" {
-		if b.Config, err = os.ReadFile(s.BridgeConfigFile); err == nil {
+		if b.Config, err = textfile.ReadBytes(s.BridgeConfigFile); err == nil {
 			_, err = yamledit.ParseUserFile(s.BridgeConfigFile, b.Config)
 		}
 		if err != nil {

@@ -2,7 +2,6 @@ package detect
 
 import (
 	"fmt"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/extras"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // VariableSource returns the flag or setting that controls a variable of the bridge, or "" if detection does not set
@@ -57,7 +57,7 @@ func (b *BridgeSettings) resolveExtras(s *sources, services []string) error {
 }
 
 func (b *BridgeSettings) readExtras(s *sources, services []string) error {
-	content, err := os.ReadFile(s.BridgeExtrasFile)
+	content, err := textfile.ReadBytes(s.BridgeExtrasFile)
 	if err != nil {
 		return err
 	}

@@ -191,7 +191,7 @@ func readPasswordFile(file string) ([]byte, error) {
 }
 
 func readCAFile(file string) ([]byte, error) {
-	content, err := os.ReadFile(file)
+	content, err := textfile.ReadBytes(file)
 	if err != nil {
 		return nil, report.InvalidOptionf("--database-ca-file: %v; specify a PEM file with the database's CA certificates", err)
 	}

@@ -13,10 +13,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	kubernetesjson "sigs.k8s.io/json"
-	kubernetesyaml "sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
 	"github.com/fairlead/fairlead/bridge/internal/podfields"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // Extras is the content of the file for --bridge-extras.
@@ -55,7 +55,11 @@ func Parse(name string, content []byte) (e Extras, err error) {
 	if content, err = yamledit.Encode(documents, false); err != nil {
 		return e, err
 	}
-	if content, err = kubernetesyaml.YAMLToJSONStrict(content); err != nil {
+	content, err = safeyaml.ToJSONStrict(content)
+	if safeyaml.IsRejection(err) {
+		return e, fmt.Errorf("%s: %w", name, err)
+	}
+	if err != nil {
 		return e, fmt.Errorf("%s has a duplicate or invalid key; use each key once in a mapping", name)
 	}
 	unknown, err := kubernetesjson.UnmarshalStrict(content, &e)

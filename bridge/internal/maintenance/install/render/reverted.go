@@ -11,13 +11,13 @@ import (
 	"go.yaml.in/yaml/v3"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	kubernetesyaml "sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/extras"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/halfiles"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // generatedBridge returns the Deployment, or the part of it, that defines the bridge in the output.
@@ -33,7 +33,7 @@ func (r *renderer) generatedBridge(files FileSet) (*appsv1.Deployment, error) {
 	}
 	d := &appsv1.Deployment{}
 	content, err := yaml.Marshal(files[componentDir+"/"+name].root())
-	return d, cmp.Or(err, kubernetesyaml.Unmarshal(content, d))
+	return d, cmp.Or(err, safeyaml.UnmarshalObject(content, d))
 }
 
 // warnAboutRevertedEdits compares the installed bridges with the output, and names every field that would be lost.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -15,6 +14,9 @@ import (
 	"sigs.k8s.io/kustomize/api/konfig"
 	"sigs.k8s.io/kustomize/api/krusty"
 	"sigs.k8s.io/kustomize/kyaml/filesys"
+
+	"github.com/fairlead/fairlead/internal/safeyaml"
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // KustomizeBuild returns the output of "kubectl kustomize" for a directory.
@@ -29,8 +31,13 @@ const kubectlBuildTimeout = 2 * time.Minute
 // build is like KustomizeBuild, and also returns the files that it read. If the embedded kustomize fails, build uses
 // the user's kubectl, because earlier versions accept more.
 func build(ctx context.Context, directory string) (manifests []byte, files []string, err error) {
-	disk := &readRecorder{FileSystem: commonLabelsRewriter{filesys.MakeFsOnDisk()}}
+	limited := &limitedDisk{FileSystem: filesys.MakeFsOnDisk()}
+	disk := &readRecorder{FileSystem: commonLabelsRewriter{limited}}
+	//nolint:forbidigo // limitedDisk measures each file
 	resources, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(disk, directory)
+	if limited.rejection != nil {
+		return nil, nil, limited.rejection // kubectl has no limits.
+	}
 	if err == nil {
 		manifests, err = resources.AsYaml()
 		return manifests, disk.files, err
@@ -57,7 +64,7 @@ func build(ctx context.Context, directory string) (manifests []byte, files []str
 var unknownFieldPattern = regexp.MustCompile(`unknown field \\*"(\w+)`)
 
 func fileContains(file, text string) bool {
-	content, err := os.ReadFile(file)
+	content, err := textfile.ReadBytes(file)
 	return err == nil && bytes.Contains(content, []byte(text))
 }
 
@@ -86,7 +93,7 @@ func (f commonLabelsRewriter) ReadFile(path string) ([]byte, error) {
 		return content, err
 	}
 	var kustomization map[string]any
-	if parsed := yaml.Unmarshal(content, &kustomization) == nil; !parsed || kustomization["commonLabels"] == nil {
+	if parsed := safeyaml.Unmarshal(content, &kustomization) == nil; !parsed || kustomization["commonLabels"] == nil {
 		return content, nil
 	}
 	labels, _ := kustomization["labels"].([]any)

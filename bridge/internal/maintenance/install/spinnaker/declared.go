@@ -9,9 +9,9 @@ import (
 	"go.yaml.in/yaml/v3"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	kubernetesyaml "sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // DeclaredPod returns what the base itself says about the pod of a service. With Halyard or an operator, the result
@@ -33,7 +33,7 @@ func (b *Base) DeclaredPod(service string) (pod corev1.PodSpec) {
 	for _, kind := range []string{"patches", "patchesStrategicMerge"} {
 		for _, patch := range yamledit.Items(yamledit.Get(b.Halyard.patches, service, "deployment", kind)) {
 			var d appsv1.Deployment
-			_ = kubernetesyaml.Unmarshal([]byte(yamledit.GetString(patch)), &d) // The operator validates patches.
+			_ = safeyaml.UnmarshalObject([]byte(yamledit.GetString(patch)), &d) // The operator validates patches.
 			parts = append(parts, d.Spec.Template.Spec)
 		}
 	}

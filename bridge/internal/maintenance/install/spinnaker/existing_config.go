@@ -17,11 +17,11 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/kustomize/api/konfig"
-	kubernetesyaml "sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
 	"github.com/fairlead/fairlead/bridge/internal/profile"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
@@ -174,7 +174,7 @@ func (b *Base) readManifests(name string, manifests []byte) error {
 
 func decodeObject(object *yaml.Node, into any) error {
 	content, err := yaml.Marshal(object)
-	if err = cmp.Or(err, kubernetesyaml.Unmarshal(content, into)); err != nil {
+	if err = cmp.Or(err, safeyaml.UnmarshalObject(content, into)); err != nil {
 		// The decoder's message is omitted, because it may quote a Secret.
 		return fmt.Errorf(`%s %s is invalid; check it with "kubectl apply --dry-run=server"`, yamledit.GetString(object, "kind"),
 			yamledit.GetString(object, "metadata", "name"))

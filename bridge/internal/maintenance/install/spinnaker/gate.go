@@ -2,12 +2,12 @@ package spinnaker
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
+	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
@@ -30,7 +30,7 @@ type GateConfig struct {
 func readHalyardGate(directory string) (gate GateConfig) {
 	if file := filepath.Join(directory, GateProfilePath); IsFile(file) {
 		gate.Profile.Origin = file
-		gate.Profile.Content, gate.Err = os.ReadFile(file)
+		gate.Profile.Content, gate.Err = textfile.ReadBytes(file)
 	}
 	if file := filepath.Join(directory, GateSettingsPath); IsFile(file) && gate.Err == nil {
 		gate.ServiceSettings, gate.Err = readUserDocument(file)

@@ -2,7 +2,6 @@ package spinnaker
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 
@@ -10,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
 	"github.com/fairlead/fairlead/bridge/internal/profile"
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // HalyardConfig is a Halyard configuration, read from Halyard's directory or from a SpinnakerService.
@@ -125,7 +125,7 @@ func ReadHalyardDirectory(directory string) (*HalyardConfig, error) {
 		return nil, err
 	}
 	for _, file := range profiles {
-		content, err := os.ReadFile(file)
+		content, err := textfile.ReadBytes(file)
 		if err != nil {
 			return nil, err
 		}
@@ -142,7 +142,7 @@ func ReadHalyardDirectory(directory string) (*HalyardConfig, error) {
 	h.Files = map[string][]byte{}
 	for _, name := range append(EditedHalyardFiles(), HalyardRecordFile) {
 		if file := filepath.Join(directory, h.DeploymentName, name); IsFile(file) {
-			if h.Files[name], err = os.ReadFile(file); err != nil {
+			if h.Files[name], err = textfile.ReadBytes(file); err != nil {
 				return nil, err
 			}
 		}
@@ -154,7 +154,7 @@ func ReadHalyardDirectory(directory string) (*HalyardConfig, error) {
 // readUserDocument reads one of the user's YAML files. The file must be empty or contain a single document that is a
 // mapping.
 func readUserDocument(file string) (*yaml.Node, error) {
-	content, err := os.ReadFile(file)
+	content, err := textfile.ReadBytes(file)
 	if err != nil {
 		return nil, err
 	}

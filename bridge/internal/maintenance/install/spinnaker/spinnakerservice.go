@@ -27,9 +27,6 @@ func readSpinnakerService(file string, service *yaml.Node) (*HalyardConfig, erro
 	for _, p := range profiles {
 		var content []byte
 		for _, document := range p.Documents {
-			if err := yamltree.CheckAliases(document, yamledit.MaxValues); err != nil {
-				return nil, fmt.Errorf("%s: %s: %w", file, p.Origin, err)
-			}
 			text, err := yaml.Marshal(yamledit.Clone(document))
 			if err != nil {
 				return nil, err

@@ -11,7 +11,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
 	"github.com/fairlead/fairlead/bridge/internal/profile"
 	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/internal/yamltree"
@@ -123,9 +122,6 @@ func LoadProfile(into map[string]SpringProperty, file ProfileFile, profiles []st
 		return fmt.Errorf("cannot parse Clouddriver's configuration: %w", err)
 	}
 	for _, document := range documents {
-		if err := yamltree.CheckAliases(document, yamledit.MaxValues); err != nil {
-			return fmt.Errorf("cannot parse Clouddriver's configuration: %s: %w", file.Origin, err)
-		}
 		values := map[string]SpringProperty{}
 		FlattenProperties(values, "", document, file.Origin)
 		if condition := ActivationExpression(values); condition == "" || matchesProfiles(condition, profiles) {

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	kubernetesyaml "sigs.k8s.io/yaml"
 
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
@@ -19,7 +20,7 @@ func FromObject(value any) (*yaml.Node, error) {
 		return nil, err
 	}
 	var document yaml.Node
-	if err := yaml.Unmarshal(content, &document); err != nil {
+	if err := safeyaml.Unmarshal(content, &document); err != nil {
 		return nil, err
 	}
 	return Root(&document), nil

@@ -5,9 +5,7 @@ package yamledit
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"iter"
 	"slices"
@@ -16,26 +14,23 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// MaxValues limits the size of a document after its aliases are expanded.
-const MaxValues = 1_000_000
-
 // Parse returns the documents of a stream that are not empty.
 func Parse(content []byte) (documents []*yaml.Node, err error) {
-	for decoder := yaml.NewDecoder(bytes.NewReader(content)); ; {
-		document := &yaml.Node{}
-		if err := decoder.Decode(document); errors.Is(err, io.EOF) {
-			return documents, nil
-		} else if err != nil {
-			return nil, err
-		}
+	all, err := safeyaml.Parse(content)
+	if err != nil {
+		return nil, err
+	}
+	for _, document := range all {
 		if !yamltree.IsNull(Root(document)) {
 			documents = append(documents, document)
 		}
 	}
+	return documents, nil
 }
 
 // ParseUserFile parses a stream of mappings. Its errors quote no values, because the file may contain secrets.
@@ -59,9 +54,6 @@ func ParseUserFile(name string, content []byte) ([]*yaml.Node, error) {
 	for _, document := range documents {
 		if Root(document).Kind != yaml.MappingNode {
 			return nil, fmt.Errorf("%s:%d: expected a YAML mapping", name, Root(document).Line)
-		}
-		if err := yamltree.CheckAliases(Root(document), MaxValues); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return documents, nil

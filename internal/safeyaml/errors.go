@@ -1,0 +1,29 @@
+package safeyaml
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/fairlead/fairlead/internal/limits"
+)
+
+// rejectionError is the error for input that is not safe to decode.
+type rejectionError string
+
+func (e rejectionError) Error() string { return string(e) }
+
+func reject(format string, args ...any) error { return rejectionError(fmt.Sprintf(format, args...)) }
+
+// IsRejection reports whether err means that the input exceeds a limit or cannot be measured. Such an error is safe to
+// show, because it does not quote the input.
+func IsRejection(err error) bool {
+	return errors.As(err, new(rejectionError))
+}
+
+var (
+	errExpansion = reject("aliases, escapes or nesting expand the input by more than %d MiB; "+
+		"repeat large values less often, or split the input", limits.ExpansionBytes>>20)
+	errTagDirectives = reject("%%TAG directives expand the input by more than %d MiB; remove the directives",
+		limits.ExpansionBytes>>20)
+	errTooDense = reject("the YAML has separators for more than %d values; split the input", maxEstimatedNodes)
+)
