@@ -69,6 +69,10 @@ func runWithOutages(t *testing.T, lanes []*lane, seeds []uint64) {
 		case databaseBackup:
 			restore = backup.Take(t, env.MySQL.DSN)
 		case databaseRestore:
+			// The lost steps may have changed nothing, and only a lost decision makes this a restore.
+			_, err := env.admin.CreateToken(ctx,
+				connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{"unused"}}))
+			must.NoError(t, err)
 			startedAt := time.Now()
 			restore()
 			awaitRestoreDetection(t, env, startedAt)

@@ -29,10 +29,10 @@ func (r Repairs) IsPending(account string) bool {
 // RestoredAt returns when the restore was detected.
 func (r Repairs) RestoredAt() time.Time { return time.UnixMilli(r.restore) }
 
-// LastRestore returns store.LastRestore as of the last mark. It does not access the database.
+// LastRestore returns store.LastLoss as of the last mark. It does not access the database.
 func (d *Detector) LastRestore() int64 {
 	mark, _ := d.store.CurrentMark()
-	return mark.LastRestore
+	return mark.LastLoss
 }
 
 // Repairs checks for a restore, and reads which accounts any bridge has repaired since. If the database is unavailable,
@@ -40,7 +40,7 @@ func (d *Detector) LastRestore() int64 {
 func (d *Detector) Repairs(ctx context.Context) Repairs {
 	var current Repairs
 	var err error
-	if current.restore, err = d.store.LastRestore(ctx); err == nil && current.restore != 0 {
+	if current.restore, err = d.store.LastLoss(ctx); err == nil && current.restore != 0 {
 		current.repaired, err = d.store.RepairedAccounts(ctx, current.restore)
 	}
 	if err == nil {
@@ -62,7 +62,7 @@ func (d *Detector) RepairsOf(ctx context.Context, accounts []string) Repairs {
 	if known == nil || isRecent(known.restore) || slices.ContainsFunc(accounts, known.IsPending) {
 		return d.Repairs(ctx)
 	}
-	if restore, err := d.store.LastRestore(ctx); err != nil || restore != known.restore {
+	if restore, err := d.store.LastLoss(ctx); err != nil || restore != known.restore {
 		return d.Repairs(ctx)
 	}
 	return *known

@@ -323,7 +323,7 @@ const markRemovingSQL = `UPDATE fairlead_account SET removing = TRUE, revision =
 // fairlead_account remains until the account's cached rows are deleted. MarkAccountRemoving reports whether the account
 // existed.
 func (s *Store) MarkAccountRemoving(ctx context.Context, name string) (bool, error) {
-	n, err := s.execLogged(ctx, AccountChanges, []string{name}, markRemovingSQL, name)
+	n, err := s.execLoggedDecision(ctx, AccountChanges, []string{name}, markRemovingSQL, name)
 	if err != nil {
 		return false, fmt.Errorf("cannot remove account %q: %w", name, err)
 	}

@@ -95,7 +95,7 @@ func (s *Store) Returns(ctx context.Context) (map[string]AccountReturn, error) {
 // BeginReturn starts the return of a stored account, or joins a pending return. It also pauses caching, which bridges
 // of every release respect.
 func (s *Store) BeginReturn(ctx context.Context, account string, cause ReturnCause) error {
-	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err := s.runDecision(ctx, func(tx *sql.Tx, _ changeEntry) error {
 		stored, err := collectStrings(tx.QueryContext(ctx,
 			`SELECT name FROM fairlead_account WHERE name = ? AND NOT removing FOR UPDATE`, account))
 		if err != nil || len(stored) == 0 {
@@ -162,7 +162,7 @@ func removeReturnedAccount(ctx context.Context, tx *sql.Tx, r AccountReturn) err
 
 // DeleteReturn deletes a return, which cancels it if it is pending. It reports false if r is outdated.
 func (s *Store) DeleteReturn(ctx context.Context, r AccountReturn) (deleted bool, err error) {
-	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err = s.runDecision(ctx, func(tx *sql.Tx, _ changeEntry) error {
 		n, err := execRowsAffected(ctx, tx, `DELETE FROM fairlead_return WHERE `+sameReturnCondition, r.identity()...)
 		deleted = n > 0
 		if err != nil || !deleted {

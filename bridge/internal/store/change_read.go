@@ -26,9 +26,9 @@ const (
 	settledChangeQuery = `SELECT COALESCE((SELECT id FROM fairlead_change FORCE INDEX (PRIMARY)
  WHERE created < ` + nowExpression + ` - ? ORDER BY id DESC LIMIT 1), 0)`
 	// changesQuery uses the primary key. To save a statement in every poll, it adds a row with the ID 0, which has the
-	// time and the age of the last restore, and whether an older bridge is registered.
-	changesQuery = `SELECT 0, COALESCE(MAX(restored), 0), CAST(` + nowExpression + ` AS SIGNED) - COALESCE(MAX(restored), 0),
- '', ` + olderBridgeCondition + ` FROM fairlead_continuity
+	// time and the age of the last restore or failover, and whether an older bridge is registered.
+	changesQuery = `SELECT 0, l.detected, CAST(` + nowExpression + ` AS SIGNED) - l.detected,
+ '', ` + olderBridgeCondition + ` FROM (SELECT ` + lastLossExpression + ` AS detected) l
  UNION ALL SELECT id, nonce, CAST(` + nowExpression + ` AS SIGNED) - created, changed, FALSE
  FROM fairlead_change FORCE INDEX (PRIMARY) WHERE id >= ? LIMIT ?`
 )

@@ -102,7 +102,7 @@ func (s *Store) AddClaims(ctx context.Context, keys []ClaimKey, reason string) e
 
 // PutClaim creates or replaces a claim.
 func (s *Store) PutClaim(ctx context.Context, c Claim) error {
-	if _, err := s.execLogged(ctx, ClaimChanges, []string{c.Name},
+	if _, err := s.execLoggedDecision(ctx, ClaimChanges, []string{c.Name},
 		`INSERT INTO fairlead_claim (name, is_group, reason, permissions, handover)
  VALUES (?, ?, ?, ?, ?)
  ON DUPLICATE KEY UPDATE reason = VALUES(reason), permissions = VALUES(permissions), handover = VALUES(handover)`,
@@ -132,7 +132,7 @@ func (s *Store) DeleteClaim(ctx context.Context, key ClaimKey) (bool, error) {
 		owner, args = `SELECT 1 FROM fairlead_account WHERE name = ? AND NOT removing
  UNION ALL SELECT 1 FROM fairlead_release WHERE account = ?`, append(args, key.Name)
 	}
-	n, err := s.execLogged(ctx, ClaimChanges, []string{key.Name},
+	n, err := s.execLoggedDecision(ctx, ClaimChanges, []string{key.Name},
 		`DELETE FROM fairlead_claim WHERE name = ? AND is_group = ? AND NOT EXISTS (`+owner+`)`, args...)
 	if err != nil {
 		return false, fmt.Errorf("cannot free name %q: %w", key.Name, err)

@@ -64,7 +64,7 @@ func (s *Store) PoolStats() map[string]any {
 // This is Fairlead's only write to Clouddriver's account storage, and it runs only at a user's request.
 func (s *Store) ReplaceClouddriverAccount(ctx context.Context, previous ClouddriverAccount, body []byte, actor string,
 	placeholder *string) (replaced bool, err error) {
-	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err = s.runDecision(ctx, func(tx *sql.Tx, _ changeEntry) error {
 		replaced = false // Reset the result, because the transaction may be a retry.
 		n, err := execRowsAffected(ctx, tx, `UPDATE accounts SET body = ?, last_modified_at = GREATEST(`+nowExpression+
 			`, last_modified_at + 1), last_modified_by = ? WHERE id = ? AND BINARY id = ? AND type = 'kubernetes' AND last_modified_at = ?`,

@@ -2,213 +2,159 @@ package store
 
 import (
 	"context"
-	"crypto/rand"
 	"database/sql"
+	"errors"
 	"fmt"
-	"maps"
-	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// This file detects a restored database; package continuity explains the design. fairlead_continuity has one row for
-// each counter, and one for each detected restore. A restore's row has the lost mark, whose time is between the backup
-// and the restore. Dumps load tables in alphabetical order, so the table is restored after fairlead_audit, and
-// before the desired state of groups and the tokens.
+// This file reads and records the loss of committed writes; docs/design/database-restores.md explains the design.
+// fairlead_continuity has these rows:
+//
+//	id                       mark                                     restored
+//	COUNTER (upper case)     the counter's value                      0
+//	awaited-RESTORE-COUNTER  the value that the counter must reach    0
+//	decision-TIME-RANDOM     when the decision was made               0
+//	failover                 when the last failover was detected      0
+//	restore-after-RESTORE    a time between the backup and detection  when the restore was detected
+//
+// They share a table so that a dump replaces them together. Dumps load tables in alphabetical order, so the table is
+// restored after fairlead_audit, and before the desired state of groups and the tokens.
 
-// markTTL is how long a mark can reveal a restore. Counters are kept twice as long, so that pruning never looks like a
-// restore.
-const markTTL = 30 * 24 * time.Hour
+const (
+	// lastRestoreQuery uses the index restored_idx.
+	lastRestoreQuery = `SELECT COALESCE(MAX(restored), 0) FROM fairlead_continuity`
+	// lastLossExpression and continuityQuery also use the primary key.
+	lastLossExpression = `GREATEST((` + lastRestoreQuery + `),
+ COALESCE((SELECT mark FROM fairlead_continuity WHERE id = 'failover'), 0))`
+	continuityQuery = `SELECT COALESCE((SELECT MAX(mark) FROM fairlead_continuity WHERE id = ?), 0),
+ (` + lastRestoreQuery + `), ` + lastLossExpression + `,
+ COALESCE((SELECT MAX(id) FROM fairlead_continuity WHERE ` + decisionRowCondition + `), ''),
+ EXISTS (SELECT 1 FROM fairlead_continuity WHERE ` + awaitedRowCondition + `), ` + olderBridgeCondition
+	// requirePrimarySQL uses the primary key, and matches no row.
+	requirePrimarySQL = `UPDATE fairlead_continuity SET mark = mark WHERE id = ''`
+)
 
-// Mark is a value of a counter that the database has committed. Agents return marks to bridges of other releases, so
-// the JSON keys must not change.
-type Mark struct {
-	// Counter is a random ID. Only one bridge process advances the counter, and never after it has lost a value.
-	Counter string `json:"c"`
-	// Value is at least the time of the commit, in Unix milliseconds by that bridge's clock.
-	Value int64 `json:"v"`
-	// LastRestore is the last restore that was recorded at that time. A later restore explains the loss of the mark.
-	LastRestore int64 `json:"r"`
+// LastRestore waits this long for the other bridges, which usually confirm a failover within two seconds.
+const (
+	confirmationWaitTimeout  = 5 * time.Second
+	confirmationPollInterval = 250 * time.Millisecond
+)
+
+// ErrFailoverUnconfirmed means that it is not known yet whether a failover has lost a decision.
+var ErrFailoverUnconfirmed = errors.New("the database has lost recent writes, and not every bridge has checked " +
+	"its own yet; retry in 30 seconds")
+
+// continuityState is what the database has recorded about one counter, and about lost writes.
+type continuityState struct {
+	// counterValue is 0 if the counter has no row.
+	counterValue          int64
+	lastRestore, lastLoss int64
+	// newestDecision is the ID of the last decision of any bridge, or empty.
+	newestDecision  string
+	hasAwaitedMarks bool
+	hasOlderBridge  bool
 }
 
-// markState holds the marks that the database must have.
-type markState struct {
-	// turn is a semaphore for AdvanceMark, and guards lastAttempt.
-	turn chan struct{}
-	// lastAttempt is the highest value that may have been committed.
-	lastAttempt int64
+func (c continuityState) hasMark(mark Mark) bool { return c.counterValue >= mark.Value }
 
-	mu         sync.Mutex
-	bridgeName string
-	// own is this process's last mark. It is zero before the first AdvanceMark.
-	own Mark
-	// returned holds the highest unchecked mark of each counter.
-	returned map[string]Mark
+// hasRestoreAfter reports whether a recorded restore explains the loss of a mark.
+func (c continuityState) hasRestoreAfter(mark Mark) bool { return c.lastRestore > mark.LastRestore }
+
+// sqlRowQuerier is a database or a transaction.
+type sqlRowQuerier interface {
+	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-func (m *markState) snapshot() (bridgeName string, own Mark, returned map[string]Mark) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.bridgeName, m.own, maps.Clone(m.returned)
+func readContinuity(ctx context.Context, db sqlRowQuerier, counter string) (c continuityState, err error) {
+	err = db.QueryRowContext(ctx, continuityQuery, counter).Scan(&c.counterValue, &c.lastRestore, &c.lastLoss,
+		&c.newestDecision, &c.hasAwaitedMarks, &c.hasOlderBridge)
+	if err != nil {
+		return c, fmt.Errorf("cannot check for a database restore: %w", err)
+	}
+	return c, nil
 }
 
-// LastRestore returns when a bridge last detected that the database was restored, in Unix milliseconds by the
-// database's clock, or 0. It first checks every mark that this bridge knows.
+// runOnPrimary runs f in a transaction that starts with a write. A replica rejects that write, and a proxy sends the
+// rest of the transaction to the primary. Only such a transaction can prove that a row is lost.
+func (s *Store) runOnPrimary(ctx context.Context, f func(*sql.Tx) error) error {
+	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+		if _, err := tx.ExecContext(ctx, requirePrimarySQL); err != nil {
+			return err
+		}
+		return f(tx)
+	})
+}
+
+// LastLoss returns when a bridge last detected a restore or a failover that lost writes, in Unix milliseconds by the
+// database's clock, or 0. Both require a repair of the cache. It first checks every mark that this bridge knows.
+func (s *Store) LastLoss(ctx context.Context) (int64, error) {
+	state, err := s.checkContinuity(ctx)
+	return state.lastLoss, err
+}
+
+// LastRestore is like LastLoss, but omits the failovers that lost no decision. While that is unknown, it returns
+// ErrFailoverUnconfirmed.
 func (s *Store) LastRestore(ctx context.Context) (int64, error) {
+	waitCtx, cancel := context.WithTimeout(ctx, confirmationWaitTimeout)
+	defer cancel()
+	for {
+		state, err := s.checkContinuity(ctx)
+		if err != nil || !state.hasAwaitedMarks {
+			return state.lastRestore, err
+		}
+		if backoff.Sleep(waitCtx, confirmationPollInterval) != nil {
+			return 0, ErrFailoverUnconfirmed
+		}
+	}
+}
+
+// checkContinuity returns a state that includes every loss that this bridge can detect.
+func (s *Store) checkContinuity(ctx context.Context) (continuityState, error) {
 	if err := s.verifyReturnedMarks(ctx); err != nil {
-		return 0, err
+		return continuityState{}, err
 	}
-	if _, own, _ := s.marks.snapshot(); own.Counter != "" {
-		if _, err := s.verifyMark(ctx, own); err != nil {
-			return 0, err
-		}
+
+	// A concurrent advance moves decisions behind a new mark, so read the decisions first.
+	hasDecisions, err := hasAllDecisions(ctx, s.db, s.decisions.listUnverified())
+	if err != nil {
+		return continuityState{}, err
 	}
-	return s.readLastRestore(ctx)
+	own := s.marks.ownMark()
+	state, err := readContinuity(ctx, s.db, own.Counter)
+	if err != nil {
+		return continuityState{}, err
+	}
+	if hasDecisions && state.hasMark(own) {
+		return state, nil
+	}
+	return s.advanceMark(ctx)
 }
 
-// CurrentMark returns this process's last mark. ok is false if there is none, or if returned marks are unchecked.
-func (s *Store) CurrentMark() (mark Mark, ok bool) {
-	s.marks.mu.Lock()
-	defer s.marks.mu.Unlock()
-	return s.marks.own, s.marks.own.Counter != "" && len(s.marks.returned) == 0
-}
+// recordRestore stores a restore with its audit entry, unless a recorded one explains the lost mark. state must come
+// from the primary. Bridges that detect a restore concurrently choose the same row ID, so only one of them succeeds.
+func (s *Store) recordRestore(ctx context.Context, lost Mark, state continuityState) error {
+	if state.hasRestoreAfter(lost) {
+		return nil
+	}
 
-// ReturnMark queues an authentic mark for a check. It does not access the database.
-func (s *Store) ReturnMark(mark Mark) {
-	s.marks.mu.Lock()
-	defer s.marks.mu.Unlock()
-	if s.marks.returned == nil {
-		s.marks.returned = map[string]Mark{}
-	}
-	if mark.Value > s.marks.returned[mark.Counter].Value {
-		s.marks.returned[mark.Counter] = mark
-	}
-}
-
-// AdvanceMark checks every mark that this bridge knows, and then commits a new one.
-func (s *Store) AdvanceMark(ctx context.Context, bridgeName string) error {
-	select {
-	case s.marks.turn <- struct{}{}:
-		defer func() { <-s.marks.turn }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	s.marks.mu.Lock()
-	s.marks.bridgeName = bridgeName
-	own := s.marks.own
-	s.marks.mu.Unlock()
-	if err := s.verifyReturnedMarks(ctx); err != nil {
-		return err
-	}
-	s.marks.lastAttempt = max(s.marks.lastAttempt+1, time.Now().UnixMilli())
-	next := Mark{Value: s.marks.lastAttempt}
-	var err error
-	if next.Counter, err = s.advanceCounter(ctx, own, next.Value); err != nil {
-		return fmt.Errorf("cannot advance the database mark: %w", err)
-	}
-	if next.LastRestore, err = s.readLastRestore(ctx); err != nil {
-		return err
-	}
-	s.marks.mu.Lock()
-	defer s.marks.mu.Unlock()
-	s.marks.own = next
-	return nil
-}
-
-// markRollout advances the mark before a rollout or rollback changes a cluster, so that its operations carry a mark
-// that no earlier backup has.
-func (s *Store) markRollout(ctx context.Context) {
-	if bridgeName, own, _ := s.marks.snapshot(); own.Counter != "" {
-		_ = s.AdvanceMark(ctx, bridgeName) // The rollout is already stored, and the mark also advances periodically.
-	}
-}
-
-// advanceCounter commits value, and returns the counter that has it. That is a new counter if own is zero or lost.
-func (s *Store) advanceCounter(ctx context.Context, own Mark, value int64) (counter string, err error) {
-	if own.Counter != "" {
-		// The upper bound keeps a statement that timed out from lowering the value later.
-		n, err := execRowsAffected(ctx, s.db,
-			`UPDATE fairlead_continuity SET mark = ? WHERE id = ? AND mark >= ? AND mark < ?`,
-			value, own.Counter, own.Value, value)
-		if err != nil || n > 0 {
-			return own.Counter, err
-		}
-		// If the mark is not lost, the statement was retried after it had committed.
-		if lost, err := s.verifyMark(ctx, own); err != nil || !lost {
-			return own.Counter, err
-		}
-	}
-	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_continuity WHERE restored = 0 AND mark < `+nowExpression+` - ?`,
-		2*markTTL.Milliseconds()); err != nil {
-		return "", err
-	}
-	counter = rand.Text()
-	_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_continuity (id, mark, restored) VALUES (?, ?, 0)
- ON DUPLICATE KEY UPDATE id = id`, counter, value)
-	return counter, err
-}
-
-func (s *Store) verifyReturnedMarks(ctx context.Context) error {
-	_, _, returned := s.marks.snapshot()
-	for counter, mark := range returned {
-		if time.Since(time.UnixMilli(mark.Value)) < markTTL {
-			if _, err := s.verifyMark(ctx, mark); err != nil {
-				return err
-			}
-		}
-		s.marks.mu.Lock()
-		if s.marks.returned[counter] == mark {
-			delete(s.marks.returned, counter)
-		}
-		s.marks.mu.Unlock()
-	}
-	return nil
-}
-
-// verifyMark reports whether the database has lost a mark. It then records a restore, unless that was already done.
-func (s *Store) verifyMark(ctx context.Context, mark Mark) (lost bool, err error) {
-	var found int
-	if err := s.db.QueryRowContext(ctx, `SELECT COUNT(*) FROM fairlead_continuity WHERE id = ? AND mark >= ?`,
-		mark.Counter, mark.Value).Scan(&found); err != nil {
-		return false, fmt.Errorf("cannot check for a database restore: %w", err)
-	}
-	if found > 0 {
-		return false, nil
-	}
-	last, err := s.readLastRestore(ctx)
-	if err != nil || last > mark.LastRestore {
-		return true, err
-	}
-	return true, s.recordRestore(ctx, mark)
-}
-
-// lastRestoreQuery uses the index restored_idx.
-const lastRestoreQuery = `SELECT COALESCE(MAX(restored), 0) FROM fairlead_continuity`
-
-func (s *Store) readLastRestore(ctx context.Context) (at int64, err error) {
-	if err := s.db.QueryRowContext(ctx, lastRestoreQuery).Scan(&at); err != nil {
-		return 0, fmt.Errorf("cannot check for a database restore: %w", err)
-	}
-	return at, nil
-}
-
-// recordRestore stores a restore with its audit entry. Bridges that detect it concurrently choose the same row ID, so
-// only one of them succeeds.
-func (s *Store) recordRestore(ctx context.Context, lost Mark) error {
-	bridgeName, _, _ := s.marks.snapshot()
-	entry := AuditEntry{Actor: "bridge", Bridge: truncate.Text(bridgeName, 190), Action: "database.restored",
-		Detail:  "lostWrite=" + time.UnixMilli(lost.Value).UTC().Format(time.RFC3339),
-		Outcome: "ok", OutcomeCode: reasoncode.Succeeded}
+	entry := s.newLossEntry("database.restored", lost)
+	earliest := max(lost.LastRestore, lost.LastLoss, state.lastLoss) + 1
 	var inserted int
 	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) (err error) {
 		// PostgreSQL's dumps add the primary key last. Naming it prevents duplicates, which would fail that step.
 		inserted, err = execRowsAffected(ctx, tx, `INSERT INTO fairlead_continuity (id, mark, restored)
  VALUES (?, ?, GREATEST(`+nowExpression+`, ?)) `+
 			s.pick(`ON DUPLICATE KEY UPDATE id = id`, `ON CONFLICT ON CONSTRAINT fairlead_continuity_pkey DO NOTHING`),
-			fmt.Sprint("restore-after-", lost.LastRestore), lost.Value, lost.LastRestore+1)
+			fmt.Sprint("restore-after-", lost.LastRestore), lost.Value, earliest)
 		if err != nil || inserted == 0 {
+			return err
+		}
+		if _, err := tx.ExecContext(ctx, deleteAwaitedMarksSQL); err != nil {
 			return err
 		}
 		return addAuditEntry(ctx, tx, entry)
@@ -216,11 +162,24 @@ func (s *Store) recordRestore(ctx context.Context, lost Mark) error {
 	if err != nil {
 		return fmt.Errorf("cannot record a database restore: %w", err)
 	}
+
 	if inserted > 0 {
 		s.log.Warn("the database was restored or has lost writes; automatic syncs of earlier deploys are on hold",
 			"fix", "follow docs/administer/backup.md")
-		s.log.Info("audit", "actor", entry.Actor, "action", entry.Action, "target", entry.Target,
-			"detail", entry.Detail, "outcome", entry.Outcome)
+		s.logAuditEntry(entry)
 	}
 	return nil
+}
+
+func (s *Store) newLossEntry(action string, lost Mark) AuditEntry {
+	s.marks.mu.Lock()
+	defer s.marks.mu.Unlock()
+	return AuditEntry{Actor: "bridge", Bridge: truncate.Text(s.marks.bridgeName, 190), Action: action,
+		Detail:  "lostWrite=" + time.UnixMilli(lost.Value).UTC().Format(time.RFC3339),
+		Outcome: "ok", OutcomeCode: reasoncode.Succeeded}
+}
+
+func (s *Store) logAuditEntry(entry AuditEntry) {
+	s.log.Info("audit", "actor", entry.Actor, "action", entry.Action, "target", entry.Target,
+		"detail", entry.Detail, "outcome", entry.Outcome)
 }

@@ -66,6 +66,7 @@ func testRestoreUnderRunningBridges(t *testing.T, d *storetest.DB) {
 	var previous int64
 	detect := func(restore func(), wantEntries int) {
 		t.Helper()
+		decide(t, bridges[0])
 		advanceAll()
 		restore()
 		advanceAll()

@@ -39,6 +39,8 @@ type DynamicAccount struct {
 	// keeps the stored content. Queries leave the field nil; use PreviousDefinitions to read the content.
 	PreviousRevision          uint64
 	EncryptedPreviousRevision []byte
+	// IsProgressOnly is true if a bridge would repeat this update, so that a failover may lose it. It is not stored.
+	IsProgressOnly bool
 }
 
 // ErrNameExists means that a dynamic account with the same name already exists.
@@ -174,7 +176,7 @@ func (s *Store) CreateDynamicAccount(ctx context.Context, d DynamicAccount, encr
 	if err != nil {
 		return 0, err
 	}
-	_, err = s.execLogged(ctx, DynamicChanges, []string{d.Name},
+	_, err = s.execLoggedDecision(ctx, DynamicChanges, []string{d.Name},
 		`INSERT INTO fairlead_dynamic (name, folded, state, zone, place, agent, source, origin, labels, definition, sealed, revision, version, attempt, failures, tried, reason, due, created, changed)
  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`, ?, ?, ?, ?, `+dueAtExpression+`, `+nowExpression+`, `+nowExpression+`)`,
 		d.Name, FoldAccountName(d.Name), d.State, d.Zone, d.Placement, d.Agent, d.Source, d.ImportedFrom, labels,
@@ -232,7 +234,11 @@ func (s *Store) UpdateDynamicAccount(ctx context.Context, d DynamicAccount, encr
 	if encrypted != nil {
 		set, args = set+`, sealed = ?`, append(args, encrypted)
 	}
-	n, err := s.execLogged(ctx, DynamicChanges, []string{d.Name},
+	exec := s.execLoggedDecision
+	if d.IsProgressOnly {
+		exec = s.execLogged
+	}
+	n, err := exec(ctx, DynamicChanges, []string{d.Name},
 		`UPDATE fairlead_dynamic SET `+set+` WHERE name = ? AND version = ?`,
 		append(args, d.Name, d.Version)...)
 	if err != nil {
@@ -243,7 +249,7 @@ func (s *Store) UpdateDynamicAccount(ctx context.Context, d DynamicAccount, encr
 
 // DeleteDynamicAccount deletes a dynamic account if it still has the given version, and reports whether it did.
 func (s *Store) DeleteDynamicAccount(ctx context.Context, name string, version uint64) (bool, error) {
-	n, err := s.execLogged(ctx, DynamicChanges, []string{name},
+	n, err := s.execLoggedDecision(ctx, DynamicChanges, []string{name},
 		`DELETE FROM fairlead_dynamic WHERE name = ? AND version = ?`, name, version)
 	if err != nil {
 		return false, fmt.Errorf("cannot delete dynamic account %q: %w", name, err)

@@ -56,8 +56,8 @@ type AttachResult struct {
 	// HolderBridge is the bridge to which the fence's current holder is connected. If it is set, the request was denied
 	// and the account was not attached.
 	HolderBridge string
-	// LastRestore is the last recorded restore. NeedsRepair is true if the account's cache was not repaired since, and
-	// the attach then never resumes.
+	// LastRestore is the result of Store.LastLoss. NeedsRepair is true if the account's cache was not repaired since,
+	// and the attach then never resumes.
 	LastRestore int64
 	NeedsRepair bool
 }
@@ -231,7 +231,7 @@ const attachableQuery = `SELECT EXISTS (SELECT 1 FROM fairlead_release WHERE acc
  OR EXISTS (SELECT 1 FROM fairlead_return WHERE account = ? AND ` + pendingReturnCondition + `),
  EXISTS (SELECT 1 FROM fairlead_account WHERE name = ? AND removing), ` + repairColumns
 
-const repairColumns = `(` + lastRestoreQuery + `), repaired FROM fairlead_fence WHERE account = ?`
+const repairColumns = lastLossExpression + `, repaired FROM fairlead_fence WHERE account = ?`
 
 // checkAttachable returns the last restore, and the last restore after which the account was repaired. It returns an
 // error if the account is paused, is being removed, or was handed back to Clouddriver's built-in provider. An empty

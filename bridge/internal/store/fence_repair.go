@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Each fence has the last restore (see LastRestore) after which the account's cache was repaired. No backup has the
-// value of its own restore, so every account needs a repair, in whichever order the tables are loaded.
+// Each fence has the last loss of writes (see LastLoss) after which the account's cache was repaired. No backup has
+// the value of its own restore, so every account needs a repair, in whichever order the tables are loaded.
 
 // CompleteRepair records that an account's cache was repaired after a restore. It does nothing if the fence has
 // changed, because the next attach then repeats the repair.

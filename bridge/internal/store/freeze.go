@@ -57,7 +57,7 @@ func (s *Store) PutFreezes(ctx context.Context, list []Freeze) error {
 		}
 		args = append(args, f.Pattern, f.ExpiresAt, f.Reason, truncate.Text(f.Actor, 255))
 	}
-	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_freeze (pattern, until, reason, actor, since) VALUES `+
+	_, err := s.execDecision(ctx, `INSERT INTO fairlead_freeze (pattern, until, reason, actor, since) VALUES `+
 		strings.Repeat(`, (?, ?, ?, ?, `+nowExpression+`)`, len(list))[2:]+
 		` ON DUPLICATE KEY UPDATE until = VALUES(until), reason = VALUES(reason), actor = VALUES(actor), since = VALUES(since)`,
 		args...)
@@ -69,7 +69,7 @@ func (s *Store) PutFreezes(ctx context.Context, list []Freeze) error {
 
 // DeleteFreezes deletes the freezes that have these patterns.
 func (s *Store) DeleteFreezes(ctx context.Context, patterns []string) error {
-	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_freeze WHERE pattern IN (`+
+	_, err := s.execDecision(ctx, `DELETE FROM fairlead_freeze WHERE pattern IN (`+
 		strings.Repeat(",?", len(patterns))[1:]+`)`, toArgs(patterns)...)
 	if err != nil {
 		return fmt.Errorf("cannot unfreeze accounts: %w", err)

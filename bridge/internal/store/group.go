@@ -28,7 +28,7 @@ func (s *Store) CountFailingAccounts(ctx context.Context, window time.Duration) 
 
 // ResetCircuitBreaker records the current time, so that CountFailingAccounts ignores all earlier operations.
 func (s *Store) ResetCircuitBreaker(ctx context.Context, actor string) error {
-	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_brake (id, released, actor) VALUES (1, `+nowExpression+`, ?)
+	_, err := s.execDecision(ctx, `INSERT INTO fairlead_brake (id, released, actor) VALUES (1, `+nowExpression+`, ?)
  ON DUPLICATE KEY UPDATE released = VALUES(released), actor = VALUES(actor)`, actor)
 	if err != nil {
 		return fmt.Errorf("cannot reset the circuit breaker: %w", err)
@@ -71,7 +71,7 @@ var ErrRollbackWaiting = errors.New("a rollback of the group is waiting for a cl
 // stored under the group's name. Such manifests belong to an earlier group of that name from the configuration file.
 // They may contain Secrets, which must not be deployed to the new group's members.
 func (s *Store) CreateGroup(ctx context.Context, g Group) error {
-	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err := s.runDecision(ctx, func(tx *sql.Tx, _ changeEntry) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_group (name, definition, actor, since)
  VALUES (?, ?, ?, `+nowExpression+`)`, g.Name, g.Definition, truncate.Text(g.UpdatedBy, 255))
 		if err == nil {
@@ -93,7 +93,7 @@ func (s *Store) CreateGroup(ctx context.Context, g Group) error {
 
 // UpdateGroup replaces a group. It returns ErrGroupChanged if the stored definition differs from previous.
 func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error {
-	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err := s.runDecision(ctx, func(tx *sql.Tx, _ changeEntry) error {
 		if err := lockGroupDefinition(ctx, tx, g.Name, previous); err != nil {
 			return err
 		}
@@ -112,7 +112,7 @@ func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error
 // members although the group could no longer be addressed to abort it, and ErrRollbackWaiting while a rollback still
 // needs the previous states. The check uses the index state_seen_idx.
 func (s *Store) DeleteGroup(ctx context.Context, name, previous string) error {
-	return s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
+	return s.runDecision(ctx, func(tx *sql.Tx, entry changeEntry) error {
 		if err := lockGroupDefinition(ctx, tx, name, previous); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
 	"fmt"
@@ -39,23 +40,24 @@ var (
 func (s *Store) UpdateGroupState(ctx context.Context, group string, keys []string,
 	update func(*GroupDelivery) error) error {
 	keys = slices.Compact(slices.Sorted(slices.Values(keys)))
-	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err := s.runPossibleDecision(ctx, func(tx *sql.Tx, _ changeEntry) (bool, error) {
 		d, err := lockGroupState(ctx, tx, group, keys)
 		if err != nil {
-			return err
+			return false, err
 		}
 		before := maps.Clone(d.Objects)
+		contentBefore := bytes.Clone(d.Content)
 		if err := update(&d); err != nil {
-			return err
+			return false, err
 		}
 		changed := slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
 			return reflect.DeepEqual(before[key], d.Objects[key])
 		})
 		if err := writeGroupObjects(ctx, tx, group, changed, d.Objects); err != nil {
-			return err
+			return false, err
 		}
 		_, err = tx.ExecContext(ctx, saveDeliveryStmt.text, d.Content, group)
-		return err
+		return len(changed) > 0 || !bytes.Equal(contentBefore, d.Content), err
 	})
 	if err != nil {
 		return fmt.Errorf("cannot store the desired state of group %s: %w", group, err)

@@ -50,6 +50,7 @@ type Store struct {
 	privilegeCache privilegeCache
 	armoryActivity tableActivity
 	marks          markState
+	decisions      recentDecisions
 
 	changeLogHealth changeLogHealth
 }

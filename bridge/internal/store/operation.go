@@ -298,10 +298,10 @@ func (s *Store) OperationModes(ctx context.Context) ([]OperationMode, error) {
 func (s *Store) SetOperationMode(ctx context.Context, pattern, mode string) error {
 	var err error
 	if mode == "" {
-		_, err = s.db.ExecContext(ctx, `DELETE FROM fairlead_mode WHERE pattern = ?`, pattern)
+		_, err = s.execDecision(ctx, `DELETE FROM fairlead_mode WHERE pattern = ?`, pattern)
 	} else {
 		existing := s.existingRow("fairlead_mode")
-		_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_mode (pattern, mode, since) VALUES (?, ?, `+nowExpression+`)
+		_, err = s.execDecision(ctx, `INSERT INTO fairlead_mode (pattern, mode, since) VALUES (?, ?, `+nowExpression+`)
  ON DUPLICATE KEY UPDATE since = IF(`+existing+`mode = VALUES(mode), `+existing+`since, VALUES(since)), mode = VALUES(mode)`, pattern, mode)
 	}
 	if err != nil {

@@ -14,7 +14,7 @@ var ErrCachingPaused = errors.New("caching is paused for the account")
 // PauseCaching stops the caching of an account until UnpauseCaching is called. It blocks the current writer and all
 // further attaches. The cached rows are kept.
 func (s *Store) PauseCaching(ctx context.Context, account string) error {
-	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since) VALUES (?, `+nowExpression+
+	if _, err := s.execDecision(ctx, `INSERT INTO fairlead_pause (account, since) VALUES (?, `+nowExpression+
 		`) ON DUPLICATE KEY UPDATE why = ''`, account); err != nil {
 		return fmt.Errorf("cannot pause account %q: %w", account, err)
 	}
@@ -24,7 +24,7 @@ func (s *Store) PauseCaching(ctx context.Context, account string) error {
 
 // UnpauseCaching allows an account to be cached again, and reports whether its caching was paused.
 func (s *Store) UnpauseCaching(ctx context.Context, account string) (bool, error) {
-	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_pause WHERE account = ?`, account)
+	n, err := s.execDecision(ctx, `DELETE FROM fairlead_pause WHERE account = ?`, account)
 	if err != nil {
 		return false, fmt.Errorf("cannot resume account %q: %w", account, err)
 	}

@@ -99,7 +99,7 @@ func (s *Store) PutPreviousStates(ctx context.Context, states []PreviousState) e
 		args = append(args, p.RolloutID, p.Account, int(p.Part), p.Group, p.Writer, p.RollbackPending,
 			len(p.Encrypted)+previousStateRowOverhead, p.Encrypted)
 	}
-	_, err := s.db.ExecContext(ctx, putPreviousStatesStmt.in(s.dialect).
+	_, err := s.execDecision(ctx, putPreviousStatesStmt.in(s.dialect).
 		render("fairlead_group_previous", "(?,?,?,?,?,?,?,?,"+nowExpression+")", len(states)), args...)
 	if err != nil {
 		return fmt.Errorf("cannot store the previous state: %w", err)
@@ -198,7 +198,7 @@ func (s *Store) eachEncryptedPreviousState(ctx context.Context, visit func(name 
 func (s *Store) replacePreviousState(ctx context.Context, path string, previous, encrypted []byte) (bool, error) {
 	part, rest, _ := strings.Cut(path, "/")
 	account, id, _ := strings.Cut(rest, "/") // An account's name has no slash.
-	n, err := execRowsAffected(ctx, s.db, replacePreviousStateStmt.text, encrypted, id, account, part, previous)
+	n, err := s.execDecision(ctx, replacePreviousStateStmt.text, encrypted, id, account, part, previous)
 	if err != nil {
 		return false, fmt.Errorf("cannot re-encrypt the previous state of rollout %s: %w", id, err)
 	}

@@ -16,7 +16,7 @@ const releaseAccountSQL = `INSERT INTO fairlead_release (account, since) VALUES 
 // ReleaseAccount blocks further attaches and declarations of an account. The agent that currently caches the account
 // can keep writing until the account's fence is revoked.
 func (s *Store) ReleaseAccount(ctx context.Context, account string) error {
-	if _, err := s.db.ExecContext(ctx, releaseAccountSQL, account); err != nil {
+	if _, err := s.execDecision(ctx, releaseAccountSQL, account); err != nil {
 		return fmt.Errorf("cannot release account %q: %w", account, err)
 	}
 	return nil
@@ -36,7 +36,7 @@ func checkNotReleased(ctx context.Context, tx *sql.Tx, account string) error {
 // been
 // handed back to Clouddriver's built-in provider.
 func (s *Store) ResumeAccount(ctx context.Context, account string) (bool, error) {
-	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_release WHERE account = ?`, account)
+	n, err := s.execDecision(ctx, `DELETE FROM fairlead_release WHERE account = ?`, account)
 	if err != nil {
 		return false, fmt.Errorf("cannot resume account %q: %w", account, err)
 	}

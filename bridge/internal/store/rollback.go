@@ -116,7 +116,7 @@ func (s *Store) UnresolvedRollbacks(ctx context.Context) ([]Rollout, error) {
 // ReviseRollback stores the owner and the plan of an incomplete rollback, and keeps the time at which it ended. It
 // reports false if previousOwner no longer owns the rollback.
 func (s *Store) ReviseRollback(ctx context.Context, r Rollout, previousOwner string) (owned bool, err error) {
-	n, err := execRowsAffected(ctx, s.db, reviseRollbackStmt.text, r.Owner, r.Owner, r.Plan, r.ID, previousOwner)
+	n, err := s.execDecision(ctx, reviseRollbackStmt.text, r.Owner, r.Owner, r.Plan, r.ID, previousOwner)
 	if err != nil {
 		return false, fmt.Errorf("cannot update a rollback of group %s: %w", r.Group, err)
 	}

@@ -30,6 +30,8 @@ type Rollout struct {
 	// SaveSequence increases with each call of SaveRollout, so that a save that timed out cannot overwrite a later
 	// save.
 	SaveSequence int64
+	// IsProgressOnly is true if no action depends on this save, so that a failover may lose it. It is not stored.
+	IsProgressOnly bool
 	// StopReason is set when a stop has been requested. The owner must then stop the rollout.
 	StopReason string
 	// StopCode is the code of StopReason. It is empty if an older bridge requested the stop.
@@ -54,7 +56,7 @@ type LegacyMemberResult struct {
 // CreateRollout stores a rollout that started r.Age ago, and the keys of the objects that it changes. It is idempotent.
 // The caller must redact any text about Secrets before it is stored.
 func (s *Store) CreateRollout(ctx context.Context, r Rollout, objects ...string) error {
-	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+	err := s.runDecision(ctx, func(tx *sql.Tx, _ changeEntry) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_group_change
  (id, grp, verb, target, user, execution, pipeline, task, bridge, owner, state, waves, plan, command, detail, version,
  began, seen, redacted_by, target_key)
@@ -80,7 +82,11 @@ func (s *Store) CreateRollout(ctx context.Context, r Rollout, objects ...string)
 // SaveRollout stores the progress of a rollout. If r.EncryptedOutput is nil, the stored output is kept. If another
 // process has taken over the rollout, SaveRollout stores nothing and reports false.
 func (s *Store) SaveRollout(ctx context.Context, r Rollout) (owned bool, err error) {
-	return s.updateRollout(ctx,
+	update := s.updateRollout
+	if r.IsProgressOnly {
+		update = s.updateRolloutProgress
+	}
+	return update(ctx,
 		`state = ?, waves = ?, plan = ?, detail = ?, printed = COALESCE(?, printed), seq = ?
  WHERE id = ? AND owner = ? AND seq <= ?`,
 		r.State, r.StartedWaveCount, r.Plan, r.EncryptedDetail, r.EncryptedOutput, r.SaveSequence, r.ID, r.Owner,
@@ -90,7 +96,7 @@ func (s *Store) SaveRollout(ctx context.Context, r Rollout) (owned bool, err err
 // StopRollout asks the process that runs an unfinished rollout to stop it. If a stop was already requested, the earlier
 // reason is kept.
 func (s *Store) StopRollout(ctx context.Context, id string, code reasoncode.Code, reason string) error {
-	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_change SET stop_code = ?, stop_reason = ?
+	_, err := s.execDecision(ctx, `UPDATE fairlead_group_change SET stop_code = ?, stop_reason = ?
  WHERE id = ? AND stop_reason = '' AND state IN ('running', 'interrupted')`, string(code), truncate.Text(reason, 512), id)
 	if err != nil {
 		return fmt.Errorf("cannot stop rollout %s: %w", id, err)
@@ -100,7 +106,7 @@ func (s *Store) StopRollout(ctx context.Context, id string, code reasoncode.Code
 
 // HeartbeatRollout records that owner is alive, and reports whether it still owns the rollout.
 func (s *Store) HeartbeatRollout(ctx context.Context, id, owner string) (owned bool, err error) {
-	return s.updateRollout(ctx, `state = state WHERE id = ? AND owner = ?`, id, owner)
+	return s.updateRolloutProgress(ctx, `state = state WHERE id = ? AND owner = ?`, id, owner)
 }
 
 // TakeOverRollout transfers an unfinished rollout from previousOwner to owner. It reports false if another process took
@@ -117,14 +123,23 @@ func (s *Store) TakeOverRollout(ctx context.Context, id, previousOwner, owner, b
 		previousOwner, owner, owner, bridge, state, id, previousOwner)
 }
 
+const updateRolloutSQL = `UPDATE fairlead_group_change SET version = version + 1, seen = ` + nowExpression + `, `
+
 func (s *Store) updateRollout(ctx context.Context, clauses string, args ...any) (owned bool, err error) {
-	result, err := s.db.ExecContext(ctx,
-		`UPDATE fairlead_group_change SET version = version + 1, seen = `+nowExpression+`, `+clauses, args...)
+	n, err := s.execDecision(ctx, updateRolloutSQL+clauses, args...)
 	if err != nil {
 		return false, fmt.Errorf("cannot store rollout progress: %w", err)
 	}
-	n, err := result.RowsAffected()
-	return n > 0, err
+	return n > 0, nil
+}
+
+// updateRolloutProgress is like updateRollout, for a write that is no decision.
+func (s *Store) updateRolloutProgress(ctx context.Context, clauses string, args ...any) (owned bool, err error) {
+	n, err := execRowsAffected(ctx, s.db, updateRolloutSQL+clauses, args...)
+	if err != nil {
+		return false, fmt.Errorf("cannot store rollout progress: %w", err)
+	}
+	return n > 0, nil
 }
 
 // LegacyMemberResults returns the results of the members that have finished a rollout. If an older bridge wrote the

@@ -49,7 +49,7 @@ func (s *Store) eachEncryptedRolloutValue(ctx context.Context, visit func(name s
 // It does not count as a heartbeat of the rollout. The statements use the primary key.
 func (s *Store) replaceRolloutValue(ctx context.Context, id string, previous, encrypted []byte) (bool, error) {
 	for _, column := range []string{"command", "detail", "printed"} {
-		n, err := execRowsAffected(ctx, s.db,
+		n, err := s.execDecision(ctx,
 			`UPDATE fairlead_group_change SET `+column+` = ? WHERE id = ? AND `+column+` = ?`, encrypted, id, previous)
 		if err != nil {
 			return false, fmt.Errorf("cannot re-encrypt rollout %s: %w", id, err)

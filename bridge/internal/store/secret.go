@@ -24,7 +24,7 @@ func (s *Store) EncryptedSecret(ctx context.Context, name string) (encrypted []b
 // GetOrCreateSecret stores an encrypted secret unless it already exists, and returns the stored value. If several
 // bridges create a secret concurrently, all of them get the same value.
 func (s *Store) GetOrCreateSecret(ctx context.Context, name string, encrypted []byte) ([]byte, error) {
-	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_secret (name, sealed, created) VALUES (?, ?, `+nowExpression+
+	if _, err := s.execDecision(ctx, `INSERT INTO fairlead_secret (name, sealed, created) VALUES (?, ?, `+nowExpression+
 		`) ON DUPLICATE KEY UPDATE name = VALUES(name)`, name, encrypted); err != nil {
 		return nil, fmt.Errorf("cannot store secret %s: %w", name, err)
 	}
@@ -96,7 +96,7 @@ func (s *Store) ReplaceSecret(ctx context.Context, name string, previous, encryp
 		key = []any{group, object}
 		statement = `UPDATE fairlead_group_object SET sealed = ? WHERE grp = ? AND object = ? AND sealed = ?`
 	}
-	n, err := execRowsAffected(ctx, s.db, statement, slices.Concat([]any{encrypted}, key, []any{previous})...)
+	n, err := s.execDecision(ctx, statement, slices.Concat([]any{encrypted}, key, []any{previous})...)
 	if err != nil {
 		return false, fmt.Errorf("cannot replace secret %s: %w", name, err)
 	}

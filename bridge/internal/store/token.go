@@ -50,7 +50,7 @@ func (s *Store) PutToken(ctx context.Context, t Token, ttl int64) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.execLogged(ctx, TokenChanges, []string{t.ID}, `INSERT INTO fairlead_token (id, hash, patterns, description, uses, role, created, expires, last_used, revoked)
+	_, err = s.execLoggedDecision(ctx, TokenChanges, []string{t.ID}, `INSERT INTO fairlead_token (id, hash, patterns, description, uses, role, created, expires, last_used, revoked)
  VALUES (?, ?, ?, ?, ?, ?, `+nowExpression+`, IF(? = 0, 0, `+nowExpression+` + ?), 0, 0)`, t.ID, t.Hash[:], string(patterns), t.Description, t.MaxUses, t.Role, ttl, ttl)
 	if err != nil {
 		return fmt.Errorf("cannot store token: %w", err)
@@ -92,16 +92,22 @@ const (
 	RedeemExhausted
 	// RedeemRestored means that the key is not yet enrolled, and a restore may have lost other keys of the token.
 	RedeemRestored
+	// redeemedEarlier means that the key was already enrolled. RedeemToken reports it as Redeemed.
+	redeemedEarlier
 )
 
 // RedeemToken consumes one of a token's uses to enroll an agent's public key. Repeating the call with the same key
 // consumes no further use.
 func (s *Store) RedeemToken(ctx context.Context, id string, key [32]byte, agent string) (result RedeemResult,
 	err error) {
-	err = s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
+	err = s.runPossibleDecision(ctx, func(tx *sql.Tx, entry changeEntry) (bool, error) {
 		entry.add(TokenChanges, id)
 		result, err = s.redeemToken(ctx, tx, id, key, agent)
-		return err
+		if result == redeemedEarlier { // Each renewal of a certificate redeems its token again.
+			result = Redeemed
+			return false, err
+		}
+		return result == Redeemed, err
 	})
 	if err != nil {
 		return 0, fmt.Errorf("redeem token %s: %w", id, err)
@@ -130,7 +136,7 @@ func (s *Store) redeemToken(ctx context.Context, tx *sql.Tx, id string, key [32]
 	case err != nil:
 		return 0, err
 	case i >= 0 && i < maxUses:
-		return Redeemed, nil
+		return redeemedEarlier, nil
 	case len(keys) >= maxUses:
 		return RedeemExhausted, recordRejection(ctx, tx, id, agent)
 	case expired:
@@ -239,7 +245,7 @@ func scanToken(row interface{ Scan(...any) error }) (Token, error) {
 
 // RevokeToken revokes a token. found is false if the token does not exist.
 func (s *Store) RevokeToken(ctx context.Context, id string) (found bool, err error) {
-	n, err := s.execLogged(ctx, TokenChanges, []string{id},
+	n, err := s.execLoggedDecision(ctx, TokenChanges, []string{id},
 		`UPDATE fairlead_token SET revoked = `+nowExpression+` WHERE id = ? AND revoked = 0`, id)
 	if err != nil {
 		return false, fmt.Errorf("cannot revoke token %s: %w", id, err)

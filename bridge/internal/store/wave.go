@@ -70,7 +70,7 @@ func (s *Store) FindOpenWave(ctx context.Context, patterns []string) (id uint64,
 // ClaimWaveAccount adds an account to a wave, and returns the account's current row. If another wave claimed the
 // account first, the returned row belongs to that wave.
 func (s *Store) ClaimWaveAccount(ctx context.Context, a WaveAccount) (claim WaveAccount, err error) {
-	_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_wave_account (wave, account, held, intent, prepared, revision, note, changed) VALUES (?, ?, ?, ?, ?, 0, '', `+nowExpression+`)
+	_, err = s.execDecision(ctx, `INSERT INTO fairlead_wave_account (wave, account, held, intent, prepared, revision, note, changed) VALUES (?, ?, ?, ?, ?, 0, '', `+nowExpression+`)
  `+s.pick(`ON DUPLICATE KEY UPDATE intent = IF(held IS NULL AND wave = VALUES(wave), VALUES(intent), intent), prepared = IF(held IS NULL AND wave = VALUES(wave), VALUES(prepared), prepared),
  revision = IF(held IS NULL AND wave = VALUES(wave), 0, revision), note = IF(held IS NULL AND wave = VALUES(wave), '', note), held = IF(wave = VALUES(wave), VALUES(held), held)`,
 		`ON CONFLICT (wave, account) DO UPDATE SET intent = excluded.intent, prepared = excluded.prepared, revision = 0, note = '',
@@ -94,7 +94,7 @@ func (s *Store) PutWaveAccount(ctx context.Context, a WaveAccount) error {
 	if a.InWave {
 		held = a.Account
 	}
-	_, err := s.db.ExecContext(ctx,
+	_, err := s.execDecision(ctx,
 		`UPDATE fairlead_wave_account SET held = ?, intent = ?, prepared = ?, revision = ?, note = LEFT(?, 2048), changed = `+nowExpression+` WHERE wave = ? AND account = ?`,
 		held, a.PlannedAction, a.CachingSuspended, a.Revision, a.StatusMessage, a.WaveID, a.Account)
 	if err != nil {
@@ -154,7 +154,7 @@ func (s *Store) queryWaveAccounts(ctx context.Context, condition string, args ..
 // SuspendCaching pauses caching for an account that has never been attached. The pause lasts until UnpauseCaching or
 // EndArmoryPauses is called. Unlike PauseCaching, it leaves the fence unchanged.
 func (s *Store) SuspendCaching(ctx context.Context, account string) error {
-	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since, why) VALUES (?, `+nowExpression+
+	if _, err := s.execDecision(ctx, `INSERT INTO fairlead_pause (account, since, why) VALUES (?, `+nowExpression+
 		`, 'armory') ON DUPLICATE KEY UPDATE since = since`, account); err != nil {
 		return fmt.Errorf("cannot suspend caching for account %q: %w", account, err)
 	}

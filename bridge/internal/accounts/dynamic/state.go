@@ -91,6 +91,10 @@ func EventKinds() []EventKind {
 		AssignmentRejected, AgentsLost, TimerExpired, RemovalCompleted, RemovalFailed}
 }
 
+func (k EventKind) isUserRequest() bool {
+	return k == Activate || k == Deactivate || k == Replace || k == Delete
+}
+
 // Event is an input to the state machine.
 type Event struct {
 	Kind EventKind

@@ -60,6 +60,7 @@ func (s *Service) applyEvent(ctx context.Context, row store.DynamicAccount, e Ev
 		return false, err
 	}
 	next := withAccountState(row, r.Account)
+	next.IsProgressOnly = !e.Kind.isUserRequest()
 	done, err := s.writeRow(ctx, row, next, nil, r)
 	if err != nil || !done {
 		return false, err
@@ -100,6 +101,7 @@ func (s *Service) writeRow(ctx context.Context, row, next store.DynamicAccount, 
 	}
 	next.Version++
 	next.EncryptedPreviousRevision = nil
+	next.IsProgressOnly = false
 	clock := s.databaseTime()
 	if next.DueAt = 0; r.TimerDelay >= 0 {
 		next.DueAt = clock + r.TimerDelay.Milliseconds()

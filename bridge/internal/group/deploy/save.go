@@ -104,7 +104,7 @@ func (s *saver) writeJournal(ctx context.Context, a rollout.Save) error {
 		// Also update the row to verify ownership, because an earlier call for this rollout may have created it.
 		fallthrough
 	case a.StateChanged:
-		return s.updateJournalRow(ctx, a.State)
+		return s.updateJournalRow(ctx, a)
 	}
 	return s.lease.Renew(ctx)
 }
@@ -136,8 +136,8 @@ func (s *saver) createJournalRow(ctx context.Context, state rollout.State) error
 	return nil
 }
 
-func (s *saver) updateJournalRow(ctx context.Context, state rollout.State) (err error) {
-	if err := s.encodeJournalRow(state); err != nil {
+func (s *saver) updateJournalRow(ctx context.Context, a rollout.Save) (err error) {
+	if err := s.encodeJournalRow(a.State); err != nil {
 		return err
 	}
 	s.tracker.mu.Lock()
@@ -149,7 +149,11 @@ func (s *saver) updateJournalRow(ctx context.Context, state rollout.State) (err 
 	if s.lease.Row.EncryptedOutput, err = s.journal.EncryptOutputs(s.id, outputs); err != nil {
 		return err
 	}
-	err = s.lease.Save(ctx)
+	save := s.lease.Save
+	if a.IsProgressOnly && outputs == nil { // Outputs are saved only once.
+		save = s.lease.SaveProgress
+	}
+	err = save(ctx)
 	s.outputsSaved = s.outputsSaved || err == nil && outputs != nil
 	return err
 }

@@ -62,6 +62,14 @@ func (l *Lease) Save(ctx context.Context) error {
 	return l.verify(l.journal.SaveRollout(ctx, l.Row))
 }
 
+// SaveProgress is like Save, for a change that a database failover may lose.
+func (l *Lease) SaveProgress(ctx context.Context) error {
+	l.Row.SaveSequence++
+	row := l.Row
+	row.IsProgressOnly = true
+	return l.verify(l.journal.SaveRollout(ctx, row))
+}
+
 // Renew stores only a heartbeat.
 func (l *Lease) Renew(ctx context.Context) error {
 	return l.verify(l.journal.HeartbeatRollout(ctx, l.Row.ID, l.Row.Owner))

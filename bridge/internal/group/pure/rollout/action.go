@@ -55,6 +55,8 @@ type Save struct {
 	State State
 	// StateChanged is false if the journal already has this state, so that a heartbeat is enough.
 	StateChanged bool
+	// IsProgressOnly is true if no action waits for this save, so that the rollout could also resume without it.
+	IsProgressOnly bool
 }
 
 // Replan requests new plans for the members of a wave, because their current plans may be outdated. The machine returns

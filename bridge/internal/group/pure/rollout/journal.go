@@ -115,7 +115,8 @@ func (m *Machine) saveOrFinish(now time.Time) []Action {
 	if stateIsDue {
 		j.inFlightVersion, j.stateSentAt = j.version, now
 	}
-	return []Action{Save{State: m.State(), StateChanged: stateIsDue}}
+	isProgressOnly := m.state.Outcome == Running && j.savedVersion >= j.requiredVersion
+	return []Action{Save{State: m.State(), StateChanged: stateIsDue, IsProgressOnly: isProgressOnly}}
 }
 
 // RefreshSignals makes the machine read the signals again without delay.
