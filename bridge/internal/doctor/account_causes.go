@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 )
 
 // The text of a cause has one of these placeholders, for "a, b" or for "accounts a, b".
@@ -13,8 +15,8 @@ const namesPlaceholder, accountsPlaceholder = "{names}", "{accounts}"
 type accountCauses struct {
 	list []*accountCause
 	// byFinding has keys without a fix, because a fix can name its account. countByCode's keys also have no text.
-	byFinding   map[Finding]*accountCause
-	countByCode map[Finding]int
+	byFinding   map[problem.Key]*accountCause
+	countByCode map[problem.Key]int
 }
 
 type accountCause struct {
@@ -24,21 +26,21 @@ type accountCause struct {
 
 func (c *accountCauses) add(account string, f Finding) {
 	if c.byFinding == nil {
-		c.byFinding, c.countByCode = map[Finding]*accountCause{}, map[Finding]int{}
+		c.byFinding, c.countByCode = map[problem.Key]*accountCause{}, map[problem.Key]int{}
 	}
 	key, code := f, f
 	key.Fix, code.Fix, code.Text = "", "", ""
-	if c.byFinding[key] == nil && c.countByCode[code] >= maxCausesPerCode {
+	if c.byFinding[key.Key()] == nil && c.countByCode[code.Key()] >= maxCausesPerCode {
 		key, f.Text = code, fmt.Sprintf("other accounts with the reason %s: %s", cmp.Or(f.ProblemCode, f.Code),
 			namesPlaceholder)
 		f.Fix = `run "fairlead account list" to list them`
 	}
-	if c.byFinding[key] == nil {
-		c.byFinding[key] = &accountCause{finding: f}
-		c.list = append(c.list, c.byFinding[key])
-		c.countByCode[code]++
+	if c.byFinding[key.Key()] == nil {
+		c.byFinding[key.Key()] = &accountCause{finding: f}
+		c.list = append(c.list, c.byFinding[key.Key()])
+		c.countByCode[code.Key()]++
 	}
-	c.byFinding[key].names = append(c.byFinding[key].names, account)
+	c.byFinding[key.Key()].names = append(c.byFinding[key.Key()].names, account)
 }
 
 // findings returns one finding for each cause, with the fix of its first account.

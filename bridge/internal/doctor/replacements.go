@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -39,16 +40,16 @@ func replacementChecks() []check {
 }
 
 func checkReplacements(_ context.Context, env *checkInput) (findings []Finding) {
-	names := map[Finding][]string{}
+	names := map[problem.Key][]string{}
 	for _, r := range env.Replacements.List {
 		f := classifyReplacement(r)
-		if names[f] == nil {
+		if names[f.Key()] == nil {
 			findings = append(findings, f)
 		}
-		names[f] = append(names[f], r.Name)
+		names[f.Key()] = append(names[f.Key()], r.Name)
 	}
 	for i, f := range findings {
-		findings[i].Text += ": " + joinNames(names[f])
+		findings[i].Text += ": " + joinNames(names[f.Key()])
 	}
 	return append(findings, findDifferences(env.Replacements)...)
 }

@@ -8,6 +8,7 @@ package problem
 import (
 	"cmp"
 	"reflect"
+	"strings"
 
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -36,7 +37,11 @@ type Finding struct {
 	// Command is the next command to run, or empty. It is shown on its own line, so that it can be copied.
 	Command string
 	// Accounts has all accounts that the finding is about. It is empty for a finding about the installation.
+	// Text, Fix and Command must name no other account.
 	Accounts []string
+	// Summary is the condition without names or quoted messages, for a team that may not see Text. It is optional. If
+	// it is set, Fix must name no account.
+	Summary string
 	// Code is the reason for the result. A check that passed or was skipped can leave it empty.
 	Code reasoncode.Code
 	// ProblemCode replaces Code in the list of problems. It is set where status and doctor have released different
@@ -53,17 +58,60 @@ func (f Finding) IsProblem() bool { return (f.Level == Fault || f.Level == Warni
 // Equal reports whether two findings are the same in every field.
 func (f Finding) Equal(other Finding) bool { return reflect.DeepEqual(f, other) }
 
-// String returns the text and the fix on one line.
+// Key is the comparable form of a finding, without its accounts.
+type Key struct {
+	check, text, fix, command string
+	level                     Level
+	code, problemCode         reasoncode.Code
+	isNote                    bool
+}
+
+// Key returns a map key for the finding.
+func (f Finding) Key() Key {
+	return Key{check: f.Check, text: f.Text, fix: f.Fix, command: f.Command, level: f.Level, code: f.Code,
+		problemCode: f.ProblemCode, isNote: f.IsNote}
+}
+
+// String returns the text, the fix and the command on one line, in the format of the released API.
 func (f Finding) String() string {
-	if f.Fix == "" {
+	if f.Advice() == "" {
 		return f.Text
 	}
-	return f.Text + "; " + f.Fix
+	return f.Text + "; " + f.Advice()
+}
+
+// Advice returns the fix and the command as one text, for clients that do not show the command separately.
+func (f Finding) Advice() string {
+	if f.Command == "" {
+		return f.Fix
+	}
+	if f.Fix == "" {
+		return `run "` + f.Command + `"`
+	}
+	return f.Fix + `. Run "` + f.Command + `"`
+}
+
+// WithAdvice is the reverse of Advice. It returns the finding with a fix that does not repeat the command.
+func (f Finding) WithAdvice(advice, command string) Finding {
+	f.Command = command
+	f.Fix = ""
+	if advice != f.Advice() {
+		f.Fix = strings.TrimSuffix(advice, `. Run "`+command+`"`)
+	}
+	return f
 }
 
 // ToProto returns the API message for the finding, which always has a reason code.
 func (f Finding) ToProto() *adminv1.Finding {
 	defaults := map[Level]reasoncode.Code{OK: reasoncode.Succeeded, Skipped: reasoncode.Skipped}
-	return &adminv1.Finding{Check: f.Check, Level: string(f.Level), Text: f.Text, Fix: f.Fix,
+	return &adminv1.Finding{Check: f.Check, Level: string(f.Level), Text: f.Text, Fix: f.Advice(), Command: f.Command,
+		Accounts: f.Accounts, Summary: f.Summary,
 		ReasonCode: string(cmp.Or(f.Code, defaults[f.Level], reasoncode.Unknown))}
+}
+
+// FromProto returns the finding in an API message.
+func FromProto(m *adminv1.Finding) Finding {
+	f := Finding{Check: m.GetCheck(), Level: Level(m.GetLevel()), Text: m.GetText(), Accounts: m.GetAccounts(),
+		Summary: m.GetSummary(), Code: reasoncode.Parse(m.GetReasonCode())}
+	return f.WithAdvice(m.GetFix(), m.GetCommand())
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/bridge/internal/profile"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -145,14 +146,14 @@ func mergeFindings(findings []doctor.Finding) (merged []doctor.Finding) {
 			skipReasons[f.Check] = f
 		}
 	}
-	seen := map[doctor.Finding]bool{}
+	seen := map[problem.Key]bool{}
 	for _, f := range findings {
 		key := f
 		key.Code = "" // Older bridges send no code.
-		if f.Level == doctor.Skipped && (ran[f.Check] || f.Text != skipReasons[f.Check].Text) || seen[key] {
+		if f.Level == doctor.Skipped && (ran[f.Check] || f.Text != skipReasons[f.Check].Text) || seen[key.Key()] {
 			continue
 		}
-		seen[key] = true
+		seen[key.Key()] = true
 		merged = append(merged, f)
 	}
 	doctor.SortBySeverity(merged)
@@ -243,13 +244,7 @@ func checkBridge(ctx context.Context, o *cmdutil.Options, address string,
 	}
 	findings := doctor.Run(ctx, local)
 	for _, f := range response.GetFindings() {
-		findings = append(findings, doctor.Finding{
-			Check: f.GetCheck(),
-			Level: doctor.Level(f.GetLevel()),
-			Text:  f.GetText(),
-			Fix:   f.GetFix(),
-			Code:  reasoncode.Parse(f.GetReasonCode()),
-		})
+		findings = append(findings, problem.FromProto(f))
 	}
 	return findings, local.CacheMode, nil
 }

@@ -4,10 +4,14 @@ import (
 	"io"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// PrintFinding writes a finding as up to three lines: the severity, the problem and the fix.
+// commandLabel starts a row with a command. Such a row is never wrapped, so that it can be copied.
+const commandLabel = "run"
+
+// PrintFinding writes a finding's severity, problem, fix and next command, each in its own row.
 func PrintFinding(w io.Writer, f *adminv1.Finding, now time.Time) {
 	since := ""
 	if f.GetSince() != nil {
@@ -19,7 +23,10 @@ func PrintFinding(w io.Writer, f *adminv1.Finding, now time.Time) {
 	}
 	PrintRow(w, level, f.GetCheck()+since)
 	PrintRow(w, "why", f.GetText())
-	if f.GetFix() != "" {
-		PrintRow(w, "fix", f.GetFix())
+	if fix := problem.FromProto(f).Fix; fix != "" {
+		PrintRow(w, "fix", fix)
+	}
+	if f.GetCommand() != "" {
+		PrintRow(w, commandLabel, f.GetCommand())
 	}
 }

@@ -12,7 +12,7 @@ func WrapLastColumn(table string, width int) string {
 	lines := strings.Split(table, "\n")
 	for i, line := range lines {
 		start := strings.LastIndex(line, "  ") + 2
-		if start < 2 || strings.HasPrefix(line, " ") {
+		if start < 2 || strings.HasPrefix(line, " ") || strings.HasPrefix(line, commandLabel+"  ") {
 			continue
 		}
 		if indent := utf8.RuneCountInString(line[:start]); indent <= width/2 {

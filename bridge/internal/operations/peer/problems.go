@@ -106,8 +106,7 @@ func (c *Client) RemoteProblems() map[string][]problem.Finding {
 		}
 		list := []problem.Finding{}
 		for _, f := range state.response.GetProblems() {
-			list = append(list, problem.Finding{Check: f.GetCheck(), Level: problem.Level(f.GetLevel()),
-				Code: reasoncode.Code(f.GetReasonCode()), Text: f.GetText(), Fix: f.GetFix()})
+			list = append(list, problem.FromProto(f))
 		}
 		byBridge[state.bridge.Name] = list
 	}
