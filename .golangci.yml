@@ -55,6 +55,7 @@ linters:
             - github.com/fairlead/fairlead/bridge/internal/api/admin$
             - github.com/fairlead/fairlead/bridge/internal/apierror$
             - github.com/fairlead/fairlead/bridge/internal/legacy$
+            - github.com/fairlead/fairlead/bridge/internal/problem$
             - github.com/fairlead/fairlead/bridge/internal/identity$
             - github.com/fairlead/fairlead/bridge/internal/identity/join$
             - github.com/fairlead/fairlead/bridge/internal/identity/sso$

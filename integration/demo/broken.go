@@ -50,7 +50,8 @@ func (d *demo) showBrokenDeploy(ctx context.Context) error {
 	for line := range strings.Lines(reason) {
 		d.printStep("", "  "+strings.TrimSpace(line))
 	}
-	return nil
+	// Otherwise, a new user's first view of the console would be red.
+	return d.kubectl(ctx, nil, "delete", "deployment", brokenName, "-n", namespace)
 }
 
 // brokenDeployment returns a Deployment that fails in the given kind of cluster, and a description of its mistake.

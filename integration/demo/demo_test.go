@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,7 +31,7 @@ func TestDemo_DeploysThroughPluginAndPassesDoctor(t *testing.T) {
 		_, err := scenario.AwaitFinding(ctx, env, check, "ok")
 		must.NoError(t, err)
 	}
-	must.NoError(t, testenv.Wait(ctx, d.checkOnlyRolloutIsReported))
+	must.NoError(t, testenv.Wait(ctx, d.checkNothingIsReported))
 
 	must.NoError(t, env.Stop(ctx, "clouddriver", 0, true))
 	manifest, _ := brokenDeployment(env.ClusterKind)
@@ -41,8 +40,8 @@ func TestDemo_DeploysThroughPluginAndPassesDoctor(t *testing.T) {
 	}
 }
 
-// checkOnlyRolloutIsReported returns an error unless the bad release is the doctor's only warning.
-func (d *demo) checkOnlyRolloutIsReported(ctx context.Context) error {
+// checkNothingIsReported returns an error if the doctor has a warning, such as one about the rolled-back release.
+func (d *demo) checkNothingIsReported(ctx context.Context) error {
 	output, err := scenario.RunCLI(ctx, d.env, d.cli, nil, "doctor", "-o", "json")
 	if err != nil {
 		return err
@@ -51,12 +50,8 @@ func (d *demo) checkOnlyRolloutIsReported(ctx context.Context) error {
 	if err := json.Unmarshal([]byte(output), &report); err != nil {
 		return err
 	}
-	var checks []string
-	for _, finding := range report.Findings {
-		checks = append(checks, finding.Check)
-	}
-	if !slices.Equal(checks, []string{"groups-rollouts"}) {
-		return fmt.Errorf("want only a finding of groups-rollouts, got %s", output)
+	if len(report.Findings) > 0 {
+		return fmt.Errorf("want no finding, got %s", output)
 	}
 	return nil
 }

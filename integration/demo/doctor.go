@@ -35,10 +35,9 @@ func (d *demo) showDoctor(ctx context.Context) error {
 
 	d.printStep("doctor", "fairlead doctor passes:")
 	d.printIndented(report)
-	d.printStep("console", fmt.Sprintf("The console shows two intended failures: %q, and the bad release of %q.",
-		brokenName, scenario.FleetApp))
+	d.printStep("console", fmt.Sprintf("The Rollouts page shows the bad release of %q and its rollback.", scenario.FleetApp))
 	if d.env.HasRealClouddriver() {
-		d.printStep("", "The demo runs no Orca, so the warning groups-orca is also expected.")
+		d.printStep("", "The demo runs no Orca, so the warning groups-orca is expected.")
 	}
 	return nil
 }

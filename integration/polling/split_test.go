@@ -285,7 +285,7 @@ func (f *splitFixture) problems(ctx context.Context, t *testing.T, n int) (probl
 	status, err := f.run(ctx, n, "status")
 	must.NoError(t, err)
 	for line := range strings.Lines(status) {
-		if problem, found := strings.CutPrefix(line, "PROBLEM "); found {
+		if problem, found := strings.CutPrefix(line, "why "); found {
 			problems = append(problems, strings.TrimSpace(problem))
 		}
 	}

@@ -88,6 +88,10 @@ func (in *installation) checkShown(ctx context.Context, bridge testenv.Bridge, w
 	if err != nil {
 		return err
 	}
+	if !strings.HasPrefix(status, "PROBLEMS") {
+		return fmt.Errorf("fairlead status does not start with the problems: %s", status)
+	}
+	status = rowLabelPattern.ReplaceAllString(status, "")
 	if !shows(status, f.GetText()) || !shows(status, f.GetFix()) {
 		return fmt.Errorf("fairlead status does not show:%s\nit shows: %s", describe(f), status)
 	}
@@ -112,6 +116,8 @@ const entrySeparator = `<li class="card"`
 var (
 	// volatilePattern matches punctuation, and the ages and ephemeral ports that change between two requests.
 	volatilePattern = regexp.MustCompile(`\b(\d[\d.]*(ms|[dhms]))+\b|:\d{5}\b|\W`)
+	// rowLabelPattern omits the label "run", because a fix in the API also has that word before its command.
+	rowLabelPattern = regexp.MustCompile(`(?m)^(why|fix) `)
 	tagPattern      = regexp.MustCompile(`(\s*<[^>]*>\s*)+`)
 )
 

@@ -16,7 +16,7 @@ type Report struct {
 	Limits   Limits `json:"limits"`
 	Open     Load   `json:"open"`
 	Reserved Load   `json:"reserved,omitzero"`
-	// Rejected is the load of an agent for which recently no bridge had room.
+	// Rejected is the load of an agent that is waiting because no bridge has room.
 	Rejected Load `json:"rejected,omitzero"`
 }
 

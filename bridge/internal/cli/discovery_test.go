@@ -281,7 +281,7 @@ func (f *clusterFixture) testPodSelection(t *testing.T) {
 	starting.WaitFor("the bridge listens", func() bool { code, _ := starting.Get("/livez"); return code != 0 })
 	f.runPod(t, starting, podOptions{namespace: "spinnaker", name: "b"}).UpdateStatus(t,
 		func(s *corev1.PodStatus) { s.ContainerStatuses[1].Ready = false })
-	expectOutput(t, "status", 0, "POD spinnaker/b", "PROBLEM ")
+	expectOutput(t, "status", 0, "POD spinnaker/b", "error database-reachable")
 	expectOutput(t, "doctor", cmdutil.ExitCheckFailed, "database")
 
 	f.runPod(t, f.first, podOptions{namespace: "spinnaker", name: "c", ports: map[int32]int{}})

@@ -198,7 +198,8 @@ func TestActions_ReleaseResumeAndRemove(t *testing.T) {
 	b.open("/console/accounts/prod")
 	b.saveScreenshots("account")
 	for _, step := range []struct{ link, notice string }{
-		{"Release", "Account released."}, {"Resume", "Caching resumes as soon as the agent is connected"},
+		{"Return to built-in provider", "Account released."},
+		{"Resume", "Caching resumes as soon as the agent is connected"},
 	} {
 		clickLive(b, fmt.Sprintf(`//a[text()=%q]`, step.link))
 		b.do(chromedp.WaitVisible(chromedp.CSS("form.answer")))

@@ -109,7 +109,8 @@ var accountActions = []accountAction{
 		run: dynamicAccountAction("deactivate"),
 	},
 	{
-		Verb: "release", Label: "Release", allowedStates: []string{"connected", "paused", "stale"},
+		Verb: "release", Label: "Return to built-in provider", allowedStates: []string{"connected", "paused", "stale"},
+		promptFormat: "Return %s to the built-in provider?",
 		Description: "Returns the account to Clouddriver's built-in Kubernetes provider. " +
 			"Agents cannot serve the account until it is resumed. The cluster is not modified.",
 		SuccessMessage: "Account released.", IsDestructive: true,

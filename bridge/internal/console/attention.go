@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -139,25 +139,32 @@ func hasOwnSection(f *adminv1.Finding) bool {
 }
 
 func groupAttention(problems *adminv1.ListGroupProblemsResponse, findings []*adminv1.Finding) attentionSection {
-	fixes := map[string]string{}
-	for _, f := range findings {
-		if strings.HasPrefix(f.GetCheck(), "groups-") {
-			fixes[f.GetReasonCode()] = f.GetFix()
-		}
-	}
 	s := attentionSection{ID: "group-problems", Noun: "group problem"}
 	if reason := problems.GetCircuitBreaker(); reason != "" {
 		s.Items = append(s.Items, attentionItem{Key: "*", Title: "All groups", URL: pagePath("groups"),
 			State: "Blocked", CSSClass: "bad",
-			Findings: newFinding("bad", reason, fixes[string(reasoncode.CircuitBreakerOpen)])})
+			Findings: groupFinding(reason, reason, findings)})
 	}
 	for _, g := range problems.GetGroups() {
 		s.Items = append(s.Items, attentionItem{Key: g.GetGroup(), Title: g.GetGroup(),
 			URL: pagePath("groups", g.GetGroup()), State: "Rollouts fail", CSSClass: "bad",
-			Findings: newFinding("bad", g.GetReason(), fixes[g.GetReasonCode()])})
+			Findings: groupFinding(g.GetReason(), fmt.Sprintf("group %q: %s", g.GetGroup(), g.GetReason()), findings)})
 	}
 	s.Count = len(s.Items)
 	return s
+}
+
+// groupFinding returns a finding with the fix and the command of the same entry in the status. The reason code cannot
+// identify that entry, because several groups can have one code, and a command names its group.
+func groupFinding(reason, statusText string, findings []*adminv1.Finding) []*adminv1.Finding {
+	list := newFinding("bad", reason, "")
+	for _, f := range findings {
+		if f.GetText() == statusText {
+			list[0].Fix = f.GetFix()
+			list[0].Command = f.GetCommand()
+		}
+	}
+	return list
 }
 
 func frozenGroupAttention(groups []*adminv1.Group, loadError string) attentionSection {
@@ -187,10 +194,18 @@ func rolloutAttention(problems *adminv1.ListGroupProblemsResponse, loadError str
 			reasons[1] = r.GetFailedAccount() + ": " + r.GetFailure()
 		}
 		reasons = slices.DeleteFunc(reasons, func(text string) bool { return text == "" })
-		item := attentionItem{Key: r.GetId(), Title: r.GetVerb() + " " + r.GetTarget(),
+		if len(reasons) == 0 {
+			reasons = []string{"no reason was recorded"}
+		}
+		item := attentionItem{Key: r.GetId(), Title: r.GetVerb() + " " + targetLabel(r.GetTarget()),
 			URL: pagePath("rollouts", r.GetId()), Subtitle: "in group " + r.GetGroup(), State: stateLabel(r.GetState()),
 			CSSClass: cssClass, Since: r.GetUpdated(),
-			Findings: newFinding(cssClass, cmp.Or(strings.Join(reasons, "; "), "no reason was recorded"), "")}
+		}
+		for _, reason := range reasons {
+			item.Findings = append(item.Findings, newFinding(cssClass, reason, "")...)
+		}
+		last := item.Findings[len(item.Findings)-1]
+		last.Command = "fairlead group show " + shell.Quote(r.GetGroup()) + " --rollout " + shell.Quote(r.GetId())
 		if r.GetUser() != "" {
 			item.Subtitle += " by " + shortUserName(r.GetUser())
 		}

@@ -39,8 +39,9 @@ func recentChanges(entries []*adminv1.AuditEntry, operations []*adminv1.Operatio
 	for _, o := range operations {
 		if o.GetGroup() == "" {
 			list = append(list, recentChange{Key: o.GetId(), At: o.GetReceived(), Action: verbLabel(o.GetVerb()),
-				Target: o.GetTarget(), Account: o.GetAccount(), User: o.GetUser(), Outcome: displayOutcome(o),
-				URL: pagePath("operations", o.GetId())})
+				Target: targetLabel(o.GetTarget()), Account: o.GetAccount(), User: o.GetUser(),
+				Outcome: displayOutcome(o),
+				URL:     pagePath("operations", o.GetId())})
 		}
 	}
 	slices.SortStableFunc(list, func(a, b recentChange) int { return b.At.AsTime().Compare(a.At.AsTime()) })

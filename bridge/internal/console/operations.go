@@ -152,7 +152,7 @@ func (c *Console) handleOperation(req *pageRequest) error {
 			&adminv1.ListOperationsRequest{Account: o.GetAccount(), Group: o.GetGroup(), Execution: o.GetExecution()})
 	}
 	return c.render(req, http.StatusOK, "operation",
-		page{Title: verbLabel(o.GetVerb()) + " " + o.GetTarget(), ActiveTab: "operations", Body: p})
+		page{Title: verbLabel(o.GetVerb()) + " " + targetLabel(o.GetTarget()), ActiveTab: "operations", Body: p})
 }
 
 // operationTimeline returns the stages of an operation. It omits stages whose timestamps are missing.

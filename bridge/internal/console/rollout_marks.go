@@ -162,7 +162,7 @@ type rolloutSummary struct {
 
 func summarizeRollout(r *adminv1.Rollout) rolloutSummary {
 	s := rolloutSummary{Rollout: r, Mark: rolloutMark(r), Counts: countMarks(latestMarks(r)),
-		Change: strings.TrimSpace(stateLabel(r.GetVerb()) + " " + r.GetTarget())}
+		Change: strings.TrimSpace(stateLabel(r.GetVerb()) + " " + targetLabel(r.GetTarget()))}
 	s.ChangedCount, s.MemberCount = rolloutview.CountChangedMembers(r)
 	s.Image = describeImageChange(r.GetDiff())
 	if rows := memberReasons(r, allMembers(r)); len(rows) > 0 && rows[0].Shape == shapeFailed {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/humantime"
 )
@@ -57,6 +58,10 @@ var templateFuncs = template.FuncMap{
 
 	"imageChange": describeImageChange,
 	"rolloutMark": rolloutMark,
+
+	"finding": problem.FromProto,
+	"clauses": problem.Lines,
+	"target":  targetLabel,
 }
 
 // formatTime returns an HTML time element, which console.js displays in the user's time zone. Without JavaScript, the

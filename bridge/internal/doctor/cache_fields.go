@@ -23,7 +23,7 @@ func cacheFieldChecks() []check {
 				findings = noteFinding(reasoncode.Missing,
 					"accounts that cache whole manifests, including env values and arguments: "+summarizeNames(names),
 					"upgrade their agents if necessary, and set kubernetes.cacheFields to reduced in the agent "+
-						"configuration; if another plugin reads cached manifests, set it to full")
+						"configuration, or to full if another plugin reads cached manifests")
 			}
 			if names := env.Accounts.ByCacheFields[cachefields.Full]; len(names) > 0 {
 				findings = append(findings, Finding{Level: OK,

@@ -81,12 +81,12 @@ func checkCacheMode(_ context.Context, env *checkInput) []Finding {
 	case !env.isPolling() && cache != "" && cache != "sql":
 		return errorFinding(reasoncode.Mismatch,
 			fmt.Sprintf(`cache.mode is "sql", but Clouddriver uses the %q cache, so Spinnaker's views `+
-				"of agent accounts are not updated", cache), selectPollingFix+"; or, in Clouddriver, "+enableSQLFix)
+				"of agent accounts are not updated", cache), selectPollingFix+", or in Clouddriver, "+enableSQLFix)
 	case !env.isPolling() || cache != "":
 		return nil
 	case env.Plugin.SelfCheck == nil:
 		return noteFinding(reasoncode.Unknown,
-			"the plugin has not reported Clouddriver's cache; Clouddriver is starting, or the plugin is "+
+			"the plugin has not reported Clouddriver's cache, because Clouddriver is starting, or the plugin is "+
 				"too old for polling mode", "if this finding persists, "+upgradeFix)
 	}
 	return errorFinding(reasoncode.Unsupported, "the plugin is too old for polling mode", upgradeFix)
@@ -99,7 +99,7 @@ func checkClouddriverCache(_ context.Context, env *checkInput) []Finding {
 		return errorFinding(reasoncode.Mismatch,
 			fmt.Sprintf(`cache.mode is "sql", but Clouddriver does not use the SQL cache (%s: sql.enabled `+
 				"is %q, sql.cache.enabled is %q)", p.Name, p.get("sql.enabled"), p.get("sql.cache.enabled")),
-			selectPollingFix+"; or, in Clouddriver, "+enableSQLFix)
+			selectPollingFix+", or in Clouddriver, "+enableSQLFix)
 	}
 	findings := checkSameDatabase(env, "Spinnaker does not show data from agents")
 	// Both Redis settings default to true.

@@ -16,7 +16,7 @@ const expiryWarningPeriod = 72 * time.Hour
 func certificateChecks() []check {
 	return []check{{CheckCertificate, "certificates are valid", func(env *checkInput) string {
 		if len(env.Certificates) == 0 {
-			return "no certificate to check; the bridge generates one after it connects to the database"
+			return "no certificate to check, because the bridge generates one after it connects to the database"
 		}
 		return ""
 	}, checkCertificates}}
@@ -24,7 +24,7 @@ func certificateChecks() []check {
 
 func checkCertificates(_ context.Context, env *checkInput) (findings []Finding) {
 	for _, c := range env.Certificates {
-		renew := "replace the certificate and key files, manually or with cert-manager; the bridge reloads them within a minute, without a restart"
+		renew := "replace the certificate and key files, which the bridge reloads within a minute"
 		clients := cmp.Or(c.Clients, "agents")
 		switch {
 		case c.Err != nil:
@@ -42,7 +42,7 @@ func checkCertificates(_ context.Context, env *checkInput) (findings []Finding) 
 				errorFinding(reasoncode.NotYetValid,
 					fmt.Sprintf("the certificate of %s is not valid until %s, so %s cannot connect", c.Description,
 						c.Leaf.NotBefore.UTC().Format(time.RFC3339), clients),
-					"check this host's clock; if the clock is correct, use the previous certificate until the new one is valid")...)
+					"correct this host's clock, or use the previous certificate until the new one is valid")...)
 		case c.Leaf.NotAfter.Sub(env.Now) < expiryWarningPeriod:
 			findings = append(findings,
 				warningFinding(reasoncode.Expiring, fmt.Sprintf("the certificate of %s expires in %s", c.Description,

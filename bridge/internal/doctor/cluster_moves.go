@@ -22,12 +22,13 @@ func checkClusterMoves(_ context.Context, env *checkInput) (findings []Finding) 
 			moved = append(moved, d.GetName())
 			continue
 		}
-		findings = append(findings, warningFinding(reasoncode.ClusterMoved,
-			fmt.Sprintf("account %s moved to another cluster without approval, from %s to %s", d.GetName(),
+		findings = append(findings, Finding{Level: Warning, Code: reasoncode.ClusterMoved,
+			Accounts: []string{d.GetName()},
+			Text: fmt.Sprintf("account %s moved to another cluster without approval, from %s to %s", d.GetName(),
 				clusterid.Format(d.GetMovedFrom()), clusterid.Format(d.GetCluster())),
-			fmt.Sprintf(`restore the account's credentials, or confirm the move with "%s". `+
-				"To reject such moves, set accounts.requireMoveApproval in the bridge configuration",
-				clusterid.ApprovalCommand(d.GetName(), d.GetCluster())))...)
+			Fix: fmt.Sprintf(`restore the account's credentials, or confirm the move with "%s" `+
+				"(accounts.requireMoveApproval rejects such moves)",
+				clusterid.ApprovalCommand(d.GetName(), d.GetCluster()))})
 	}
 
 	if len(moved) > 0 {

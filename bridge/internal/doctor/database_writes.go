@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-const fullDiskFix = "free or add disk space on the database server; the bridge recovers automatically"
+const fullDiskFix = "free or add disk space on the database server, and the bridge recovers automatically"
 
 // writableSkipReason runs the check even if a full disk has failed the diagnosis, which creates a table.
 func writableSkipReason(env *checkInput) string {
@@ -29,7 +29,7 @@ func checkWritable(_ context.Context, env *checkInput) []Finding {
 		return nil
 	}
 	return errorFinding(reasoncode.ReadOnly, fmt.Sprintf(
-		"the database %s is read-only; it is a replica or a reader endpoint", env.DatabaseAddress),
+		"the database %s is read-only, like a replica or a reader endpoint", env.DatabaseAddress),
 		"set database.dsn to the writer endpoint (on Aurora, the cluster endpoint instead of cluster-ro)")
 }
 
@@ -70,5 +70,5 @@ func checkCacheLag(_ context.Context, env *checkInput) []Finding {
 	return errorFinding(reasoncode.Degraded,
 		fmt.Sprintf("writes to the database %s are delayed by %s, so Spinnaker shows outdated data", env.DatabaseAddress,
 			env.CacheLag.Round(time.Second)),
-		slowDatabaseFix(env)+"; see docs/runbooks/FairleadCacheBehind.md")
+		slowDatabaseFix(env)+" (see docs/runbooks/FairleadCacheBehind.md)")
 }

@@ -71,6 +71,8 @@ type Target struct {
 	Groups *GroupsStatus
 	// Replacements lists the names that built-in accounts also use.
 	Replacements *ReplacementsStatus
+	// DelayedReturns has the accounts whose return to the built-in provider is overdue.
+	DelayedReturns map[store.ReturnPhase][]string
 	// Tokens lists the tokens of agents, plugins and users.
 	Tokens *TokensStatus
 	// Certificates are the certificates that agents depend on.
@@ -205,7 +207,7 @@ func SortBySeverity(list []Finding) {
 func continuousChecks() []check {
 	return slices.Concat(databaseChecks(), certificateChecks(), configChecks(), pluginChecks(), reportedChecks(),
 		agentChecks(), accountChecks(), selfChecks(), cacheModeChecks(), cacheProbeChecks(), fastReadChecks(),
-		dialectChecks(), groupChecks(), headerChecks(), tokenChecks())
+		dialectChecks(), groupChecks(), headerChecks(), tokenChecks(), returnChecks())
 }
 
 func allChecks() []check {

@@ -26,7 +26,7 @@ const dialTimeout = 5 * time.Second
 func endpointChecks() []check {
 	return []check{{"agents-reach", "agents can reach the bridge", func(env *checkInput) string {
 		if env.AgentEndpoint == nil {
-			return "the agent endpoint is unknown; set agents.advertise or pass --agent-address"
+			return "the agent endpoint is unknown without agents.advertise or --agent-address"
 		}
 		return ""
 	}, checkEndpoint}}
@@ -40,7 +40,7 @@ func checkEndpoint(ctx context.Context, env *checkInput) []Finding {
 	if err != nil {
 		return errorFinding(reasoncode.Unreachable,
 			fmt.Sprintf("the agent endpoint %s is unreachable from this host: %v", env.AgentEndpoint.Address, err),
-			"check that the bridge Service or load balancer exposes this port, sets publishNotReadyAddresses only for sidecars, and has endpoints, and that no firewall or network policy blocks the port; set agents.advertise to the address that agents use")
+			"check agents.advertise, the port and endpoints of the bridge Service or load balancer (publishNotReadyAddresses is only for sidecars), and any firewall or network policy")
 	}
 	defer func() { _ = conn.Close() }()
 	if env.AgentEndpoint.CAPin == "" {
@@ -67,14 +67,14 @@ func checkEndpoint(ctx context.Context, env *checkInput) []Finding {
 	if len(chain) == 0 {
 		return errorFinding(reasoncode.TLSFailed,
 			fmt.Sprintf("the server at %s did not complete a TLS handshake as a bridge: %v", env.AgentEndpoint.Address, err),
-			"use the port of agents.address (9091), not the admin or metrics port; a proxy must use TLS passthrough unless agents.proxied and clouddriver.tls.proxied are set")
+			"use the port of agents.address (9091), and TLS passthrough in any proxy unless agents.proxied and clouddriver.tls.proxied are set")
 	}
 	// Older bridges report several pins during a CA rotation.
 	if pin := env.AgentEndpoint.CAPin; proof.Pinned(chain[len(chain)-1:], pin) == "" {
 		return errorFinding(reasoncode.Mismatch,
 			fmt.Sprintf("the server at %s presented a certificate that is not signed by this bridge's CA (%s)",
 				env.AgentEndpoint.Address, pin),
-			"correct the address if it points to another installation's bridge; if a proxy terminates TLS, set agents.proxied and clouddriver.tls.proxied")
+			"correct the address if it points to another installation's bridge, or set agents.proxied and clouddriver.tls.proxied if a proxy terminates TLS")
 	}
 	return nil
 }

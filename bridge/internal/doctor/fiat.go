@@ -30,7 +30,7 @@ func fiatSkipReason(env *checkInput) string {
 		return "Clouddriver does not use Fiat"
 	case !known && env.Config.Fiat.URL == "":
 		return "fiat.url is not set on the bridge, and neither a plugin nor a profile shows whether Clouddriver uses " +
-			"Fiat; pass --config with --profile spinnaker.yml"
+			"Fiat (pass --config with --profile spinnaker.yml)"
 	}
 	return ""
 }
@@ -66,7 +66,7 @@ func checkFiat(ctx context.Context, env *checkInput) []Finding {
 			"and only Clouddriver has the certificates for mutual TLS: " + err.Error()}}
 	case isTLS:
 		fix = "if Fiat uses mutual TLS or a private CA, upgrade the plugin, which then calls Fiat with Clouddriver's " +
-			"certificates; otherwise, " + fix
+			"certificates, and otherwise " + fix
 	}
 	return warningFinding(reasoncode.Unreachable, "Fiat is unavailable at fiat.url, so "+effect+": "+err.Error(), fix)
 }

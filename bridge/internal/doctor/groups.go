@@ -49,16 +49,18 @@ func groupChecks() []check {
 
 func checkUnavailableGroups(_ context.Context, env *checkInput) (findings []Finding) {
 	for _, f := range env.Groups.HiddenFindings {
-		findings = append(findings, warningFinding(f.Code, f.Text,
-			`Spinnaker cannot use the group until its definition or its accounts `+
-				`are fixed; run "fairlead group list" to see its members`)...)
+		f.Level = Warning
+		f.Fix = "correct the group's definition or its accounts, so that Spinnaker can use the group"
+		f.Command = "fairlead group list"
+		findings = append(findings, f)
 	}
 	return findings
 }
 
 func checkRollouts(_ context.Context, env *checkInput) (findings []Finding) {
 	for _, f := range env.Groups.RolloutFindings {
-		findings = append(findings, warningFinding(f.Code, f.Text, f.Fix)...)
+		f.Level = Warning
+		findings = append(findings, f)
 	}
 	if names := env.Groups.FrozenGroups; len(names) > 0 {
 		findings = append(findings, noteFinding(reasoncode.Frozen,
@@ -93,7 +95,7 @@ func checkReadable(_ context.Context, env *checkInput) (findings []Finding) {
 func checkOrca(_ context.Context, env *checkInput) []Finding {
 	if env.Groups.SelfCheck == nil || env.Groups.SelfCheck.OrcaError == nil {
 		return []Finding{{Level: Skipped,
-			Text: "no plugin has contacted Orca; Clouddriver may be starting, or its plugin may be outdated"}}
+			Text: "no plugin has contacted Orca, so Clouddriver may be starting, or its plugin may be outdated"}}
 	}
 	if text := env.Groups.SelfCheck.GetOrcaError(); text != "" {
 		return warningFinding(reasoncode.Unreachable,

@@ -75,8 +75,8 @@ func (h *AccountsHeader) recommendedFix() string {
 	for h.isNearLimit(limit) {
 		limit *= 2
 	}
-	return fmt.Sprintf("set %s and %s to %dKB for all Spinnaker services and restart them; "+
-		"the files from \"fairlead install\" set %dKB (see docs/install/sizing.md)",
+	return fmt.Sprintf("set %s and %s to %dKB for all Spinnaker services and restart them "+
+		"(the files from \"fairlead install\" set %dKB, see docs/install/sizing.md)",
 		headerLimitSetting, legacyHeaderLimitSetting, limit>>10, recommendedHeaderLimit>>10)
 }
 
@@ -86,10 +86,10 @@ func (h *AccountsHeader) checkAgainstLimit(limit int, source string) []Finding {
 	switch {
 	case h.requestBytes() > limit:
 		return errorFinding(reasoncode.TooLarge,
-			text+"; requests of users who can deploy to all accounts fail with HTTP 400", h.recommendedFix())
+			text+", so requests of users who can deploy to all accounts fail with HTTP 400", h.recommendedFix())
 	case h.isNearLimit(limit):
 		return warningFinding(reasoncode.NearLimit,
-			text+"; above the limit, requests fail with HTTP 400", h.recommendedFix())
+			text+", above which requests fail with HTTP 400", h.recommendedFix())
 	}
 	return []Finding{{Level: OK, Text: text}}
 }
@@ -102,7 +102,7 @@ func (h *AccountsHeader) unknownLimitFindings(reason string) []Finding {
 		return []Finding{{Level: Skipped, Text: text}}
 	}
 	return noteFinding(reasoncode.NearLimit,
-		fmt.Sprintf("%s; %s, and the default limit is %d bytes", text, h.describeSize(), defaultHeaderLimit),
+		fmt.Sprintf("%s: %s, and the default limit is %d bytes", text, h.describeSize(), defaultHeaderLimit),
 		h.recommendedFix())
 }
 
@@ -142,7 +142,7 @@ func checkHeaderSize(_ context.Context, env *checkInput) []Finding {
 		limits = append(limits, limit)
 	}
 	if len(limits) == 0 {
-		return header.checkAgainstLimit(defaultHeaderLimit, "the default; not set in "+profile.Name)
+		return header.checkAgainstLimit(defaultHeaderLimit, "the default, not set in "+profile.Name)
 	}
 	findings := header.checkAgainstLimit(slices.Min(limits), "set in "+profile.Name)
 	if len(unset) > 0 && findings[0].Level == OK && header.isNearLimit(defaultHeaderLimit) {

@@ -71,7 +71,7 @@ func checkKeyFile(ctx context.Context, cfg *config.Config, s *store.Store) []Fin
 			Level: Fault,
 			Code:  reasoncode.InvalidConfiguration,
 			Text:  err.Error(),
-			Fix:   `mount this installation's encryption key file in the bridge; for a new installation, run "fairlead-bridge key create FILE"`,
+			Fix:   `mount this installation's encryption key file in the bridge, or for a new installation, run "fairlead-bridge key create FILE"`,
 		}}
 	}
 	err = s.CheckConnection(ctx)
@@ -86,7 +86,7 @@ func checkKeyFile(ctx context.Context, cfg *config.Config, s *store.Store) []Fin
 			Code:  reasoncode.Mismatch,
 			Text: fmt.Sprintf("key file %s cannot decrypt the secrets in database %s: %v", cfg.KeyFile, s.Address(),
 				err),
-			Fix: "use the same key file for all bridges of an installation; if the file is lost, see docs/runbooks/lost-key.md",
+			Fix: "use the same key file for all bridges of an installation (if the file is lost, see docs/runbooks/lost-key.md)",
 		}}
 	case err != nil:
 		return []Finding{{

@@ -20,7 +20,7 @@ func checkPermissions(_ context.Context, env *checkInput) []Finding {
 			continue
 		case len(p.Roles[permission.Write]) == 0:
 			f.Text = "no role has WRITE permission on " + accountsPlaceholder + ", so deployments are denied"
-			f.Fix = "add a role to permissions.WRITE; for a read-only account, add an administrator role"
+			f.Fix = "add a role to permissions.WRITE (for a read-only account, an administrator role)"
 		case env.Accounts.UsesFiat != nil && !*env.Accounts.UsesFiat:
 			f.Text = "Clouddriver does not use Fiat, so the permissions of " + accountsPlaceholder +
 				" deny deployments by every user who did not get a WRITE role from Gate's login provider"

@@ -31,7 +31,7 @@ func replacementChecks() []check {
 			case r.Err != nil:
 				return r.Err.Error()
 			case !r.IsKnown:
-				return "no plugin has reported the built-in accounts; Clouddriver may be starting, or its plugin may be outdated"
+				return "no plugin has reported the built-in accounts, so Clouddriver may be starting, or its plugin may be outdated"
 			}
 			return ""
 		},
@@ -81,8 +81,8 @@ func findDifferences(status *ReplacementsStatus) []Finding {
 }
 
 func classifyReplacement(r builtin.Replacement) Finding {
-	const fix = `if this is intended, delete the built-in account or run "fairlead account allow-replacement NAME"; ` +
-		`otherwise, run "fairlead account release NAME --yes"`
+	const fix = `if this is intended, delete the built-in account or run "fairlead account allow-replacement NAME", ` +
+		`and otherwise run "fairlead account release NAME --yes"`
 	switch {
 	case r.IsAmbiguous:
 		return Finding{Level: Warning, Code: reasoncode.NameConflict,

@@ -115,7 +115,7 @@ func (p Profile) getList(path string) (all []string) {
 func spinnakerChecks() []check {
 	profileSkipReason := func(env *checkInput) string {
 		if len(env.Profiles) == 0 {
-			return "requires a Clouddriver profile; pass --profile clouddriver-local.yml"
+			return "requires a Clouddriver profile (pass --profile clouddriver-local.yml)"
 		}
 		return ""
 	}
@@ -165,7 +165,7 @@ func checkArmoryPlugin(_ context.Context, env *checkInput) (findings []Finding) 
 				findings,
 				errorFinding(reasoncode.ServedByArmory,
 					fmt.Sprintf("the Armory Scale Agent plugin is still enabled (%s: %s)", p.Name, path),
-					afterMigrationAdvice+"set this setting to false so that accounts are not cached twice; run \"fairlead config check\" to review the Armory plugin's other settings",
+					afterMigrationAdvice+"set this setting to false so that accounts are not cached twice, and run \"fairlead config check\" to review the Armory plugin's other settings",
 				)...)
 		}
 	}
@@ -182,7 +182,7 @@ func checkFairleadPlugin(_ context.Context, env *checkInput) []Finding {
 			"Clouddriver does not load the plugin (%s: spinnaker.extensibility.plugins.Fairlead.Bridge.enabled is not true)",
 			p.Name,
 		),
-		"run \"fairlead install\" and apply the files that it writes; with Halyard, add the snippet to Clouddriver's "+
+		"run \"fairlead install\" and apply the files that it writes, or with Halyard, add the snippet to Clouddriver's "+
 			"profile (see docs/install/README.md)",
 	)
 }
@@ -238,7 +238,7 @@ func checkAccountStorage(_ context.Context, env *checkInput) []Finding {
 	// KubernetesAccountDefinitionSourceConfiguration.
 	return warningFinding(reasoncode.InvalidConfiguration,
 		fmt.Sprintf(
-			"%s, but %s does not set %s; before 2026.3, Clouddriver disables account storage by default, so there are no accounts to scan",
+			"%s, but %s does not set %s (disabled by default before 2026.3), so there are no accounts to scan",
 			scanSetting,
 			p.Name,
 			joinNames(unset),
@@ -271,7 +271,7 @@ func checkNameLengths(_ context.Context, env *checkInput) (findings []Finding) {
 						limit.path,
 						value,
 					),
-					"remove the setting; the default for "+database+" is "+limit.stock,
+					"remove the setting, because the default for "+database+" is "+limit.stock,
 				)...)
 		}
 	}
@@ -319,7 +319,7 @@ func checkRetries(_ context.Context, env *checkInput) (findings []Finding) {
 						value,
 						p.Name,
 					),
-					"remove this entry from the list; Fairlead already retries operations that are known not to have started (see docs/reference/operations.md#at-most-once)",
+					"remove this entry from the list, because Fairlead already retries operations that are known not to have started (see docs/reference/operations.md#at-most-once)",
 				)...)
 		}
 	}

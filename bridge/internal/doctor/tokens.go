@@ -76,18 +76,17 @@ func checkTokens(_ context.Context, env *checkInput) (findings []Finding) {
 	report := func(state identity.TokenState, code reasoncode.Code, text, fix string) {
 		if names := byState[state]; len(names) > 0 {
 			findings = append(findings, Finding{Level: Warning, Code: code, Text: text + ": " + summarizeNames(names),
-				Fix: fix, IsNote: !isRetrying[state]})
+				Fix: fix, Command: identity.JoinCommand, IsNote: !isRetrying[state]})
 		}
 	}
-	const rejoin = `run "` + identity.JoinCommand + `" with the account's previous flags, and apply the output; ` +
-		`when "fairlead token list" shows the new token as bound, run "fairlead token revoke ID" for the old token`
+	const rejoin = `join the agent again with the account's previous flags, and when the new token is bound, ` +
+		`run "fairlead token revoke ID" for the old token`
 	report(identity.TokenExpired, reasoncode.Expired, "agents tried to enroll with expired tokens", rejoin)
 	report(identity.TokenBound, reasoncode.Unauthorized, "agents tried to enroll with tokens that were already used",
-		"a copy of a manifest has no access; but if the rejected agent is your own pod, its key Secret was lost, so "+
-			rejoin)
+		"if the rejected agent is your own pod, its key Secret was lost, so "+rejoin)
 	report(identity.TokenPermanent, reasoncode.NeverExpires,
 		"anyone who has a copy of these permanent tokens can connect an agent",
-		rejoin+`; for an agent with several accounts, see "Rotate a token" in docs/secure/agent-identity.md`)
+		rejoin+` (for several accounts, see "Rotate a token" in docs/secure/agent-identity.md)`)
 	return append(findings, checkTeamTokens(env)...)
 }
 
@@ -104,18 +103,17 @@ func sharedTokenFindings(tokens []identity.SharedToken, now time.Time) (findings
 	}
 	for _, t := range tokens[:min(len(tokens), maxListedNames)] {
 		token := "the join token " + t.ID + " for " + english.List(t.AccountPatterns, 1)
-		text := fmt.Sprintf("too many agents enrolled with %s after a database restore; accepted: %s; now refused: %s",
+		text := fmt.Sprintf("too many agents enrolled with %s after a database restore (accepted: %s, now refused: %s)",
 			token, describe(t.Accepted), describe(t.Refused))
 		if len(t.Refused) == 0 {
 			text = fmt.Sprintf("%s was used before a database restore was detected, and the restore may have lost "+
-				"an earlier enrollment; accepted: %s", token, describe(t.Accepted))
+				"an earlier enrollment (accepted: %s)", token, describe(t.Accepted))
 		}
 		findings = append(findings, Finding{Level: Fault, Code: reasoncode.Unauthorized, Text: text,
-			Fix: fmt.Sprintf(`run "%s" with the account's previous flags, apply the output to the correct cluster, `+
-				`and run "fairlead token revoke %s"; if "fairlead account list" then shows that the name belongs `+
-				`to another cluster, run "fairlead account remove NAME --yes"; `+
-				`replace any Secret that was deployed to the account since the restore`,
-				identity.JoinCommand, t.ID)})
+			Command: identity.JoinCommand,
+			Fix: fmt.Sprintf(`join the correct cluster again with the account's previous flags, `+
+				`run "fairlead token revoke %s", and replace any Secret that was deployed since the restore `+
+				`(if the name then belongs to another cluster, run "fairlead account remove NAME --yes")`, t.ID)})
 	}
 	return findings
 }

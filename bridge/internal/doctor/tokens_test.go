@@ -32,7 +32,7 @@ func TestTokens_ReportsPermanentAndRejectedTokensBriefly(t *testing.T) {
 	}
 	for i, want := range []string{"expired tokens: late", `agent "a\nb"`, "190 more"} {
 		if f := findings[i]; !strings.Contains(f.Text, want) || strings.Contains(f.Text, "ok-") ||
-			!strings.Contains(f.Fix, "--enroll-within") {
+			!strings.Contains(f.Command, "--enroll-within") {
 			t.Errorf("got %+v, want %q", f, want)
 		}
 	}

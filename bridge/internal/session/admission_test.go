@@ -140,3 +140,20 @@ func TestFirstSync_DoesNotDelayRestartedAgent(t *testing.T) {
 	defer w.service.PauseFirstSyncs()()
 	w.connect("restarted", "a").awaitAttached("a")
 }
+
+func TestCapacityFindings_DelayWarningThatKilledBridgeCanCause(t *testing.T) {
+	t.Parallel()
+	w := newFixtureWith(t, storetest.Migrated(t), "b", cache.Options{}, func(cfg *session.Config) {
+		cfg.MemoryLimitBytes = 1
+	})
+	w.connect("moved", "a").awaitAttached("a")
+	w.service.RefreshCapacity(time.Now())
+	if findings := w.service.CapacityFindings(); len(findings) != 1 || findings[0].IsProblem() {
+		t.Errorf("got %#v, want a note", findings)
+	}
+
+	w.service.AgeCapacityProblem(time.Minute)
+	if findings := w.service.CapacityFindings(); len(findings) != 1 || !findings[0].IsProblem() {
+		t.Errorf("got %#v, want a problem", findings)
+	}
+}

@@ -8,12 +8,14 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/capacity"
 	"github.com/fairlead/fairlead/bridge/internal/problem"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // This file tracks the capacity of this bridge and the other bridges.
 
-// noRoomRetention is how long a rejection is reported. It exceeds the default maximum backoff of an agent.
-const noRoomRetention = 3 * time.Minute
+// capacityWarningDelay is how long a warning must last to be a problem. Until its heartbeat times out, a killed bridge
+// still reports the agents that have moved to other bridges, so they count twice.
+const capacityWarningDelay = store.BridgeHeartbeatTimeout + 2*balanceInterval
 
 // Capacity returns the limits and the load of this bridge.
 func (s *Service) Capacity() capacity.Report {
@@ -25,23 +27,40 @@ func (s *Service) Capacity() capacity.Report {
 func (s *Service) capacityLocked() capacity.Report {
 	r := capacity.Report{Bridge: s.cfg.BridgeName, Limits: s.limits}
 	r.Open, r.Reserved = s.ledger.Loads()
-	if time.Since(s.noRoomAt) < noRoomRetention {
-		r.Rejected = s.noRoomFor.Load()
-	}
+	r.Rejected = s.waitlist.Rejected()
 	return r
 }
 
 // CapacityFindings returns the result of the capacity check for all bridges. It reads only memory.
 func (s *Service) CapacityFindings() []problem.Finding {
-	return capacity.Check(append(s.peerCapacities(), s.Capacity()))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	isLasting := !s.capacityProblemSince.IsZero() && time.Since(s.capacityProblemSince) >= capacityWarningDelay
+	findings := capacity.Check(s.allCapacitiesLocked())
+	for i, f := range findings {
+		findings[i].IsNote = f.Level == problem.Warning && !isLasting
+	}
+	return findings
+}
+
+func (s *Service) allCapacitiesLocked() []capacity.Report {
+	return append(slices.Clone(s.peerReports), s.capacityLocked())
 }
 
 // recordNoRoom records that no bridge has room for an agent.
 func (s *Service) recordNoRoom(agent capacity.Agent) {
+	account := s.waitlistState(agent.Key.Account)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.noRoomFor = agent
-	s.noRoomAt = time.Now()
+	s.waitlist.Add(agent, account, time.Now())
+}
+
+func (s *Service) waitlistState(account string) capacity.AccountState {
+	state := capacity.AccountState{Exists: s.cfg.Accounts.Has(account)}
+	for _, agent := range s.cfg.Directory.Sessions(account) {
+		state.SessionIDs = append(state.SessionIDs, agent.SessionID)
+	}
+	return state
 }
 
 // peerCapacities returns the reports of the other bridges at the last refreshCapacity.
@@ -67,7 +86,14 @@ func (s *Service) refreshCapacity(now time.Time) {
 	s.peerReports = reports
 	s.hasRoomElsewhere = hasRoomElsewhere
 	s.ledger.Prune(now, s.isWaitingForAgent)
+	s.waitlist.Prune(now, s.allCapacitiesLocked(), s.waitlistState)
 	s.updateHealth()
+
+	if !slices.ContainsFunc(capacity.Check(s.allCapacitiesLocked()), problem.Finding.IsProblem) {
+		s.capacityProblemSince = time.Time{}
+	} else if s.capacityProblemSince.IsZero() {
+		s.capacityProblemSince = now
+	}
 }
 
 // isWaitingForAgent reports whether an account exists and has no session on any bridge.

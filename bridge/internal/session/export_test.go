@@ -19,3 +19,10 @@ func (s *Service) PauseFirstSyncs() (resume func()) {
 
 // KnownEpoch returns an account's epoch according to the directory.
 func (s *Service) KnownEpoch(account string) uint64 { return s.cfg.Directory.Fence(account).Epoch }
+
+// AgeCapacityProblem moves the start of the current capacity problem into the past.
+func (s *Service) AgeCapacityProblem(age time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.capacityProblemSince = s.capacityProblemSince.Add(-age)
+}

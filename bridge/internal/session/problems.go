@@ -22,7 +22,9 @@ const (
 // and accounts, and can quote an agent's configuration. Accounts that are not loaded are in Config.RejectionTracker.
 func (s *Service) Problems() (list []problem.Finding) {
 	byType := map[linkv1.Problem_Type]map[string]*linkv1.Problem{}
+	accounts := map[linkv1.Problem_Type][]string{}
 	for _, sess := range s.allSessions() {
+		isAgentListed := map[linkv1.Problem_Type]bool{}
 		for _, p := range sess.reportedProblems() {
 			subject := "account " + p.GetAccount()
 			if p.GetAccount() == "" {
@@ -32,21 +34,31 @@ func (s *Service) Problems() (list []problem.Finding) {
 				byType[p.GetType()] = map[string]*linkv1.Problem{}
 			}
 			byType[p.GetType()][subject] = p
+
+			if p.GetAccount() != "" {
+				accounts[p.GetType()] = append(accounts[p.GetType()], p.GetAccount())
+			} else if !isAgentListed[p.GetType()] {
+				isAgentListed[p.GetType()] = true
+				summary, _ := sess.summary()
+				accounts[p.GetType()] = append(accounts[p.GetType()], summary.Accounts...)
+			}
 		}
 	}
 	for _, problemType := range slices.Sorted(maps.Keys(byType)) {
-		check, fix := describeProblemType(problemType)
-		if check == "" {
+		f := describeProblemType(problemType)
+		if f.Check == "" {
 			continue
 		}
 		subjects := slices.Sorted(maps.Keys(byType[problemType]))
 		first := byType[problemType][subjects[0]]
-		text := subjects[0] + ": " + first.GetMessage()
+		f.Text = subjects[0] + ": " + first.GetMessage()
 		if len(subjects) > 1 {
-			text += " (also affected: " + english.List(subjects[1:], maxListedSubjects) + ")"
+			f.Text += " (also affected: " + english.List(subjects[1:], maxListedSubjects) + ")"
 		}
-		list = append(list, problem.Finding{Check: check, Level: problem.Warning, Text: text, Fix: fix,
-			Code: reasoncode.Code(first.GetReasonCode())})
+		f.Level = problem.Warning
+		f.Code = reasoncode.Code(first.GetReasonCode())
+		f.Accounts = slices.Compact(slices.Sorted(slices.Values(accounts[problemType])))
+		list = append(list, f)
 	}
 	return list
 }
@@ -57,22 +69,29 @@ func (sess *session) reportedProblems() []*linkv1.Problem {
 	return sess.problems
 }
 
-// describeProblemType returns the name of the check and the fix, or empty strings for a type without a finding.
-func describeProblemType(t linkv1.Problem_Type) (check, fix string) {
+// describeProblemType returns the constant fields of a type's finding, or the zero value for a type without one.
+func describeProblemType(t linkv1.Problem_Type) problem.Finding {
 	switch t {
 	case linkv1.Problem_TYPE_ACCOUNT_CERTIFICATE:
-		return "accounts-certificate", "renew the client certificate in the account's kubeconfig. " +
-			"The agent loads it without a restart"
+		return problem.Finding{Check: "accounts-certificate",
+			Summary: "the cluster's client certificate expires soon or has expired",
+			Fix:     "renew the client certificate in the account's kubeconfig, which the agent loads without a restart"}
 	case linkv1.Problem_TYPE_CONFIGURATION:
-		return "agents-configuration", "fix the agent configuration before the agent restarts. " +
-			`To validate it, run "fairlead-agent config check"`
+		return problem.Finding{Check: "agents-configuration",
+			Summary: "the agent configuration is invalid, and the agent's log has the error",
+			Fix:     "fix the agent configuration before the agent restarts, and validate it in the agent's container",
+			Command: "fairlead-agent config check"}
 	case linkv1.Problem_TYPE_STORED_IDENTITY:
-		return "agents-identity", "restore the agent's Secret or file and its permissions before the pod restarts; " +
-			`the running agent then stores its key again. If the token is lost, run "fairlead agent join" again`
+		return problem.Finding{Check: "agents-identity",
+			Summary: "the agent's stored identity is lost",
+			Fix: "restore the agent's Secret or file and its permissions before the pod restarts, " +
+				`or run "fairlead agent join" again if the token is lost`}
 	case linkv1.Problem_TYPE_AGENT_CERTIFICATE:
-		return "agents-certificate", "renew the certificate in clouddriver.tls.clientCertFile. " +
-			`If the agent uses a token, check its token file and "fairlead token list"`
+		return problem.Finding{Check: "agents-certificate",
+			Summary: "the agent's certificate expires soon",
+			Fix:     "renew the certificate in clouddriver.tls.clientCertFile, or check the token if the agent uses one",
+			Command: "fairlead token list"}
 	default:
-		return "", ""
+		return problem.Finding{}
 	}
 }

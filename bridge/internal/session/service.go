@@ -150,9 +150,9 @@ type Service struct {
 	// peerReports and hasRoomElsewhere describe the other bridges at the last refreshCapacity.
 	peerReports      []capacity.Report
 	hasRoomElsewhere bool
-	// noRoomFor is the last agent for which no bridge had room, and noRoomAt is the time of its rejection.
-	noRoomFor capacity.Agent
-	noRoomAt  time.Time
+	waitlist         capacity.Waitlist
+	// capacityProblemSince is when the capacity check started to fail, or zero while it passes.
+	capacityProblemSince time.Time
 	// sessionsByProcess holds the newest session of each agent process, keyed by session.processID.
 	sessionsByProcess map[string]*session
 	// sessionsByInstanceID maps each instance ID to a session of the identity that used the ID first. registerProcess
@@ -187,6 +187,7 @@ func New(cfg Config) *Service {
 		sessionsPerIdentity:  map[string]int{},
 		pendingPerIdentity:   map[string]int{},
 		ledger:               capacity.NewLedger(),
+		waitlist:             capacity.Waitlist{},
 		limits:               capacity.Limits{MemoryBytes: cfg.MemoryLimitBytes, MaxSessions: cfg.MaxSessions},
 		firstSyncs:           newFirstSyncGate(),
 		retries:              newRetryPolicy(),

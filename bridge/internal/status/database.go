@@ -105,6 +105,9 @@ func (m *Monitor) inspect(ctx context.Context, state *databaseState) {
 	failures := m.opts.Store.WriteFailures()
 	if failures.Denied != nil { // A MySQL connection keeps the privileges that it had when it was opened.
 		m.opts.Store.CloseIdleConnections()
+		if err := m.opts.Store.ProbePrivileges(ctx); err != nil {
+			m.opts.Log.Debug("the database still rejects writes", "error", err)
+		}
 	}
 	if failures.DiskFull != nil {
 		if err := m.opts.Store.ProbeDiskSpace(ctx); err != nil {

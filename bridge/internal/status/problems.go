@@ -47,6 +47,15 @@ func (m *Monitor) WithRemoteProblems(local []problem.Finding) []problem.Finding 
 	return mergeReports(local, m.opts.Peers.RemoteProblems())
 }
 
+// WithRemoteTeamProblems is like WithRemoteProblems, but appends only what a team may see.
+func (m *Monitor) WithRemoteTeamProblems(local []problem.Finding, isVisible func(string) bool) []problem.Finding {
+	reports := m.opts.Peers.RemoteProblems()
+	for bridge, findings := range reports {
+		reports[bridge] = problem.ForTeam(findings, isVisible)
+	}
+	return mergeReports(local, reports)
+}
+
 func mergeReports(local []problem.Finding, reports map[string][]problem.Finding) []problem.Finding {
 	list := slices.Clone(local)
 	for _, bridge := range slices.Sorted(maps.Keys(reports)) {
@@ -67,8 +76,13 @@ func mergeReports(local []problem.Finding, reports map[string][]problem.Finding)
 // covers reports whether a listed finding makes another bridge's finding redundant. Bridges share the database, but get
 // different errors from it.
 func covers(listed, other problem.Finding) bool {
-	return listed.IsProblem() && listed.Check == other.Check && listed.Fix == other.Fix &&
-		(strings.HasSuffix(listed.Text, other.Text) || strings.HasPrefix(other.Check, "database-"))
+	if !listed.IsProblem() || listed.Check != other.Check || listed.Fix != other.Fix {
+		return false
+	}
+	if listed.Level == problem.Warning && other.Level == problem.Fault {
+		return false
+	}
+	return strings.HasSuffix(listed.Text, other.Text) || strings.HasPrefix(other.Check, "database-")
 }
 
 // SetFleetProblems stores the problems of all accounts, groups and tokens for callers that cannot query the database.

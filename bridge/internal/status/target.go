@@ -123,7 +123,7 @@ func (m *Monitor) reports() []problem.Finding {
 	}
 	for _, err := range m.opts.Trust.Problems() {
 		add(doctor.CheckCertificate, problem.Warning, reasoncode.InvalidConfiguration, err.Error(),
-			"replace the file; the bridge reloads it within a minute")
+			"replace the file, which the bridge reloads within a minute")
 	}
 	if text := m.opts.PluginCallers.ExpiryWarning(); text != "" {
 		add(doctor.CheckCertificate, problem.Warning, reasoncode.Expiring, text,

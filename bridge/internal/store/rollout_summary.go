@@ -26,12 +26,23 @@ const (
 		legacy.FailedEarlierSQL + `)`
 )
 
+// isOrphaned matches a running command or sync that has had no heartbeat for rollout.OwnerHeartbeatTimeout. Without a
+// task in Clouddriver, nothing resumes such a rollout.
+const isOrphaned = `(task = '' AND verb <> '` + RollbackVerb + `' AND seen < ` + nowExpression + ` - 45000)`
+
+// HealthyRollbacks returns the IDs of the complete rollbacks since a time that left no member unhealthy. The query uses
+// the index began_idx.
+func (s *Store) HealthyRollbacks(ctx context.Context, since int64) ([]string, error) {
+	return collectStrings(s.db.QueryContext(ctx, `SELECT id FROM fairlead_group_change
+ WHERE began >= ? AND verb = ? AND state = 'complete' AND plan NOT LIKE '%"state":"unhealthy"%'`, since, RollbackVerb))
+}
+
 // HaltedRollouts returns the rollouts that were stopped, interrupted or paused within window, newest first. The query
 // uses the index state_seen_idx.
 func (s *Store) HaltedRollouts(ctx context.Context, window time.Duration, limit int) ([]RolloutSummary, error) {
 	return s.rolloutSummaries(ctx, `SELECT id, `+summaryColumns+`, began FROM fairlead_group_change
  WHERE state IN ('stopped', 'interrupted', 'running') AND seen > `+nowExpression+` - ?
- AND (state <> 'running' OR `+isPaused+`) ORDER BY began DESC, id LIMIT ?`,
+ AND (state <> 'running' OR `+isPaused+` OR `+isOrphaned+`) ORDER BY began DESC, id LIMIT ?`,
 		window.Milliseconds(), limit)
 }
 
@@ -52,7 +63,7 @@ const hasFailedMembers = `(plan LIKE '%"phase":"failed"%' OR plan NOT LIKE '%"ph
 func (s *Store) HaltedOrFailedRollouts(ctx context.Context, window time.Duration, limit int) ([]RolloutSummary, error) {
 	return s.rolloutSummaries(ctx, `SELECT id, `+summaryColumns+`, began FROM fairlead_group_change
  WHERE state IN ('stopped', 'interrupted', 'running', 'partial') AND seen > `+nowExpression+` - ?
- AND (state <> 'running' OR `+isPaused+`)
+ AND (state <> 'running' OR `+isPaused+` OR `+isOrphaned+`)
  AND (state <> 'partial' OR (verb <> ? AND `+hasFailedMembers+`)) ORDER BY began DESC, id LIMIT ?`,
 		window.Milliseconds(), RollbackVerb, limit)
 }

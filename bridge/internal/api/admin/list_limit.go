@@ -12,8 +12,10 @@ import (
 )
 
 const (
-	// maxConcurrentLists lets the three lists of the console's home page wait for a slow database together.
+	// maxConcurrentLists lets the lists of a console page wait for a slow database together.
 	maxConcurrentLists = 3
+	// maxConcurrentStatuses is a separate limit, so that slow lists cannot delay the report of their cause.
+	maxConcurrentStatuses = 2
 	// maxConcurrentDiagnoses is a separate limit, because the doctor can wait a minute for other services.
 	maxConcurrentDiagnoses = 2
 	listQueueTimeout       = 30 * time.Second
@@ -41,7 +43,7 @@ func (l ListLimiter) Acquire(ctx context.Context) (release func(), err error) {
 func limitLists() connect.UnaryInterceptorFunc {
 	lists := make(ListLimiter, maxConcurrentLists)
 	limiters := map[string]ListLimiter{
-		adminv1connect.AdminServiceGetStatusProcedure:    lists,
+		adminv1connect.AdminServiceGetStatusProcedure:    make(ListLimiter, maxConcurrentStatuses),
 		adminv1connect.AdminServiceGetAccountProcedure:   lists,
 		adminv1connect.AdminServiceListAccountsProcedure: lists,
 		adminv1connect.AdminServiceListAgentsProcedure:   lists,

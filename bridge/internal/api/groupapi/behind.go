@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -55,15 +56,26 @@ func (g *GroupsHandler) addBehind(ctx context.Context, groups []*adminv1.Group) 
 func BehindWarnings(ctx context.Context, groups *group.Groups) (warnings []doctor.Finding, err error) {
 	list, err := listBehind(ctx, groups)
 	for _, b := range list[:min(len(list), maxWarnings)] {
-		warnings = append(warnings, doctor.Finding{Code: behindCode(b), Fix: b.GetFix(),
-			Text: fmt.Sprintf("group %q: %s", b.GetGroup(), rolloutview.DescribeBehind(b))})
+		warnings = append(warnings, behindWarning(b))
 	}
 	if len(list) > maxWarnings {
 		warnings = append(warnings, doctor.Finding{Code: behindCode(list[maxWarnings]),
-			Fix:  `run "fairlead group list", and then "fairlead group status GROUP"`,
-			Text: fmt.Sprintf("more clusters are or may be behind (%d entries are not listed)", len(list)-maxWarnings)})
+			Command: "fairlead group list",
+			Text:    fmt.Sprintf("more clusters are or may be behind (%d entries are not listed)", len(list)-maxWarnings)})
 	}
 	return warnings, err
+}
+
+func behindWarning(b *adminv1.BehindMembers) doctor.Finding {
+	f := doctor.Finding{Code: behindCode(b), Accounts: b.GetAccounts(),
+		Text:    fmt.Sprintf("group %q: %s", b.GetGroup(), rolloutview.DescribeBehind(b)),
+		Command: "fairlead group sync " + shell.Quote(b.GetGroup())}
+	needsOnlySync := b.GetFix() == f.Advice()
+	if !needsOnlySync {
+		f.Fix = b.GetFix()
+		f.Command = "fairlead group status " + shell.Quote(b.GetGroup())
+	}
+	return f
 }
 
 func behindCode(b *adminv1.BehindMembers) reasoncode.Code {

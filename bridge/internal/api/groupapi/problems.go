@@ -14,12 +14,11 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
 const (
-	// problemTTL is how long an unresolved rollout is listed. The journal keeps rollouts for as long.
-	problemTTL = 7 * 24 * time.Hour
 	// maxProblemRollouts limits the rollouts that one request decodes.
 	maxProblemRollouts = 50
 	// problemCacheTTL is how long a result with more than maxWarnings rollouts is reused. Every open console page
@@ -47,7 +46,7 @@ func (g *GroupsHandler) ListGroupProblems(ctx context.Context, r *connect.Reques
 		CircuitBreaker: BreakerReason(ctx, g.Groups.Guard.Breaker), Truncated: snapshot.isTruncated,
 	}
 	for _, status := range snapshot.rollouts {
-		if problem := rolloutProblem(status, r.Msg.GetAccount(), time.Now()); problem != nil {
+		if problem := rolloutProblem(status, r.Msg.GetAccount()); problem != nil {
 			response.Rollouts = append(response.Rollouts, problem)
 		}
 	}
@@ -72,7 +71,7 @@ func (g *GroupsHandler) readUnresolved(ctx context.Context) (*unresolvedSnapshot
 	}
 	ctx, cancel := context.WithTimeout(ctx, problemQueryTimeout)
 	defer cancel()
-	halted, err := findUnresolvedRollouts(ctx, g.Groups, g.Store, problemTTL, g.Store.HaltedOrFailedRollouts,
+	halted, err := findUnresolvedRollouts(ctx, g.Groups, g.Store, g.Store.HaltedOrFailedRollouts,
 		g.Store.RolloutsWithoutFailures)
 	if err != nil {
 		return nil, err
@@ -92,7 +91,7 @@ func (g *GroupsHandler) readUnresolved(ctx context.Context) (*unresolvedSnapshot
 
 // rolloutProblem describes a rollout that needs attention. It returns nil if the rollout needs none, or if account is
 // set and the rollout neither changed that account nor failed in it.
-func rolloutProblem(s rolloutstatus.Status, account string, now time.Time) *adminv1.RolloutProblem {
+func rolloutProblem(s rolloutstatus.Status, account string) *adminv1.RolloutProblem {
 	warning, found := rolloutWarning(s)
 	if !found && s.State == string(rollout.Partial) {
 		found = slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Phase == rollout.Failed })
@@ -105,19 +104,19 @@ func rolloutProblem(s rolloutstatus.Status, account string, now time.Time) *admi
 	problem := &adminv1.RolloutProblem{
 		Id: s.ID, Group: s.Group, Verb: s.Verb, Target: s.Target, User: s.User, Execution: s.ExecutionID,
 		Updated: timestamppb.New(s.UpdatedAt), State: s.State, Reason: s.Reason, ReasonCode: string(s.ReasonCode),
-		Fix: warning.Fix,
+		Fix: warning.Advice(),
 	}
 	if s.Rollback != nil {
 		problem.Rollback = s.Rollback.Summary()
 	}
 	switch {
+	case s.State == string(rollout.Running) && s.ReasonCode == reasoncode.Stalled:
+		problem.State = "interrupted"
 	case s.State == string(rollout.Running):
 		problem.State = "paused"
 	case s.Rollback == nil:
 	case s.Rollback.State == rollback.Incomplete:
 		problem.State = "rollback_incomplete"
-	case s.Rollback.State == rollback.Complete && now.Sub(s.UpdatedAt) > warningTTL:
-		return nil
 	case s.Rollback.State == rollback.Complete:
 		problem.State = "rolled_back"
 	}

@@ -27,7 +27,7 @@ func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {
 		{name: "partial", state: "partial", want: "partial"},
 		{name: "partial and rolled back", state: "partial", rollback: complete, want: "rolled_back"},
 		{name: "rolled back", state: "stopped", rollback: complete, want: "rolled_back"},
-		{name: "rolled back two days ago", state: "stopped", rollback: complete, age: 48 * time.Hour},
+		{name: "bridge killed", state: "running", reason: "Stalled", want: "interrupted"},
 		{name: "incomplete rollback", state: "complete", rollback: incomplete, age: 48 * time.Hour,
 			want: "rollback_incomplete"},
 		{name: "changed account", state: "stopped", account: "changed", want: "stopped"},
@@ -38,7 +38,7 @@ func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {
 			UpdatedAt: now.Add(-c.age),
 			Members: []rollout.Member{{Name: "changed", Phase: rollout.Healthy, Changed: true},
 				{Name: "failed", Phase: rollout.Failed}, {Name: "pending", Phase: rollout.Pending}}}
-		if got := rolloutProblem(status, c.account, now).GetState(); got != c.want {
+		if got := rolloutProblem(status, c.account).GetState(); got != c.want {
 			t.Errorf("%s: state = %q, want %q", c.name, got, c.want)
 		}
 	}
@@ -47,7 +47,7 @@ func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {
 func TestPartialRollout_IsAProblemOnlyWithFailuresAndNeverAWarning(t *testing.T) {
 	for _, phase := range []rollout.Phase{rollout.Failed, rollout.Skipped} {
 		status := rolloutstatus.Status{State: "partial", Members: []rollout.Member{{Name: "a", Phase: phase}}}
-		if problem := rolloutProblem(status, "", time.Now()); (problem != nil) != (phase == rollout.Failed) {
+		if problem := rolloutProblem(status, ""); (problem != nil) != (phase == rollout.Failed) {
 			t.Errorf("%s member: problem = %v", phase, problem)
 		}
 		if warning, found := rolloutWarning(status); found {

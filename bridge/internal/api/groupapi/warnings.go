@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	// warningTTL is how long the warning about a stopped rollout is shown.
-	warningTTL = 24 * time.Hour
+	// rollbackGracePeriod is how long after the end of a rollout its rollback may run without being a problem.
+	rollbackGracePeriod = 5 * time.Minute
 	// maxHaltedRollouts limits the stopped, interrupted and paused rollouts that are read from the database.
 	// maxWarnings limits the rollouts that get their own warning.
 	maxHaltedRollouts, maxWarnings = 1000, 10
@@ -36,8 +36,7 @@ const (
 // RolloutWarnings returns the stopped, interrupted and paused rollouts that no later rollout has resolved, newest
 // first. The number of queries does not depend on the number of groups. A partial rollout counts as a success.
 func RolloutWarnings(ctx context.Context, groups *group.Groups, db *store.Store) ([]doctor.Finding, error) {
-	halted, err := findUnresolvedRollouts(ctx, groups, db, warningTTL, db.HaltedRollouts,
-		db.SucceededRollouts)
+	halted, err := findUnresolvedRollouts(ctx, groups, db, db.HaltedRollouts, db.SucceededRollouts)
 	if err != nil {
 		return nil, err
 	}
@@ -71,14 +70,17 @@ func loadStatuses(ctx context.Context, groups *group.Groups,
 	return statuses, nil
 }
 
-// findUnresolvedRollouts returns the visible rollouts of existing groups that findHalted finds within window, and that
-// no later rollout from findSucceeded has resolved. The rollbacks that raise an alert come first, regardless of both.
-func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, db *store.Store, window time.Duration,
+// findUnresolvedRollouts returns the visible rollouts of existing groups that findHalted finds, and that neither a
+// rollback nor a rollout from findSucceeded has resolved. The rollbacks that raise an alert come first.
+func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, db *store.Store,
 	findHalted func(context.Context, time.Duration, int) ([]store.RolloutSummary, error),
 	findSucceeded func(context.Context, int64) ([]store.RolloutSummary, error),
 ) ([]store.RolloutSummary, error) {
-	halted, err := findHalted(ctx, window, maxHaltedRollouts)
+	halted, err := findHalted(ctx, journal.TTL, maxHaltedRollouts)
 	if err != nil {
+		return nil, err
+	}
+	if halted, err = omitRolledBack(ctx, db, halted); err != nil {
 		return nil, err
 	}
 	if len(halted) > 0 {
@@ -112,6 +114,20 @@ func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, db *store
 	return visible, nil
 }
 
+// omitRolledBack removes the rollouts that a rollback has undone. halted is sorted from newest to oldest.
+func omitRolledBack(ctx context.Context, db *store.Store,
+	halted []store.RolloutSummary) ([]store.RolloutSummary, error) {
+	if len(halted) == 0 {
+		return nil, nil
+	}
+	ids, err := db.HealthyRollbacks(ctx, halted[len(halted)-1].StartedAt)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read rollbacks: %w", err)
+	}
+	isUndone := func(r store.RolloutSummary) bool { return slices.Contains(ids, journal.RollbackID(r.ID)) }
+	return slices.DeleteFunc(halted, isUndone), nil
+}
+
 // prependAlertingRollbacks moves the rollbacks that need attention to the front, and adds those that halted lacks.
 func prependAlertingRollbacks(ctx context.Context, db *store.Store,
 	halted []store.RolloutSummary) (list []store.RolloutSummary, err error) {
@@ -128,53 +144,61 @@ func prependAlertingRollbacks(ctx context.Context, db *store.Store,
 
 func rolloutWarning(s rolloutstatus.Status) (_ doctor.Finding, found bool) {
 	subject := fmt.Sprintf("group %q: rollout %s (%s %s)", s.Group, s.ID, s.Verb, s.Target)
-	arguments, code := rolloutArguments(s), s.ReasonCode
-	if s.Rollback != nil && s.Rollback.State == rollback.Incomplete {
-		code = reasoncode.RollbackIncomplete
+	f := doctor.Finding{Code: s.ReasonCode, Command: "fairlead group show " + rolloutArguments(s),
+		Fix: "check what changed, then roll back or deploy again"}
+	hasIncompleteRollback := s.Rollback != nil && s.Rollback.State == rollback.Incomplete
+	if hasIncompleteRollback {
+		f.Code = reasoncode.RollbackIncomplete
+		f.Fix = s.Rollback.NextStep(rollback.Command(s.Group, s.ID))
+	} else if s.Rollback != nil {
+		f.Fix = "check why the rollout stopped, then deploy a fix"
+		f.IsNote = isRollingBackOnTime(s)
 	}
+
 	switch outcome := rollout.Outcome(s.State); {
-	case s.Rollback != nil && outcome.Succeeded() && s.Rollback.State == rollback.Incomplete:
-		text := subject + ": " + s.Rollback.Summary()
-		return doctor.Finding{Text: text, Fix: rollbackFix(s, arguments), Code: code}, true
+	case outcome.Succeeded() && hasIncompleteRollback:
+		f.Text = subject + ": " + s.Rollback.Summary()
 	case s.ReasonCode == reasoncode.Paused:
-		return doctor.Finding{
-			Text: subject + " is " + s.Reason, Code: code,
-			Fix: `if the pipeline has ended, run "fairlead group abort ` + arguments + `"`,
-		}, true
+		f.Text = subject + " is " + s.Reason
+		f.Fix = "abort the rollout if its pipeline has ended"
+		f.Command = "fairlead group abort " + rolloutArguments(s)
+	case outcome == rollout.Running && s.ReasonCode == reasoncode.Stalled:
+		f.Text = subject + " has stalled, and its changes are still deployed: " + s.Reason
 	case outcome == rollout.Running || outcome == rollout.Rejected || outcome.Succeeded():
 		return doctor.Finding{}, false
+	default:
+		f.Text = subject + " was " + describeHalt(s)
 	}
-	text := fmt.Sprintf("%s was %s %s", subject, s.State, humantime.FormatAgo(s.UpdatedAt, time.Now()))
+	return f, true
+}
+
+func isRollingBackOnTime(s rolloutstatus.Status) bool {
+	if s.Rollback.State == rollback.Complete || s.Rollback.NeedsAttention() {
+		return false
+	}
+	return time.Since(s.UpdatedAt) < rollbackGracePeriod
+}
+
+// describeHalt returns when and why a rollout was stopped or interrupted.
+func describeHalt(s rolloutstatus.Status) string {
+	text := s.State + " " + humantime.FormatAgo(s.UpdatedAt, time.Now())
 	if s.StopDetail != "" {
 		text += " " + s.StopDetail
 	} else if s.Reason != "" {
 		text += ": " + s.Reason
 	}
 	if i := slices.IndexFunc(s.Members, func(m rollout.Member) bool { return m.Phase == rollout.Failed }); i >= 0 {
-		text += "; " + s.Members[i].Name + ": " + s.Members[i].Reason
+		text += ", with a failure in " + s.Members[i].Name + ": " + s.Members[i].Reason
 	}
 	if s.Rollback != nil {
-		text += "; " + s.Rollback.Summary()
-		return doctor.Finding{Text: text, Fix: rollbackFix(s, arguments), Code: code}, true
+		text += " (" + s.Rollback.Summary() + ")"
 	}
-	return doctor.Finding{
-		Text: text, Code: code,
-		Fix: `run "fairlead group show ` + arguments + `" to see what changed, then roll back or deploy again`,
-	}, true
+	return text
 }
 
 // rolloutArguments returns the arguments that select a rollout in a command.
 func rolloutArguments(s rolloutstatus.Status) string {
 	return shell.Quote(s.Group) + " --rollout " + shell.Quote(s.ID)
-}
-
-// rollbackFix returns what to do about a rollout that has a rollback. arguments select the rollout in a command.
-func rollbackFix(s rolloutstatus.Status, arguments string) string {
-	show := `run "fairlead group show ` + arguments + `"`
-	if s.Rollback.State == rollback.Incomplete {
-		return show + " to see what was not restored; " + s.Rollback.NextStep(rollback.Command(s.Group, s.ID))
-	}
-	return show + " to see why it stopped, then deploy a fix"
 }
 
 func overflowWarning(rest []store.RolloutSummary) doctor.Finding {
@@ -186,9 +210,10 @@ func overflowWarning(rest []store.RolloutSummary) doctor.Finding {
 	}
 	listed := english.List(names, maxWarnings)
 	return doctor.Finding{
-		Code: reasoncode.Degraded,
-		Text: fmt.Sprintf("older rollouts are also stopped, interrupted or paused (%d in %s)", len(rest), listed),
-		Fix:  `run "fairlead group show GROUP" for each group`,
+		Code:    reasoncode.Degraded,
+		Text:    fmt.Sprintf("older rollouts are also stopped, interrupted or paused (%d in %s)", len(rest), listed),
+		Fix:     "check each of these groups",
+		Command: "fairlead group show " + shell.Quote(names[0]),
 	}
 }
 

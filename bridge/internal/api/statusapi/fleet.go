@@ -17,7 +17,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/permission"
-	"github.com/fairlead/fairlead/internal/wake"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -25,6 +24,10 @@ import (
 const (
 	// fleetCheckInterval is how often the problems of the fleet are updated for the metrics and the probes.
 	fleetCheckInterval = 15 * time.Second
+	// largeFleetCheckInterval applies from minLargeFleetAccounts, because each check copies every account. A status
+	// request always runs its own check.
+	largeFleetCheckInterval = 45 * time.Second
+	minLargeFleetAccounts   = 1000
 	// fleetCheckTimeout limits the delay that a slow database adds to a status request.
 	fleetCheckTimeout = 2 * time.Second
 )
@@ -32,10 +35,18 @@ const (
 // Run keeps the problems of the fleet current until ctx ends.
 func (s *StatusHandler) Run(ctx context.Context) error {
 	ctx = admin.WithCaller(ctx, admin.Caller{Identity: identity.Identity{Role: identity.RoleViewer}})
-	for range wake.Every(ctx, fleetCheckInterval) {
-		s.fleetProblems(ctx)
+	for {
+		interval := fleetCheckInterval
+		if s.Registry.Len() >= minLargeFleetAccounts {
+			interval = largeFleetCheckInterval
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(interval):
+			s.fleetProblems(ctx)
+		}
 	}
-	return nil
 }
 
 // fleetProblems returns the problems of the accounts, groups and tokens that the caller can see. A complete result
@@ -57,9 +68,8 @@ func (s *StatusHandler) addFleet(ctx context.Context, target *doctor.Target, loa
 	var reads sync.WaitGroup
 	reads.Go(func() { target.Accounts = s.listAccounts(ctx) })
 	reads.Go(func() { target.Groups = s.checkGroups(ctx) })
-	if !admin.VisibilityFromContext(ctx).IsLimited() {
-		target.Tokens = s.listTokens(ctx, loadTokens)
-	}
+	target.Tokens = s.listTokens(ctx, loadTokens)
+	target.DelayedReturns = s.Registry.DelayedReturns(target.Now, admin.VisibilityFromContext(ctx).Includes)
 	reads.Wait()
 }
 
@@ -71,14 +81,27 @@ func (s *StatusHandler) loadRejectedTokens(ctx context.Context) ([]store.Token, 
 
 func (s *StatusHandler) listTokens(ctx context.Context, loadTokens tokenLoader) *doctor.TokensStatus {
 	rows, err := loadTokens(ctx)
+	tokens := &doctor.TokensStatus{Err: err}
+	visibility := admin.VisibilityFromContext(ctx)
+	for _, row := range rows {
+		if visibility.IncludesAll(row.AccountPatterns) {
+			tokens.List = append(tokens.List, respond.Token(row))
+		}
+	}
+	for _, shared := range s.Trust.Tokens().SharedTokens() {
+		if visibility.IncludesAll(shared.AccountPatterns) {
+			tokens.Shared = append(tokens.Shared, shared)
+		}
+	}
+	if visibility.IsLimited() {
+		return tokens
+	}
+
 	restoredAt, restoreErr := s.Store.LastRestore(ctx)
-	tokens := &doctor.TokensStatus{Shared: s.Trust.Tokens().SharedTokens(), Err: cmp.Or(err, restoreErr)}
+	tokens.Err = cmp.Or(err, restoreErr)
 	tokens.Ownership = s.Ownership.Report()
 	if restoredAt != 0 {
 		tokens.LastRestore = time.UnixMilli(restoredAt)
-	}
-	for _, row := range rows {
-		tokens.List = append(tokens.List, respond.Token(row))
 	}
 	return tokens
 }

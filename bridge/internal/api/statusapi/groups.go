@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/groupapi"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 )
@@ -28,7 +29,8 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 	if reason := groupapi.BreakerReason(ctx, s.Groups.Guard.Breaker); reason != "" {
 		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{
 			Text: reason, Code: reasoncode.CircuitBreakerOpen,
-			Fix: `rollouts are rejected meanwhile; run "fairlead operations --outcome failed -o wide" for the cause`})
+			Fix:     "find the cause of the failures, because rollouts are rejected meanwhile",
+			Command: "fairlead operations --outcome failed -o wide"})
 	}
 	for _, state := range groupapi.VisibleStates(ctx, s.Groups) {
 		if p := state.HiddenProblem; p.Reason != "" {
@@ -44,11 +46,7 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 			groups.FrozenGroups = append(groups.FrozenGroups, state.Name)
 		}
 		if state.WaveProblem.Reason != "" {
-			groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{
-				Code: state.WaveProblem.ReasonCode,
-				Text: fmt.Sprintf("group %q: %s", state.Name, state.WaveProblem.Reason),
-				Fix:  waveProblemFix(state.Name, state.WaveProblem.ReasonCode),
-			})
+			groups.RolloutFindings = append(groups.RolloutFindings, waveFinding(state.Name, state.WaveProblem))
 		}
 	}
 	if !s.Monitor.IsReady() || !s.Monitor.IsDatabaseUp() {
@@ -65,12 +63,14 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 	return groups
 }
 
-// waveProblemFix returns the fix for a group whose rollouts are rejected.
-func waveProblemFix(group string, code reasoncode.Code) string {
-	if code == reasoncode.NoCommonRole {
-		return fmt.Sprintf(`to allow rollouts, add a common role to the permissions of the accounts that `+
-			`"fairlead group show %s" lists`, shell.Quote(group))
+// waveFinding returns the finding for a group whose rollouts are rejected.
+func waveFinding(group string, p rollout.Problem) doctor.Finding {
+	f := doctor.Finding{Code: p.ReasonCode, Text: fmt.Sprintf("group %q: %s", group, p.Reason),
+		Fix:     "to allow rollouts, correct the selector (in accounts.groups if the bridge configuration defines the group)",
+		Command: "fairlead group edit " + shell.Quote(group)}
+	if p.ReasonCode == reasoncode.NoCommonRole {
+		f.Fix = "to allow rollouts, add a common role to the permissions of the group's accounts"
+		f.Command = "fairlead group show " + shell.Quote(group)
 	}
-	return fmt.Sprintf(`to allow rollouts, correct the selector with "fairlead group edit %s", or in accounts.groups `+
-		`if the bridge configuration defines the group`, shell.Quote(group))
+	return f
 }

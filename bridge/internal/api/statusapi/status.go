@@ -6,7 +6,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -32,7 +31,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/status"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/logs"
 )
@@ -86,7 +84,8 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 	}
 	own, all := s.Monitor.BridgeProblems(), s.fleetProblems(ctx)
 	if visibility.IsLimited() {
-		own, all = hideDetails(own), append(hideDetails(s.Monitor.WithRemoteProblems(own)), all...)
+		own = problem.ForTeam(own, visibility.Includes)
+		all = s.Monitor.WithRemoteTeamProblems(slices.Concat(own, all), visibility.Includes)
 	} else {
 		all = s.Monitor.WithRemoteProblems(slices.Concat(own, all))
 		keys := s.Keyring.KeyIDs()
@@ -104,18 +103,6 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 	}
 	response.Bridges = s.listBridges(own)
 	return connect.NewResponse(response), nil
-}
-
-// hideDetails summarizes the problems of bridges for a team role, because they can name any agent or account. It omits
-// the problems of single agents, which do not affect other teams.
-func hideDetails(list []problem.Finding) []problem.Finding {
-	for _, f := range list {
-		if !strings.HasPrefix(f.Check, "agents-") && !strings.HasPrefix(f.Check, "accounts-") {
-			return []problem.Finding{{Check: f.Check, Level: f.Level, Code: reasoncode.Degraded,
-				Text: "the bridge is degraded", Fix: `ask an operator to run "fairlead doctor"`}}
-		}
-	}
-	return nil
 }
 
 // listBridges returns this bridge, followed by the other running bridges in sorted order.

@@ -190,11 +190,12 @@ func checkOffline(ctx context.Context, o *cmdutil.Options, file string,
 	cfg, err := config.Load(file, o.Env.Lookup)
 	if err != nil {
 		return []doctor.Finding{{
-			Check: "configuration",
-			Level: doctor.Fault,
-			Code:  reasoncode.InvalidConfiguration,
-			Text:  err.Error(),
-			Fix:   "correct the file; run \"fairlead-bridge config keys\" to list all settings, or see docs/reference/bridge-configuration.md",
+			Check:   "configuration",
+			Level:   doctor.Fault,
+			Code:    reasoncode.InvalidConfiguration,
+			Text:    err.Error(),
+			Fix:     "correct the file (see docs/reference/bridge-configuration.md)",
+			Command: "fairlead-bridge config keys",
 		}}, ""
 	}
 	return append([]doctor.Finding{{

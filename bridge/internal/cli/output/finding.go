@@ -22,9 +22,11 @@ func PrintFinding(w io.Writer, f *adminv1.Finding, now time.Time) {
 		level = "error"
 	}
 	PrintRow(w, level, f.GetCheck()+since)
-	PrintRow(w, "why", f.GetText())
-	if fix := problem.FromProto(f).Fix; fix != "" {
-		PrintRow(w, "fix", fix)
+	for _, line := range problem.Lines(f.GetText()) {
+		PrintRow(w, "why", line)
+	}
+	for _, line := range problem.Lines(problem.FromProto(f).Fix) {
+		PrintRow(w, "fix", line)
 	}
 	if f.GetCommand() != "" {
 		PrintRow(w, commandLabel, f.GetCommand())

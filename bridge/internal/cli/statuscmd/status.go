@@ -22,9 +22,9 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the status of a bridge and a summary of account health",
-		Long: `Show the bridge's version, CA pin, cache mode, and problems. The output also includes a summary of
-account health and the agents that are connected to this bridge. Run "fairlead agent list" to see
-the agents of all bridges.`,
+		Long: `Show the problems of the installation, each with its severity and the next command. The output also
+includes the bridge's version, CA pin and cache mode, a summary of account health, and the agents
+that are connected to this bridge. Run "fairlead agent list" to see the agents of all bridges.`,
 		Example: `  fairlead status
   fairlead status -o json`,
 		Args: cmdutil.RangeArgs(0, 0),
@@ -37,6 +37,7 @@ the agents of all bridges.`,
 				return cmp.Or(cmp.Compare(a.GetAgent(), b.GetAgent()), cmp.Compare(a.GetInstance(), b.GetInstance()))
 			})
 			return o.Print(c.OutOrStdout(), status, func(w io.Writer) {
+				printProblems(w, status, time.Now())
 				printStatus(o, w, status, time.Now())
 				// Print the status even if the accounts cannot be listed, because the status helps to diagnose that
 				// failure.
@@ -114,12 +115,6 @@ func printStatus(o *cmdutil.Options, w io.Writer, s *adminv1.GetStatusResponse, 
 	}
 	if hasTotals {
 		output.PrintRow(w, "OPERATIONS", fmt.Sprint(s.GetOperations()))
-	}
-	if len(s.GetProblems()) == 0 {
-		output.PrintRow(w, "PROBLEMS", "none")
-	}
-	for _, p := range s.GetProblems() {
-		output.PrintRow(w, "PROBLEM", p)
 	}
 }
 

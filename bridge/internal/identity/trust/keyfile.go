@@ -33,14 +33,14 @@ func (t *Manager) checkKeyFile(ctx context.Context) {
 }
 
 func (t *Manager) findKeyFileProblem(ctx context.Context) (*KeyFileProblem, error) {
-	const fix = "restore the key to the key file (Secret fairlead-keys) before any bridge restarts; see "
+	const fix = "restore the key to the key file (Secret fairlead-keys) before any bridge restarts, as described in "
 	missing, err := t.keyMonitor.MissingKeys(ctx, t.store, t.keyring)
 	if err != nil {
 		return nil, err
 	}
 	if len(missing) > 0 {
 		return &KeyFileProblem{
-			Text: fmt.Sprintf("the database needs encryption key %s, which can no longer be read from the key file; "+
+			Text: fmt.Sprintf("the database needs encryption key %s, which can no longer be read from the key file, so "+
 				"the bridge has the key only in memory", strings.Join(missing, ", ")),
 			Fix: fix + "docs/runbooks/lost-key.md",
 		}, nil

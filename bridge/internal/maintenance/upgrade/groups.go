@@ -55,7 +55,7 @@ func checkGroups(configured []groupspec.Spec, stored []store.Group, pendingMigra
 		strings.Join(names, ", "))}
 	if slices.Contains(pendingMigrations, migrationOf040) {
 		f.Level, f.Code, f.Text = doctor.Warning, reasoncode.Outdated, "after the upgrade, "+f.Text
-		f.Fix = `allow for that time in stage timeouts, or set "soak: 0s" on the first wave after the upgrade; ` +
+		f.Fix = `allow for that time in stage timeouts, or set "soak: 0s" on the first wave after the upgrade, because ` +
 			"earlier versions did not store that value"
 	}
 	return append(findings, f)

@@ -54,7 +54,7 @@ func checkConfig(file string, lookupEnv func(string) (string, bool)) (doctor.Fin
 			Level: doctor.Fault,
 			Code:  reasoncode.InvalidConfiguration,
 			Text:  "this version cannot start with the current configuration: " + err.Error(),
-			Fix:   "correct the configuration before you upgrade; see docs/reference/bridge-configuration.md for the supported settings",
+			Fix:   "correct the configuration before you upgrade (see docs/reference/bridge-configuration.md)",
 		}, nil
 	}
 	if len(cfg.Notes) > 0 {
@@ -62,7 +62,7 @@ func checkConfig(file string, lookupEnv func(string) (string, bool)) (doctor.Fin
 			Check: "configuration",
 			Level: doctor.Warning,
 			Code:  reasoncode.Outdated,
-			Text:  "the configuration is valid for this version, with warnings: " + strings.Join(cfg.Notes, "; "),
+			Text:  "the configuration is valid for this version, with warnings: " + strings.Join(cfg.Notes, ". "),
 		}, cfg.Accounts.Groups.Specs()
 	}
 	return doctor.Finding{
@@ -119,10 +119,10 @@ func checkSchema(pending []string, newer int64) doctor.Finding {
 	case newer > 0:
 		f.Level, f.Code = doctor.Warning, reasoncode.Outdated
 		f.Text = fmt.Sprintf(
-			"the database schema (version %d) is newer than this release; bridges of this release can run on it and ignore the additions", newer)
+			"the database schema (version %d) is newer than this release, but bridges of this release can run on it and ignore the additions", newer)
 	case len(pending) > 0:
 		f.Text = fmt.Sprintf(
-			"the first upgraded bridge will migrate the database schema (%s); bridges of the previous version keep running during the migration",
+			"the first upgraded bridge will migrate the database schema (%s), and bridges of the previous version keep running during the migration",
 			strings.Join(pending, ", "))
 	}
 	return f
@@ -147,7 +147,7 @@ func checkAgents(agents []store.RunningProcess) (findings []doctor.Finding) {
 	}
 	text := summarizeVersions("agent", supported)
 	if len(supported) > 0 {
-		text += fmt.Sprintf("; supported by this version (cache formats %d to %d)", cats.OldestFormat,
+		text += fmt.Sprintf(", supported by this version (cache formats %d to %d)", cats.OldestFormat,
 			cats.Format)
 	}
 	return append(findings, doctor.Finding{Check: "agents", Level: doctor.OK, Text: text})

@@ -23,6 +23,8 @@ const (
 	probeInterval = 5 * time.Second
 	probeTimeout  = 4 * time.Second
 	maxCauseBytes = 300
+	// maxProbeAccounts limits the account names in a response, which must fit in one frame.
+	maxProbeAccounts = 30_000
 )
 
 // ProblemsFunc returns the problems of this bridge. It must not include the result of Client.RemoteProblems.
@@ -31,7 +33,12 @@ type ProblemsFunc func() []problem.Finding
 // Probe implements peerv1.PeerServiceServer.
 func (s *Server) Probe(context.Context, *peerv1.ProbeRequest) (*peerv1.ProbeResponse, error) {
 	response := &peerv1.ProbeResponse{}
+	remaining := maxProbeAccounts
 	for _, finding := range s.problems() {
+		if len(finding.Accounts) > remaining {
+			finding.Accounts = nil // With a partial list, a team could see a text that names other accounts.
+		}
+		remaining -= len(finding.Accounts)
 		response.Problems = append(response.Problems, finding.ToProto())
 	}
 	return response, nil

@@ -84,16 +84,16 @@ func (s *peerState) toFinding(localName string) problem.Finding {
 func (s *peerState) fix() string {
 	switch s.code {
 	case reasoncode.Missing:
-		return fmt.Sprintf(`set peers.address on bridge %q, for example to ":9093"; `+
-			"if it is already set, set peers.advertise to the pod's IP address and that port", s.bridge.Name)
+		return fmt.Sprintf(`set peers.address on bridge %q, for example to ":9093", `+
+			"or if it is already set, set peers.advertise to the pod's IP address and that port", s.bridge.Name)
 	case reasoncode.Mismatch:
 		return fmt.Sprintf("set peers.advertise on bridge %q to its own pod's IP address and peer port, "+
 			"instead of a loopback or Service address", s.bridge.Name)
 	}
 	_, port, _ := net.SplitHostPort(s.bridge.Address)
-	return fmt.Sprintf("allow port %s between the bridges' pods in each NetworkPolicy; with Istio, add it to the pod "+
-		"annotations traffic.sidecar.istio.io/excludeInboundPorts and excludeOutboundPorts; "+
-		"if the address is wrong, set peers.advertise on bridge %q", port, s.bridge.Name)
+	return fmt.Sprintf("allow port %s between the bridges' pods in each NetworkPolicy (with Istio, in the pod "+
+		"annotations traffic.sidecar.istio.io/excludeInboundPorts and excludeOutboundPorts), "+
+		"or correct peers.advertise on bridge %q", port, s.bridge.Name)
 }
 
 // RemoteProblems returns the problems of the other bridges, by name. It has an entry, which can be empty, for each live
