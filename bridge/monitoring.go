@@ -3,7 +3,6 @@ package bridge
 import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
-	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/metrics"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/status"
@@ -38,14 +37,10 @@ func (b *Bridge) buildMonitoring() {
 	})
 }
 
-// newCacheProber creates the check that Clouddriver reads the bridge's database. It runs only in SQL mode.
+// newCacheProber creates the check that each Clouddriver reads what the bridge writes.
 func (b *Bridge) newCacheProber() *cacheprobe.Prober {
-	database := "the database " + b.store.Address()
-	if location, ok := dsn.Locate(b.cfg.Database.DSN); ok {
-		database = location.String()
-	}
 	return cacheprobe.New(cacheprobe.Options{Store: b.store, TableNamespace: b.cfg.Cache.TableNamespace,
-		Database: database, Log: b.log})
+		IsPolling: b.cfg.Cache.IsPolling()})
 }
 
 // registerMetrics registers the collectors that span several components.

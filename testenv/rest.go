@@ -224,9 +224,12 @@ func (e *Env) WaitForIdleCache(ctx context.Context) (rows map[string]int64, err 
 	})
 }
 
-// CacheRowsChanged is like RowsChanged, but includes only the cache tables.
+// CacheRowsChanged is like RowsChanged, but includes only the cache tables of resources. It omits the bridges' markers,
+// which change every 10 seconds.
 func (e *Env) CacheRowsChanged(ctx context.Context) (map[string]int64, error) {
 	rows, err := e.RowsChanged(ctx)
-	maps.DeleteFunc(rows, func(table string, _ int64) bool { return !strings.HasPrefix(table, "cats_v1_") })
+	maps.DeleteFunc(rows, func(table string, _ int64) bool {
+		return !strings.HasPrefix(table, "cats_v1_") || strings.HasSuffix(table, "_fairleadmarker")
+	})
 	return rows, err
 }

@@ -67,7 +67,7 @@ func TestAgentRestart_SendsFewBytesAndWritesNoRows(t *testing.T) {
 	if transferred == 0 || transferred > maxRestartBytes {
 		t.Errorf("%d bytes passed, %d are allowed", transferred, maxRestartBytes)
 	}
-	after, err := env.RowsChanged(ctx)
+	after, err := env.CacheRowsChanged(ctx)
 	must.NoError(t, err)
 	for table, n := range after {
 		if written := n - before[table]; written != 0 && strings.HasPrefix(table, "cats_v1_") {

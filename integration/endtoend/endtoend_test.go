@@ -57,7 +57,7 @@ func TestEndToEnd_ThroughClouddriver(t *testing.T) {
 			}
 		})
 	}
-	if matrix.Full() { // The bridge reports the problem only after two minutes.
+	if matrix.Full() { // This test needs a second environment.
 		t.Run("bridge on another database", func(t *testing.T) { testOtherDatabase(t, newest) })
 	}
 }
@@ -172,7 +172,7 @@ func awaitRowsDeleted(ctx context.Context, t *testing.T, env *testenv.Env, s *sc
 // rowsWrittenSince returns the number of rows written to each cats table since the counts in before were taken.
 func rowsWrittenSince(ctx context.Context, t *testing.T, env *testenv.Env, before map[string]int64) map[string]int64 {
 	t.Helper()
-	after, err := env.RowsChanged(ctx)
+	after, err := env.CacheRowsChanged(ctx)
 	must.NoError(t, err)
 	changed := map[string]int64{}
 	for table, n := range after {

@@ -72,6 +72,9 @@ func TestFaults(t *testing.T) {
 	r := &runner{in: install(t, 0), reported: map[string]bool{}}
 	r.expectNoProblems(t, detectionTimeout)
 	r.runTogether(t, isolatedRows()...)
+	for _, row := range clouddriverRows() {
+		r.runTogether(t, row)
+	}
 	for _, row := range sharedRows() {
 		r.runTogether(t, row)
 	}

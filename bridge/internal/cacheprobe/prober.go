@@ -1,14 +1,16 @@
-// Package cacheprobe verifies that Clouddriver reads the cache tables that the bridge writes.
+// Package cacheprobe verifies that each Clouddriver can read now what the bridge writes now.
 //
-// Host names cannot show this, because proxies, poolers and replicas give one database several names. The bridge
-// therefore names a row of its own database, and the plugin looks that row up in Clouddriver's cache. A miss counts
-// only if the row still exists afterward, and a failed lookup counts as neither a hit nor a miss.
+// The bridge keeps one row, its marker, in a table of Clouddriver's cache, and increases the marker's sequence number
+// periodically. The plugin reads the markers of all bridges through Clouddriver's cache, so any bridge can evaluate
+// any report. A failure ends only with a read of a current marker, and no result counts as a success. In polling mode,
+// the bridge writes nothing, and Clouddriver's cache only has to respond.
 package cacheprobe
 
 import (
 	"context"
 	"crypto/rand"
-	"log/slog"
+	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,194 +22,167 @@ import (
 )
 
 const (
-	// probeInterval allows for two of the plugin's status calls: one gets the probe, and the next has the result.
-	probeInterval = 30 * time.Second
-	queryTimeout  = 10 * time.Second
-	// minMisses consecutive misses make a mismatch. They span at least 90 seconds, which a replica has to catch up.
-	minMisses = 4
-	// resultTTL is how long the state lasts without a new result.
-	resultTTL = 5 * time.Minute
-)
-
-// Fix is the remedy for a Mismatch.
-const Fix = "if Clouddriver's sql.connectionPools.default.jdbcUrl names another database, copy the fairlead_* tables, " +
-	"which hold the CA, to that database and set database.dsn to it; otherwise compare cache.tableNamespace with " +
-	"sql.table-namespace, and check the replication if Clouddriver reads a replica"
-
-// State is what the recent probes have shown.
-type State int
-
-// The states.
-const (
-	// Unknown means that there is no recent result, or that there are too few misses.
-	Unknown State = iota
-	// Match means that Clouddriver found the last row.
-	Match
-	// Mismatch means that Clouddriver does not read the bridge's rows.
-	Mismatch
+	writeInterval = 10 * time.Second
+	writeTimeout  = 5 * time.Second
+	// maxWriteFailures consecutive failures are tolerated.
+	maxWriteFailures = 2
+	// writesPerRowID makes the marker's ID change every two minutes, because older plugins cannot read a body.
+	writesPerRowID = 12
 )
 
 // Store is the part of store.Store that a Prober uses.
 type Store interface {
 	Dialect() cats.Dialect
-	NewestRow(ctx context.Context, table string) (store.Row, error)
-	ExistingRows(ctx context.Context, table string, rows []store.Row) (map[string]bool, error)
+	ExistingTables(ctx context.Context, names []string) (map[string]bool, error)
+	EnsureTables(ctx context.Context, names ...string) error
+	PutMarker(ctx context.Context, table string, marker store.Row) error
 }
 
 // Options configures a Prober.
 type Options struct {
 	Store          Store
 	TableNamespace string
-	// Database describes the bridge's database in messages. It must not contain credentials.
-	Database string
-	Log      *slog.Logger
+	IsPolling      bool
 }
 
-// Prober chooses the rows to look up, and evaluates the results. It is safe for concurrent use.
+// Prober writes the marker, and evaluates the plugins' reads. It is safe for concurrent use.
 type Prober struct {
 	opts Options
-	// pluginCalled wakes Run, so that a bridge without a plugin makes no queries.
+	// markerName is unique to this process, so that no earlier copy of the database has the marker.
+	markerName string
+	// pluginCalled starts Run, so that a bridge without a plugin makes no queries.
 	pluginCalled chan struct{}
 
-	mu           sync.Mutex
-	current      *probe // nil if there is no row to look up
-	misses       int
-	lastResultAt time.Time
+	mu sync.Mutex
+	// sequence is the number of successful writes. writtenAt has the times of the last ones, newest first.
+	sequence  int64
+	writtenAt [6]time.Time
+	// types has the cache types whose tables Clouddriver must be able to read.
+	types []string
+	// writeErr is the last of writeFailures consecutive errors.
+	writeErr      error
+	writeFailures int
 }
 
-type probe struct {
-	id      string
-	rowType cats.Type
-	row     store.Row
-	// isFound and isMissed are guarded by Prober.mu. If several Clouddrivers share the bridge, both can be true.
-	isFound, isMissed bool
+// New returns a Prober. In SQL mode, it has no probe until it runs.
+func New(opts Options) *Prober {
+	return &Prober{opts: opts, markerName: "fairlead-" + rand.Text(), pluginCalled: wake.New()}
 }
 
-// New returns a Prober, which has no probes until it runs.
-func New(opts Options) *Prober { return &Prober{opts: opts, pluginCalled: make(chan struct{}, 1)} }
+// Probe returns what a plugin should read next, or nil. It never waits for the database.
+func (p *Prober) Probe() *clouddriverv1.CacheProbe {
+	if p.opts.IsPolling {
+		return &clouddriverv1.CacheProbe{Id: p.markerName, Type: string(cats.Applications), RowId: p.markerName}
+	}
 
-// Exchange records a plugin's result, and returns the current probe. Both can be nil. It never waits for the database.
-func (p *Prober) Exchange(result *clouddriverv1.CacheProbeResult) *clouddriverv1.CacheProbe {
 	wake.Notify(p.pluginCalled)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	current := p.current
-	switch {
-	case current == nil:
+	if p.sequence == 0 {
 		return nil
-	case result.GetProbeId() != current.id:
-	case result.GetFound():
-		if p.misses >= minMisses {
-			p.opts.Log.Info("Clouddriver finds the rows of the bridge's database again")
-		}
-		current.isFound, p.misses, p.lastResultAt = true, 0, time.Now()
-	default:
-		current.isMissed = true
 	}
-	return &clouddriverv1.CacheProbe{Id: current.id, Type: string(current.rowType), RowId: current.row.ID}
+	return &clouddriverv1.CacheProbe{Id: p.probeID(p.sequence), Type: string(store.MarkerType),
+		RowId: p.rowID(p.sequence), ReadMarkers: true, TableTypes: p.types}
 }
 
-// State returns what the recent probes have shown.
-func (p *Prober) State() State {
+// WriteError returns why the writes of the marker keep failing, or nil.
+func (p *Prober) WriteError() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch {
-	case time.Since(p.lastResultAt) > resultTTL:
-		return Unknown
-	case p.misses >= minMisses:
-		return Mismatch
-	case p.misses == 0:
-		return Match
+	if p.writeFailures <= maxWriteFailures {
+		return nil
 	}
-	return Unknown
+	return p.writeErr
 }
 
-// DescribeMismatch returns the text that reports a Mismatch.
-func (p *Prober) DescribeMismatch() string {
-	return "Spinnaker's views of agent accounts are not updated, because Clouddriver does not find the cache rows in " +
-		p.opts.Database + ", which the bridge uses"
-}
-
-// Run replaces the probe periodically while a plugin calls the bridge, until ctx ends.
+// Run writes the marker periodically, from the first call of a plugin until ctx ends.
 func (p *Prober) Run(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-p.pluginCalled:
+	}
+
 	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-p.pluginCalled:
-		}
-		if err := p.advance(ctx); err != nil && ctx.Err() == nil {
-			// The status monitor reports database outages.
-			p.opts.Log.Debug("cannot choose a cache row for Clouddriver to look up", "error", err)
-		}
-		if backoff.Sleep(ctx, probeInterval) != nil {
+		p.recordWrite(p.writeMarker(ctx))
+		if backoff.Sleep(ctx, writeInterval) != nil {
 			return nil //nolint:nilerr // Cancellation is the normal way to stop.
 		}
 	}
 }
 
-// advance evaluates the current probe and starts the next. A missed row is probed again while it exists, so that a
-// lagging replica can catch up with that row, and a copy of the database cannot hide behind the rows that it shares.
-func (p *Prober) advance(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+// writeMarker writes the next sequence number. It returns the marker's type, and the types in Spinnaker's views that
+// have tables.
+func (p *Prober) writeMarker(ctx context.Context) (types []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	if missed := p.takeMissedProbe(); missed != nil {
-		existing, err := p.opts.Store.ExistingRows(ctx, p.table(missed.rowType), []store.Row{missed.row})
-		if err != nil {
-			return err
-		}
-		if existing[missed.row.ID] {
-			p.recordMiss()
-			p.startProbe(missed.rowType, missed.row)
-			return nil
-		}
+	if types, err = p.prepareTables(ctx); err != nil {
+		return nil, err
 	}
-	// Pods come first, because a copy of the database soon lacks their newest names.
-	for _, rowType := range []cats.Type{"pod", "deployment", "service", "namespace"} {
-		row, err := p.opts.Store.NewestRow(ctx, p.table(rowType))
-		if err != nil {
-			return err
-		}
-		if row.ID != "" {
-			p.startProbe(rowType, row)
-			return nil
-		}
-	}
-	return nil
+
+	next := p.sequence + 1 // Only this goroutine changes the sequence.
+	body := fmt.Sprintf(`{"attributes":{"sequence":%d},"id":%q,"relationships":{},"ttlSeconds":-1}`, next, p.markerName)
+	marker := store.Row{ID: p.rowID(next), CachingAgent: p.markerName, Body: body}
+	table, _ := p.tables(store.MarkerType)
+	return types, p.opts.Store.PutMarker(ctx, table, marker)
 }
 
-// takeMissedProbe ends the current probe, and returns it if a plugin missed its row and none found it.
-func (p *Prober) takeMissedProbe() *probe {
+// prepareTables creates the marker's tables if they are missing, and returns the types that have both of their tables.
+func (p *Prober) prepareTables(ctx context.Context) (types []string, err error) {
+	candidates := append(cats.DefaultTypes(), cats.Applications, cats.Clusters, store.MarkerType)
+	var names []string
+	for _, t := range candidates {
+		rows, links := p.tables(t)
+		names = append(names, rows, links)
+	}
+	existing, err := p.opts.Store.ExistingTables(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, t := range candidates {
+		rows, links := p.tables(t)
+		if existing[strings.ToLower(rows)] && existing[strings.ToLower(links)] {
+			types = append(types, string(t))
+			continue
+		}
+		if t != store.MarkerType {
+			continue // The cache writer creates a table for its first row.
+		}
+		if err := p.opts.Store.EnsureTables(ctx, rows, links); err != nil {
+			return nil, err
+		}
+		types = append(types, string(t))
+	}
+	return types, nil
+}
+
+func (p *Prober) recordWrite(types []string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	ended := p.current
-	p.current = nil
-	if ended == nil || ended.isFound || !ended.isMissed {
-		return nil
+	if store.IsNoTable(err) && p.sequence == 0 {
+		return // Clouddriver has not created its templates yet, which another check reports.
 	}
-	return ended
+	if err != nil {
+		p.writeErr = err
+		p.writeFailures++
+		return
+	}
+
+	p.writeFailures = 0
+	p.types = types
+	p.sequence++
+	copy(p.writtenAt[1:], p.writtenAt[:])
+	p.writtenAt[0] = time.Now()
 }
 
-func (p *Prober) recordMiss() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if time.Since(p.lastResultAt) > resultTTL {
-		p.misses = 0
-	}
-	p.misses++
-	p.lastResultAt = time.Now()
-	if p.misses == minMisses {
-		p.opts.Log.Error("Clouddriver does not find the rows of the bridge's database", "database", p.opts.Database,
-			"fix", Fix)
-	}
+func (p *Prober) probeID(sequence int64) string { return fmt.Sprintf("%s/%d", p.markerName, sequence) }
+
+func (p *Prober) rowID(sequence int64) string {
+	return fmt.Sprintf("%s-%d", p.markerName, sequence/writesPerRowID)
 }
 
-func (p *Prober) startProbe(rowType cats.Type, row store.Row) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.current = &probe{id: rand.Text(), rowType: rowType, row: row}
-}
-
-func (p *Prober) table(rowType cats.Type) string {
-	return p.opts.Store.Dialect().TableName(p.opts.TableNamespace, rowType, false)
+func (p *Prober) tables(t cats.Type) (rows, links string) {
+	dialect := p.opts.Store.Dialect()
+	return dialect.TableName(p.opts.TableNamespace, t, false), dialect.TableName(p.opts.TableNamespace, t, true)
 }

@@ -59,11 +59,9 @@ func databaseChecks() []check {
 				return errorFinding(reasoncode.Missing, fmt.Sprintf(
 					"Clouddriver's cats_v1 template tables are missing from %s, so nothing can be cached: %v", env.DatabaseAddress,
 					env.dbInfo.Templates),
-					"start Clouddriver once with sql.enabled, sql.cache.enabled, and its migration user; if "+
-						"Clouddriver has already started, make sure that database.dsn and "+
-						"sql.connectionPools.default.jdbcUrl point to the same database; "+
-						"after a restore without these tables, see docs/administer/backup.md#restore; "+
-						"if Clouddriver keeps its cache in Redis, "+selectPollingFix)
+					"start Clouddriver once with sql.enabled, sql.cache.enabled and its migration user, and make "+
+						"database.dsn and its jdbcUrl point to the same database (after a restore, see "+
+						"docs/administer/backup.md#restore) or, if its cache is in Redis, "+selectPollingFix)
 			}},
 		{"database-packet", "max_allowed_packet is large enough", inSQLMode(configuredDatabaseSkipReason),
 			func(_ context.Context, env *checkInput) []Finding {
@@ -77,22 +75,6 @@ func databaseChecks() []check {
 					fmt.Sprintf("set max_allowed_packet to at least %d on the server, or lower cache.maximumBodyBytes",
 						required))
 			}},
-		{"database-namespace", "the bridge and Clouddriver use the same cache tables",
-			inSQLMode(configuredDatabaseSkipReason),
-			func(_ context.Context, env *checkInput) []Finding {
-				namespaces := env.dbInfo.Namespaces
-				namespace := env.Config.Cache.TableNamespace
-				if env.dbInfo.PostgreSQL {
-					namespace = strings.ToLower(namespace)
-				}
-				if len(namespaces) == 0 || slices.Contains(namespaces, namespace) {
-					return nil
-				}
-				return errorFinding(reasoncode.Mismatch, fmt.Sprintf(
-					"cache.tableNamespace is %q, but Clouddriver's tables in %s use %q, so Spinnaker does not show data from agents",
-					env.Config.Cache.TableNamespace, env.DatabaseAddress, joinNames(namespaces)),
-					"set cache.tableNamespace to the value of Clouddriver's sql.table-namespace")
-			}},
 		{"database-newer", "the database schema is not newer than this bridge", databaseSkipReason,
 			func(_ context.Context, env *checkInput) []Finding {
 				if env.dbInfo.Newer == 0 {
@@ -101,7 +83,7 @@ func databaseChecks() []check {
 				return noteFinding(reasoncode.Outdated, fmt.Sprintf(
 					"a newer bridge migrated the fairlead_* tables to schema version %d, which this bridge does not recognize",
 					env.dbInfo.Newer),
-					"upgrade this bridge to match the others; \"fairlead status\" shows a bridge's version")
+					"upgrade this bridge to match the others")
 			}},
 		{"old-plugin-tables", "the Armory Scale Agent plugin is not writing to the database", databaseSkipReason,
 			checkArmoryTables},
@@ -129,7 +111,7 @@ func checkPrivileges(_ context.Context, env *checkInput) []Finding {
 	if err := env.WriteFailures.Denied; err != nil && len(denied) == 0 {
 		return errorFinding(reasoncode.Forbidden,
 			fmt.Sprintf("the database %s denies writes by the bridge: %v", env.DatabaseAddress, err),
-			`as a database administrator, grant the missing privilege; "fairlead doctor" tests all required privileges`)
+			"as a database administrator, grant the missing privilege")
 	}
 	if len(denied) == 0 {
 		return nil
@@ -140,7 +122,7 @@ func checkPrivileges(_ context.Context, env *checkInput) []Finding {
 	}
 	fix := fmt.Sprintf("as a database administrator, run GRANT %s ON <database>.* TO <user>", joinNames(denied))
 	if slices.Contains(denied, "DROP") {
-		fix += "; then drop the leftover table fairlead_doctor_…, which this check could not remove"
+		fix += ", and then drop the leftover table fairlead_doctor_…, which this check could not remove"
 	}
 	return errorFinding(reasoncode.Forbidden, text, fix)
 }
@@ -162,7 +144,7 @@ func checkArmoryTables(_ context.Context, env *checkInput) []Finding {
 	text := fmt.Sprintf("the Armory Scale Agent plugin is still writing to %s (%s)", env.DatabaseAddress,
 		joinNames(env.dbInfo.OldPlugin))
 	const fix = afterMigrationAdvice + "disable the Armory.Kubesvc plugin (in Armory CD 2.38 and later, set armory.kubesvc.enabled " +
-		"to false) and restart all Clouddriver pods; this finding clears 10 minutes after the plugin's last write"
+		"to false) and restart all Clouddriver pods (this finding clears 10 minutes after the plugin's last write)"
 	if env.isArmoryActive() {
 		return noteFinding(reasoncode.ServedByArmory, text+", so the Fairlead plugin is inactive", fix)
 	}
@@ -182,7 +164,7 @@ func describeCredentialSettings(env *checkInput) string {
 }
 
 const trustDatabaseFix = "set database.caFile to the database's CA bundle, and use a host name from its certificate " +
-	"in database.dsn; if it has none, as on Cloud SQL, add sslMode=VERIFY_CA (PostgreSQL: sslmode=verify-ca)"
+	"in database.dsn or, if it has none, as on Cloud SQL, add sslMode=VERIFY_CA (PostgreSQL: sslmode=verify-ca)"
 
 func isUntrustedCertificate(err error) bool {
 	_, isUnverified := errors.AsType[*tls.CertificateVerificationError](err)
@@ -192,7 +174,7 @@ func isUntrustedCertificate(err error) bool {
 // AddCertificateFix adds the fix to a connection error if the database's certificate is not trusted.
 func AddCertificateFix(err error) error {
 	if isUntrustedCertificate(err) {
-		return fmt.Errorf("%w; %s", err, trustDatabaseFix)
+		return fmt.Errorf("%w (%s)", err, trustDatabaseFix)
 	}
 	return err
 }
@@ -232,7 +214,7 @@ func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 		}
 		return errorFinding(reasoncode.Unreachable,
 			fmt.Sprintf("the database %s is unreachable: %s", env.DatabaseAddress, reason),
-			"check that the database is running and has disk space, that database.dsn is correct, and that no network policy or firewall blocks this pod; docs/troubleshoot/outages.md lists what works until then")
+			"check that the database is running and has disk space, that database.dsn is correct, and that no network policy or firewall blocks this pod (docs/troubleshoot/outages.md lists what works until then)")
 	}
 }
 
@@ -261,7 +243,7 @@ func checkClocks(_ context.Context, env *checkInput) (findings []Finding) {
 		findings = append(findings,
 			errorFinding(reasoncode.Mismatch, fmt.Sprintf("the clock of %s is %s %s this host's clock", c.Description,
 				strings.TrimPrefix(c.Offset.Round(time.Second).String(), "-"), direction),
-				"run NTP or chrony on both hosts; clock skew causes rejected certificates and tokens, and out-of-order history")...)
+				"run NTP or chrony on both hosts, because clock skew causes rejected certificates and tokens, and out-of-order history")...)
 	}
 	return findings
 }

@@ -3,7 +3,6 @@ package doctor
 import (
 	"context"
 
-	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
@@ -19,12 +18,12 @@ func fastReadChecks() []check {
 			switch {
 			case env.Plugin == nil:
 				return requiresBridge
-			case env.Plugin.CacheProbe == cacheprobe.Mismatch:
-				return "Clouddriver does not read the bridge's cache rows; see database-shared"
+			case env.Plugin.hasFailedReads():
+				return "Clouddriver does not read the bridge's cache rows (see database-shared)"
 			case env.Plugin.SelfCheck.GetReadPath() == clouddriverv1.ReadPath_READ_PATH_DISABLED:
 				return fallback + "the plugin's setting fastReads is false"
 			case env.Plugin.SelfCheck.GetReadPath() == clouddriverv1.ReadPath_READ_PATH_UNSPECIFIED:
-				return "no plugin has reported fast reads; they need the SQL cache and a current plugin"
+				return "no plugin has reported fast reads, which need the SQL cache and a current plugin"
 			}
 			return ""
 		},

@@ -36,7 +36,7 @@ func TestFastReads_NamesTheActivePath(t *testing.T) {
 func TestFastReads_LeavesAnotherDatabaseToItsOwnCheck(t *testing.T) {
 	levels := map[string]Level{}
 	for _, f := range Run(t.Context(), &Target{CacheMode: config.CacheModeSQL, Plugin: &PluginStatus{
-		CacheProbe: cacheprobe.Mismatch,
+		CacheReads: map[string]cacheprobe.Result{"a": {State: cacheprobe.Missing}},
 		SelfCheck:  &clouddriverv1.SelfCheck{ReadPath: clouddriverv1.ReadPath_READ_PATH_UNAVAILABLE},
 	}}) {
 		levels[f.Check] = f.Level

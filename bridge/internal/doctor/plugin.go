@@ -27,6 +27,8 @@ const (
 	pluginConnectTimeout = 3 * time.Minute
 )
 
+const hungClouddriverFix = "check Clouddriver's heap and CPU limit, and restart Clouddriver if it does not respond"
+
 // PluginStatus is the connection status of the Clouddriver plugin, as seen by one bridge.
 type PluginStatus struct {
 	// Version is the version of the plugin that called most recently, or "" if that plugin did not report a version.
@@ -45,9 +47,12 @@ type PluginStatus struct {
 	IsRemote bool
 	// SelfCheck is the result of the plugin's startup checks, or nil if no plugin has reported it.
 	SelfCheck *clouddriverv1.SelfCheck
-	// CacheProbe is whether Clouddriver finds the bridge's cache rows. CacheProbeMismatch is the text if it does not.
-	CacheProbe         cacheprobe.State
-	CacheProbeMismatch string
+	// CacheReads is whether each Clouddriver reads what the bridge writes, by name.
+	CacheReads map[string]cacheprobe.Result
+	// MarkerError is why the bridge cannot write the marker for those reads, or nil.
+	MarkerError error
+	// SilentClouddrivers names the Clouddrivers that are connected, but have stopped reporting.
+	SilentClouddrivers []string
 }
 
 func pluginChecks() []check {
@@ -72,19 +77,23 @@ func pluginSkipReason(env *checkInput) string {
 func checkPluginConnection(_ context.Context, env *checkInput) []Finding {
 	switch p := env.Plugin; {
 	case p.Rejection != nil && p.IsRemote: // The caller can be a Clouddriver that is no longer in use.
-		return warningFinding(reasoncode.Unauthorized, "the bridge rejects a Clouddriver plugin: "+p.Rejection.Error(),
-			`run "fairlead plugin certificate", and give that Clouddriver the new certificate; `+
-				`for its address, search the bridge's log for "request rejected"`)
+		return []Finding{{Level: Warning, Code: reasoncode.Unauthorized,
+			Text:    "the bridge rejects a Clouddriver plugin: " + p.Rejection.Error(),
+			Fix:     `search the bridge's log for "request rejected", and give that Clouddriver a new certificate`,
+			Command: "fairlead plugin certificate"}}
 	case p.Rejection != nil:
 		return errorFinding(reasoncode.Unauthorized,
 			"the bridge rejects the Clouddriver plugin, so deployments fail: "+p.Rejection.Error(),
 			"mount one secret file in both containers, and set the bridge's plugin.secretFile and the plugin's "+
 				"secretFile to it")
+	case len(p.SilentClouddrivers) > 0:
+		return errorFinding(reasoncode.Timeout, nameClouddrivers(p.SilentClouddrivers...)+
+			" is connected, but has stopped reporting, so its accounts and views may be outdated", hungClouddriverFix)
 	case p.Connected && !p.LastRequestAt.IsZero() && env.Now.Sub(p.LastRequestAt) > pluginSilenceTimeout:
 		return errorFinding(reasoncode.Timeout,
 			fmt.Sprintf("the Clouddriver plugin is connected, but has sent no request for %s",
 				env.Now.Sub(p.LastRequestAt).Round(time.Second)),
-			"check Clouddriver's heap and CPU limit, and restart Clouddriver if it does not respond")
+			hungClouddriverFix)
 	case p.Connected, p.IsRemote && p.IsConnectedElsewhere, env.Now.Sub(p.LastCallAt) <= pluginCallGap:
 		return nil
 	case env.isArmoryActive():
@@ -100,24 +109,23 @@ func describeMissingPlugin(env *checkInput) Finding {
 	absence := env.Now.Sub(cmp.Or(p.LastCallAt, p.ListeningSince)).Round(time.Second)
 	f := Finding{Level: Warning, Code: reasoncode.Disconnected,
 		Text: fmt.Sprintf("the Clouddriver plugin has been disconnected for %s", absence),
-		Fix: "check that Clouddriver is running and that its startup log shows Fairlead.Bridge as loaded; " +
-			"spinnaker.extensibility.plugins.Fairlead.Bridge.enabled must be true, the jar must be in " +
-			"plugins-root-path, and the plugin and the bridge must use the same address and secretFile"}
+		Fix: "check that Clouddriver is running with the jar in plugins-root-path, with " +
+			"spinnaker.extensibility.plugins.Fairlead.Bridge.enabled, and with the bridge's address and secretFile"}
 	if absence <= pluginConnectTimeout {
-		f.Fix = fmt.Sprintf("Clouddriver may still be starting, which can take %g minutes; "+
+		f.Fix = fmt.Sprintf("Clouddriver may still be starting, which can take %g minutes, but "+
 			"if the plugin does not connect, %s", pluginConnectTimeout.Minutes(), f.Fix)
 	}
 	if env.isPolling() {
-		f.Fix += "; plugins of 0.2.0 and earlier stay inactive if Clouddriver keeps its cache in Redis"
+		f.Fix += " (plugins of 0.2.0 and earlier stay inactive if Clouddriver keeps its cache in Redis)"
 	}
 	if p.LastCallAt.IsZero() {
-		f.Text = fmt.Sprintf("the Clouddriver plugin has not connected yet; the bridge started %s ago", absence)
+		f.Text = fmt.Sprintf("the Clouddriver plugin has not connected yet (the bridge started %s ago)", absence)
 	}
 	switch {
 	case absence > pluginConnectTimeout && !p.IsRemote: // An older bridge does not report its plugin to this one.
 		if f.Level = Fault; p.LastCallAt.IsZero() {
-			f.Text = fmt.Sprintf("the Clouddriver plugin has not connected since the bridge started %s ago; "+
-				"the plugin is not loaded or cannot reach this bridge", absence)
+			f.Text = fmt.Sprintf("the Clouddriver plugin has not connected since the bridge started %s ago, "+
+				"so the plugin is not loaded or cannot reach this bridge", absence)
 		}
 	case !p.LastCallAt.IsZero():
 		f.IsNote = absence <= pluginSilenceTimeout
@@ -137,8 +145,7 @@ func checkPluginVersion(_ context.Context, env *checkInput) []Finding {
 	}
 	findings := errorFinding(reasoncode.Mismatch,
 		fmt.Sprintf("the plugin version %s does not match the bridge version %s", env.Plugin.Version, env.BridgeVersion),
-		"install the plugin version that matches the bridge and restart Clouddriver; "+
-			"the files from \"fairlead install\" use one version for both")
+		"install the plugin version that matches the bridge and restart Clouddriver")
 	// Adjacent releases work together during an upgrade.
 	findings[0].IsNote = err == nil && bridgeErr == nil && plugin.Major() == bridge.Major() &&
 		(plugin.Minor()+1 == bridge.Minor() || plugin.Minor() == bridge.Minor()+1)

@@ -31,9 +31,9 @@ A bridge reports a full disk or a missing privilege when one of its writes fails
 ~accounts-writable~ reports a blocked change for ten minutes, or until a change through the same bridge succeeds.
 ~accounts-permissions~ cannot find a role that has no members.
 
-For ~database-shared~, the plugin looks up a recent row of the bridge's database in Clouddriver's SQL cache. The check
-fails after two minutes of misses. It skips an empty cache, reports a copy of Clouddriver's database only while the copy
-has a recent row that the original lacks, and can report a replica that lags by more than 90 seconds.
+For ~database-shared~, each bridge [changes a marker row](../design/cache-probe.md) every 10 seconds, and each Clouddriver reads it.
+The check fails within a minute if those reads fail, hang or lag by more than 20 to 30 seconds, and until a read is current.
+For example, it fails if Clouddriver's database user is locked. ~plugin-loaded~ reports a hung or stopped Clouddriver.
 `
 
 func TestReference_ListsEveryCheck(t *testing.T) {

@@ -62,10 +62,10 @@ func checkSameDatabase(env *checkInput, consequence string) []Finding {
 		return nil
 	}
 	text := fmt.Sprintf("the bridge uses %s, but Clouddriver uses %s (%s: %s)", ours, theirs, p.Name, jdbcURLPath)
-	fix := "set database.dsn to Clouddriver's jdbcUrl; otherwise " + consequence
+	fix := "set database.dsn to Clouddriver's jdbcUrl, or else " + consequence
 	if ours.Product != theirs.Product {
 		return errorFinding(reasoncode.Mismatch,
-			text, fix+"; the bridge's tables cannot be copied, so every agent must then join again")
+			text, fix+" (the bridge's tables cannot be copied, so every agent must then join again)")
 	}
 	return warningFinding(reasoncode.Mismatch,
 		text, "unless both names lead to the same database, move the fairlead_* tables, which hold "+

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -43,29 +42,6 @@ func TestSameDatabase_ReportsSkippedComparison(t *testing.T) {
 			"sql: {enabled: true, cache.enabled: true}\nredis.enabled: false\n"+jdbcURLPath+": "+url)
 		if f.Level != Skipped || !strings.Contains(f.Text, "cannot compare") || strings.Contains(f.Text, "hunter2") {
 			t.Errorf("%s: got %+v", url, f)
-		}
-	}
-}
-
-func TestDatabaseShared_ShowsProbeState(t *testing.T) {
-	for _, c := range []struct {
-		mode  string
-		state cacheprobe.State
-		want  Level
-	}{
-		{config.CacheModeSQL, cacheprobe.Unknown, Skipped},
-		{config.CacheModeSQL, cacheprobe.Match, OK},
-		{config.CacheModeSQL, cacheprobe.Mismatch, Fault},
-		{config.CacheModePolling, cacheprobe.Mismatch, Skipped},
-	} {
-		var got Level
-		for _, f := range Run(t.Context(), &Target{CacheMode: c.mode, Plugin: &PluginStatus{CacheProbe: c.state}}) {
-			if f.Check == "database-shared" {
-				got = f.Level
-			}
-		}
-		if got != c.want {
-			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }

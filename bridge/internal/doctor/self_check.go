@@ -18,7 +18,7 @@ func selfChecks() []check {
 				return requiresBridge
 			}
 			if c := env.Plugin.SelfCheck; !c.GetCommandsVerified() && c.GetError() == "" && len(c.GetWarnings()) == 0 {
-				return "no plugin has reported a result; Clouddriver may be starting, or its plugin may be outdated"
+				return "no plugin has reported a result, because Clouddriver is starting or stopped, or its plugin is outdated"
 			}
 			return ""
 		},

@@ -15,10 +15,6 @@ const (
 	accountNamesBytesHeader = "Fairlead-Accounts-Bytes"
 )
 
-// statusReportTTL is how long a plugin's report stays valid. The plugin calls GetStatus after each message of the
-// WatchAccounts stream, so this period is long enough for three reports.
-const statusReportTTL = 3*keepAliveInterval + 2*time.Second
-
 // HeaderUsage describes the size of the X-SPINNAKER-ACCOUNTS header in one Clouddriver, and the limit that applies to
 // it.
 type HeaderUsage struct {
@@ -58,18 +54,17 @@ func (r *headerUsageTracker) record(header http.Header, now time.Time) {
 	}
 }
 
-func (r *headerUsageTracker) current(now time.Time) (HeaderUsage, bool) {
+// HeaderUsage returns the usage of the Clouddriver that has the lowest limit. It returns false if no Clouddriver has
+// sent its usage, or if all have left a standalone bridge.
+func (s *Server) HeaderUsage() (HeaderUsage, bool) {
+	r := &s.headerUsage
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !now.Before(r.expiresAt) {
+	if s.opts.RemoteAuth != nil && !time.Now().Before(r.expiresAt) {
 		return HeaderUsage{}, false
 	}
-	return r.usage, true
+	return r.usage, r.usage.LimitBytes > 0
 }
-
-// HeaderUsage returns the usage of the connected Clouddriver that has the lowest limit. It returns false if no
-// Clouddriver has sent its usage recently.
-func (s *Server) HeaderUsage() (HeaderUsage, bool) { return s.headerUsage.current(time.Now()) }
 
 // AccountNames returns the names of the accounts and groups that the bridge provides to Clouddriver.
 func (s *Server) AccountNames() []string {

@@ -27,7 +27,7 @@ func statusCaller(t *testing.T) (*Server, func(limit, accounts, bytes string)) {
 	}
 }
 
-func TestHeaderReport_KeepsLowestLimitUntilItExpires(t *testing.T) {
+func TestHeaderReport_KeepsLowestLimitUntilItsClouddriverIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, call := statusCaller(t)
 		expect := func(want HeaderUsage) {
@@ -42,7 +42,7 @@ func TestHeaderReport_KeepsLowestLimitUntilItExpires(t *testing.T) {
 		call("262144", "3", "14")
 		expect(HeaderUsage{LimitBytes: 8192, AccountCount: 3, AccountNamesBytes: 14})
 		time.Sleep(statusReportTTL)
-		expect(HeaderUsage{})
+		expect(HeaderUsage{LimitBytes: 8192, AccountCount: 3, AccountNamesBytes: 14})
 		call("262144", "0", "0")
 		expect(HeaderUsage{LimitBytes: 262144})
 	})

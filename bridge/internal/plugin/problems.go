@@ -2,13 +2,11 @@ package plugin
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"sync"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/internal/truncate"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
@@ -20,44 +18,15 @@ const (
 	settingsCheck      = "plugin-settings"
 )
 
-const maxReportingProcesses, maxFindingsPerCheck = 16, 10
+const maxFindingsPerCheck = 10
 
-// problemTracker keeps the latest problems of each Clouddriver process, because several can share a bridge.
-type problemTracker struct {
-	mu      sync.Mutex
-	reports map[string]problemReport
-}
+const searchLogFix = `search Clouddriver's log for "Fairlead"`
 
-type problemReport struct {
-	findings  []problem.Finding
-	expiresAt time.Time
-}
-
-func (t *problemTracker) record(c *clouddriverv1.SelfCheck, now time.Time) {
-	findings := slices.Concat(accountFindings(c), fiatFindings(c), settingFindings(c))
-	for i := range findings {
-		findings[i].Text = truncate.Bytes(findings[i].Text, maxSelfCheckTextBytes)
-	}
-	process := truncate.Bytes(c.GetProcess(), maxReplicaBytes)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.reports == nil {
-		t.reports = map[string]problemReport{}
-	}
-	maps.DeleteFunc(t.reports, func(p string, r problemReport) bool { return p == process || !now.Before(r.expiresAt) })
-	if len(findings) > 0 && len(t.reports) < maxReportingProcesses {
-		t.reports[process] = problemReport{findings, now.Add(statusReportTTL)}
-	}
-}
-
-// Problems returns the distinct problems that the connected plugins report, except those that SelfCheck returns.
+// Problems returns the distinct problems that the plugins report, except those that SelfCheck and CacheReads return.
 func (s *Server) Problems() (findings []problem.Finding) {
-	s.problems.mu.Lock()
-	defer s.problems.mu.Unlock()
-	for _, process := range slices.Sorted(maps.Keys(s.problems.reports)) {
-		report := s.problems.reports[process]
+	for _, report := range s.listReports() {
 		for _, f := range report.findings {
-			if time.Now().Before(report.expiresAt) && !slices.ContainsFunc(findings, f.Equal) {
+			if !slices.ContainsFunc(findings, f.Equal) {
 				findings = append(findings, f)
 			}
 		}
@@ -65,28 +34,43 @@ func (s *Server) Problems() (findings []problem.Finding) {
 	return findings
 }
 
+func reportedFindings(c *clouddriverv1.SelfCheck) []problem.Finding {
+	findings := slices.Concat(accountFindings(c), fiatFindings(c), settingFindings(c))
+	for i := range findings {
+		findings[i].Text = truncate.Bytes(findings[i].Text, maxSelfCheckTextBytes)
+	}
+	return findings
+}
+
 func accountFindings(c *clouddriverv1.SelfCheck) (findings []problem.Finding) {
-	const logFix = `Clouddriver's log has the details, in the lines with "Fairlead"`
 	if cause := c.GetAccountListError(); cause != "" {
 		return []problem.Finding{{Check: accountsCheck, Level: problem.Fault, Code: reasoncode.Failed,
 			Text: "Clouddriver cannot load the bridge's accounts: " + cause,
-			Fix:  "correct Clouddriver's configuration, and restart Clouddriver; " + logFix}}
+			Fix:  searchLogFix + ", correct its configuration, and restart Clouddriver"}}
 	}
-	add := func(text string) {
-		findings = append(findings, problem.Finding{Check: accountsCheck, Level: problem.Fault,
-			Code: reasoncode.Missing, Text: text, Fix: "correct the account's settings in its agent; " + logFix})
-	}
+
 	for _, a := range c.GetUnloadedAccounts()[:min(len(c.GetUnloadedAccounts()), maxFindingsPerCheck)] {
-		kind := "account"
-		if a.GetGroup() {
-			kind = "group"
-		}
-		add(fmt.Sprintf("Clouddriver has not loaded %s %q: %s", kind, a.GetName(), a.GetCause()))
+		findings = append(findings, describeUnloadedAccount(a))
 	}
 	if total := int(c.GetUnloadedAccountCount()); total > len(findings) {
-		add(fmt.Sprintf("Clouddriver has not loaded %d accounts and groups in total", total))
+		findings = append(findings, problem.Finding{Check: accountsCheck, Level: problem.Fault,
+			Code: reasoncode.Missing, Fix: searchLogFix,
+			Text: fmt.Sprintf("Clouddriver has not loaded %d accounts and groups in total", total)})
 	}
 	return findings
+}
+
+func describeUnloadedAccount(a *clouddriverv1.SelfCheck_UnloadedAccount) problem.Finding {
+	name := truncate.Bytes(a.GetName(), maxSelfCheckTextBytes)
+	kind := "account"
+	if a.GetGroup() {
+		kind = "group"
+	}
+	return problem.Finding{Check: accountsCheck, Level: problem.Fault, Code: reasoncode.Missing,
+		Text:     fmt.Sprintf("Clouddriver has not loaded %s %q: %s", kind, name, a.GetCause()),
+		Fix:      searchLogFix + ", and correct the settings of the " + kind,
+		Command:  "fairlead " + kind + " show " + shell.Quote(name),
+		Accounts: []string{name}}
 }
 
 func fiatFindings(c *clouddriverv1.SelfCheck) []problem.Finding {

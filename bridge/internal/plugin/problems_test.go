@@ -16,7 +16,7 @@ func TestProblems_FollowEachClouddriver(t *testing.T) {
 		var s Server
 		expect := func(report *clouddriverv1.SelfCheck, want ...string) {
 			t.Helper()
-			s.problems.record(report, time.Now())
+			sendSelfCheck(&s, report)
 			var got []string
 			for _, f := range s.Problems() {
 				got = append(got, fmt.Sprint(f.Level, " ", f.Check))
@@ -35,10 +35,9 @@ func TestProblems_FollowEachClouddriver(t *testing.T) {
 		expect(&clouddriverv1.SelfCheck{Process: "a"})
 		expect(&clouddriverv1.SelfCheck{Process: "a", AccountListError: "disabled", SettingErrors: []string{"typo"}},
 			"fault "+accountsCheck, "warning "+settingsCheck)
-		time.Sleep(statusReportTTL)
-		if got := s.Problems(); len(got) > 0 {
-			t.Errorf("got %v after the Clouddriver stopped", got)
-		}
+		time.Sleep(time.Hour)
+		expect(nil, "fault "+accountsCheck, "warning "+settingsCheck)
+		expect(&clouddriverv1.SelfCheck{Process: "restarted"})
 	})
 }
 
@@ -49,7 +48,7 @@ func TestProblems_AreBounded(t *testing.T) {
 		report.UnloadedAccounts = append(report.UnloadedAccounts, &clouddriverv1.SelfCheck_UnloadedAccount{
 			Name: fmt.Sprint(i), Group: true, Cause: strings.Repeat("x", 5000)})
 	}
-	s.problems.record(report, time.Now())
+	sendSelfCheck(&s, report)
 	got := s.Problems()
 	if len(got) != 11 || !strings.Contains(got[0].Text, `group "0": x`) || len(got[0].Text) > 1100 ||
 		!strings.Contains(got[10].Text, "2000 accounts") {

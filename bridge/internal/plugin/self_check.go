@@ -1,8 +1,10 @@
 package plugin
 
 import (
-	"sync"
-	"time"
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/internal/truncate"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -14,21 +16,8 @@ const (
 	maxSelfCheckTextBytes = 1024
 )
 
-// selfCheckTracker keeps the worst unexpired self-check, because several Clouddrivers can share a bridge.
-type selfCheckTracker struct {
-	mu        sync.Mutex
-	result    *clouddriverv1.SelfCheck
-	expiresAt time.Time
-	// latest is the last self-check, which applies after a worse one has expired.
-	latest          *clouddriverv1.SelfCheck
-	latestExpiresAt time.Time
-}
-
-// record stores a plugin's self-check. It ignores nil, which older plugins send.
-func (t *selfCheckTracker) record(reported *clouddriverv1.SelfCheck, now time.Time) {
-	if reported == nil {
-		return
-	}
+// limitSelfCheck returns the part of a plugin's self-check that the bridge keeps.
+func limitSelfCheck(reported *clouddriverv1.SelfCheck) *clouddriverv1.SelfCheck {
 	result := &clouddriverv1.SelfCheck{
 		CommandsVerified: reported.GetCommandsVerified(),
 		Process:          truncate.Bytes(reported.GetProcess(), maxReplicaBytes),
@@ -48,12 +37,7 @@ func (t *selfCheckTracker) record(reported *clouddriverv1.SelfCheck, now time.Ti
 	for _, warning := range reported.GetWarnings()[:min(len(reported.GetWarnings()), maxSelfCheckWarnings)] {
 		result.Warnings = append(result.Warnings, truncate.Bytes(warning, maxSelfCheckTextBytes))
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.latest, t.latestExpiresAt = result, now.Add(statusReportTTL)
-	if selfCheckSeverity(result) >= selfCheckSeverity(t.result) || !now.Before(t.expiresAt) {
-		t.result, t.expiresAt = result, now.Add(statusReportTTL)
-	}
+	return result
 }
 
 // selfCheckSeverity ranks results. A check that has not run yet has the lowest rank.
@@ -73,16 +57,36 @@ func selfCheckSeverity(result *clouddriverv1.SelfCheck) int {
 	return 0
 }
 
-// SelfCheck returns the worst self-check of the connected plugins, or nil if no plugin has reported one recently. The
-// caller must not modify the result.
+// SelfCheck returns the worst self-check of this bridge's Clouddrivers, or nil if there is none. The caller must not
+// modify the result.
 func (s *Server) SelfCheck() *clouddriverv1.SelfCheck {
-	s.selfCheck.mu.Lock()
-	defer s.selfCheck.mu.Unlock()
-	switch now := time.Now(); {
-	case now.Before(s.selfCheck.expiresAt):
-		return s.selfCheck.result
-	case now.Before(s.selfCheck.latestExpiresAt):
-		return s.selfCheck.latest
+	reports := s.listReports()
+	if len(reports) == 0 {
+		return nil
 	}
-	return nil
+
+	worst := slices.MaxFunc(reports, func(a, b clouddriverReport) int {
+		bySeverity := selfCheckSeverity(a.selfCheck) - selfCheckSeverity(b.selfCheck)
+		return cmp.Or(bySeverity, a.receivedAt.Compare(b.receivedAt))
+	})
+	if worst.isCurrent() {
+		return worst.selfCheck
+	}
+	return withoutSuccesses(worst.selfCheck)
+}
+
+// withoutSuccesses returns what remains of the self-check of a Clouddriver that has stopped reporting.
+func withoutSuccesses(last *clouddriverv1.SelfCheck) *clouddriverv1.SelfCheck {
+	result := proto.CloneOf(last)
+	result.CommandsVerified = false
+	if result.GetReadPath() == clouddriverv1.ReadPath_READ_PATH_FAST {
+		result.ReadPath = clouddriverv1.ReadPath_READ_PATH_UNSPECIFIED
+	}
+	if result.GetOrcaError() == "" {
+		result.OrcaError = nil
+	}
+	if result.GetFiatError() == "" {
+		result.FiatError = nil
+	}
+	return result
 }

@@ -8,36 +8,42 @@ import (
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
-func TestSelfCheck_KeepsWorstResultUntilItExpires(t *testing.T) {
+func TestSelfCheck_KeepsWorstResultUntilItsClouddriverIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var s Server
+		s := &Server{}
 		verified := &clouddriverv1.SelfCheck{CommandsVerified: true, MysqlOnlySyntax: new(true)}
-		s.selfCheck.record(&clouddriverv1.SelfCheck{}, time.Now())
-		s.selfCheck.record(verified, time.Now())
-		s.selfCheck.record(nil, time.Now())
+		sendSelfCheck(s, &clouddriverv1.SelfCheck{})
+		sendSelfCheck(s, verified)
+		sendSelfCheck(s, nil)
 		if !s.SelfCheck().GetCommandsVerified() || !s.SelfCheck().GetMysqlOnlySyntax() {
 			t.Errorf("got %v, want a verified result", s.SelfCheck())
 		}
-		s.selfCheck.record(&clouddriverv1.SelfCheck{Error: "bypassed"}, time.Now())
-		s.selfCheck.record(verified, time.Now())
+
+		sendSelfCheck(s, &clouddriverv1.SelfCheck{Error: "bypassed"})
+		sendSelfCheck(s, verified)
+		time.Sleep(time.Hour)
 		if s.SelfCheck().GetError() != "bypassed" {
 			t.Errorf("got %v, want the other Clouddriver's error", s.SelfCheck())
 		}
-		time.Sleep(statusReportTTL)
-		if s.SelfCheck() != nil {
-			t.Errorf("got %v after the report expired", s.SelfCheck())
-		}
-		if s.selfCheck.record(verified, time.Now()); !s.SelfCheck().GetCommandsVerified() {
+		if sendSelfCheck(s, verified); !s.SelfCheck().GetCommandsVerified() {
 			t.Errorf("got %v, want a verified result", s.SelfCheck())
 		}
 	})
 }
 
-func TestSelfCheck_HasNoGapAfterRecovery(t *testing.T) {
-	s := &Server{}
-	s.selfCheck.record(&clouddriverv1.SelfCheck{ReadPathError: "denied"}, time.Now().Add(-statusReportTTL))
-	s.selfCheck.record(&clouddriverv1.SelfCheck{CommandsVerified: true}, time.Now().Add(-time.Second))
-	if got := s.SelfCheck(); !got.GetCommandsVerified() {
-		t.Errorf("got %v, want the latest result", got)
-	}
+func TestSelfCheck_SucceedsOnlyWithACurrentReport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Server{}
+		const fast = clouddriverv1.ReadPath_READ_PATH_FAST
+		sendSelfCheck(s, &clouddriverv1.SelfCheck{Process: "a", ReadPathError: "denied"})
+		sendSelfCheck(s, &clouddriverv1.SelfCheck{Process: "a", ReadPath: fast})
+		if got := s.SelfCheck(); got.GetReadPath() != fast {
+			t.Errorf("got %v, want the latest result", got)
+		}
+
+		time.Sleep(statusReportTTL)
+		if got := s.SelfCheck(); got.GetReadPath() == fast {
+			t.Errorf("got %v from a silent Clouddriver", got)
+		}
+	})
 }

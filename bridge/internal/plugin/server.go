@@ -112,8 +112,8 @@ type Server struct {
 	secret           sharedSecret
 	callTracker      *CallTracker
 	headerUsage      headerUsageTracker
-	selfCheck        selfCheckTracker
-	problems         problemTracker
+	reports          reportTracker
+	silence          silenceTracker
 	operationSlots   chan struct{} // semaphore with one slot for each operation
 	pollAdmissions   chan struct{} // semaphore with one slot for each waiting or running poll
 	pollSlots        chan struct{} // semaphore with one slot for each running poll
@@ -246,11 +246,10 @@ func (s *Server) DisableKeepAlives() { s.noKeepAlives.Store(true) }
 func (s *Server) GetStatus(_ context.Context, request *connect.Request[clouddriverv1.GetStatusRequest]) (
 	*connect.Response[clouddriverv1.GetStatusResponse], error) {
 	s.headerUsage.record(request.Header(), time.Now())
-	s.selfCheck.record(request.Msg.GetSelfCheck(), time.Now())
-	s.problems.record(request.Msg.GetSelfCheck(), time.Now())
+	s.recordReport(request.Msg)
 	var probe *clouddriverv1.CacheProbe
 	if s.opts.CacheProber != nil {
-		probe = s.opts.CacheProber.Exchange(request.Msg.GetCacheProbeResult())
+		probe = s.opts.CacheProber.Probe()
 	}
 	status := s.opts.Status()
 	return connect.NewResponse(&clouddriverv1.GetStatusResponse{

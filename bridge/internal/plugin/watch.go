@@ -23,6 +23,7 @@ var errShuttingDown = errors.New("the bridge is shutting down")
 func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clouddriverv1.WatchAccountsRequest],
 	stream *connect.ServerStream[clouddriverv1.WatchAccountsResponse]) error {
 	defer s.opts.Scanner.TrackPluginConnection()()
+	defer s.silence.trackStream(request.Msg.GetClouddriver())()
 	accounts := newAccountList(&s.opts, request.Msg)
 	sentComplete := false
 	for hasChanged := true; ; {

@@ -32,6 +32,9 @@ func (m *Monitor) PeerReport() []problem.Finding {
 			list = append(list, f)
 		}
 	}
+	if m.opts.Config.Plugin.MutualTLS {
+		list = slices.Insert(list, 0, reportingFinding(m.opts.Plugin().ReportingClouddrivers()))
+	}
 	if m.opts.PluginCallers.IsPluginConnected() {
 		list = slices.Insert(list, 0, pluginIsConnected())
 	}

@@ -42,8 +42,9 @@ func (m *Monitor) pluginStatus() *doctor.PluginStatus {
 		ListeningSince:     m.opts.StartedAt,
 		IsRemote:           m.opts.Config.Plugin.MutualTLS,
 		SelfCheck:          m.opts.Plugin().SelfCheck(),
-		CacheProbe:         m.opts.CacheProber.State(),
-		CacheProbeMismatch: m.opts.CacheProber.DescribeMismatch(),
+		CacheReads:         m.opts.Plugin().CacheReads(),
+		MarkerError:        m.opts.CacheProber.WriteError(),
+		SilentClouddrivers: m.silentClouddrivers(),
 	}
 	if activity.EverCalled {
 		p.LastCallAt = activity.IdleSince

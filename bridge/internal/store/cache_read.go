@@ -178,7 +178,7 @@ func (s *Store) CachingAgents(ctx context.Context, table string, links bool) ([]
 }
 
 // CacheTables lists the row tables and the link tables of Clouddriver's cache. It omits the two template tables from
-// which the others are created.
+// which the others are created, and the markers' tables.
 func (s *Store) CacheTables(ctx context.Context) (rows, links []string, err error) {
 	names, err := collectStrings(s.db.QueryContext(ctx,
 		`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'cats\_v1\_%' ORDER BY table_name`))
@@ -187,7 +187,7 @@ func (s *Store) CacheTables(ctx context.Context) (rows, links []string, err erro
 	}
 	for _, name := range names {
 		switch {
-		case name == rowTemplateTable || name == linkTemplateTable:
+		case name == rowTemplateTable || name == linkTemplateTable || isMarkerTable(name):
 		case strings.HasSuffix(name, "_rel"):
 			links = append(links, name)
 		default:

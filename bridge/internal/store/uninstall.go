@@ -6,10 +6,11 @@ import (
 	"fmt"
 )
 
-// FairleadTables lists the fairlead_* tables.
+// FairleadTables lists the fairlead_* tables and the markers' tables.
 func (s *Store) FairleadTables(ctx context.Context) ([]string, error) {
 	names, err := collectStrings(s.db.QueryContext(ctx,
-		`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead\_%' ORDER BY table_name`))
+		`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE()
+ AND (table_name LIKE 'fairlead\_%' OR table_name LIKE 'cats\_v1%\_`+string(MarkerType)+`%') ORDER BY table_name`))
 	if err != nil {
 		return nil, fmt.Errorf("cannot list Fairlead tables: %w", err)
 	}

@@ -93,7 +93,7 @@ func fullTier(unit []string) Plan {
 			// Long suites come first, so that none of them runs alone at the end.
 			Stage{Jobs: jobs(), Steps: slices.Concat([]Step{
 				withSkipPattern(moduleSuiteStep("install"), separateInstallTestsPattern), fullClusterStep("groups"),
-				suiteStep("fastreads"), suiteStep("permissions"), suiteStep("compat"),
+				suiteStep("fastreads"), suiteStep("permissions"), suiteStep("compat"), suiteStep("cachereads"),
 				suiteStep("problems"), suiteStep("accounts"), suiteStep("operations"), suiteStep("dynamicaccounts"),
 				suiteStep("parity"), suiteStep("polling"), suiteStep("convergence"), suiteStep("regressions"),
 				moduleSuiteStep("monitoring"), suiteStep("migrate"), imageKubectlStep(), mysqlStep(), containerStep(),

@@ -154,6 +154,11 @@ final class AccountWatcher implements DisposableBean, Runnable {
     return UUID.nameUUIDFromBytes((System.getenv("HOSTNAME") + stateFile).getBytes(StandardCharsets.UTF_8)).toString();
   }
 
+  /** Returns a readable form of {@link #replicaId}. */
+  String replicaName() {
+    return System.getenv().getOrDefault("HOSTNAME", "replica") + "/" + replicaId().substring(0, 6);
+  }
+
   Capture capture() {
     synchronized (lock) {
       return capture;
@@ -279,7 +284,8 @@ final class AccountWatcher implements DisposableBean, Runnable {
     String revision = "";
     while (!stopped) {
       try (BridgeClient.Stream s = bridge.stream("WatchAccounts",
-          Map.of("unchanged", true, "compact", compact, "revision", revision), BridgeClient.IDLE_TIMEOUT)) {
+          Map.of("unchanged", true, "compact", compact, "revision", revision, "clouddriver", replicaName()),
+          BridgeClient.IDLE_TIMEOUT)) {
         stream = s;
         for (JsonNode list = s.next(); list != null && !stopped; list = s.next()) {
           if (!list.path("unchanged").asBoolean()) {
@@ -287,7 +293,9 @@ final class AccountWatcher implements DisposableBean, Runnable {
             revision = list.path("revision").asText();
           }
           backoffMs = 250;
-          JsonNode current = bridge.call("GetStatus", statusHeaders.get(), statusRequest.get(), Duration.ofSeconds(5));
+          Map<String, Object> report = new TreeMap<>(statusRequest.get());
+          report.put("clouddriver", replicaName());
+          JsonNode current = bridge.call("GetStatus", statusHeaders.get(), report, Duration.ofSeconds(5));
           synchronized (lock) {
             status = current;
           }

@@ -10,6 +10,7 @@ import com.netflix.spinnaker.credentials.definition.CredentialsDefinitionSource;
 import com.netflix.spinnaker.credentials.definition.CredentialsParser;
 import com.netflix.spinnaker.kork.plugins.api.spring.PrivilegedSpringPlugin;
 import io.fairlead.clouddriver.reads.CacheDatabase;
+import io.fairlead.clouddriver.reads.TableCheck;
 import java.lang.reflect.Constructor;
 import java.lang.reflect.Field;
 import java.lang.reflect.InvocationTargetException;
@@ -18,6 +19,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -95,7 +97,7 @@ import org.springframework.util.ReflectionUtils;
  *                       HealthIndicator and Health
  * </pre>
  */
-final class Clouddriver {
+final class Clouddriver implements CacheProbe.Source {
   private static final String KUBERNETES = "com.netflix.spinnaker.clouddriver.kubernetes.";
   /** Spinnaker 1.26 keeps its accounts in the general Kubernetes settings class. */
   private static final List<String> MANAGED_ACCOUNTS =
@@ -430,9 +432,42 @@ final class Clouddriver {
    * Reports whether the Kubernetes provider's cache has a row. Unlike the cache's other reads, this one throws if the
    * query fails, and neither logs the failure nor reads a body.
    */
-  boolean hasCacheRow(String type, String id) {
+  @Override
+  public boolean hasCacheRow(String type, String id) {
     return !beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME)
         .existingIdentifiers(type, new ArrayList<>(List.of(id))).isEmpty();
+  }
+
+  boolean hasCache() {
+    return beans.getBeanProvider(ProviderRegistry.class).getIfUnique() != null;
+  }
+
+  @Override
+  public Map<String, Object> readMarkers(String type, List<String> tableTypes) {
+    checkTables(tableTypes); // This comes first, because Clouddriver's own read has no deadline.
+    Map<String, Object> markers = new HashMap<>();
+    for (CacheData row : beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME).getAll(type)) {
+      Object sequence = row.getAttributes().get("sequence");
+      if (row.getId() != null && sequence instanceof Number) { // The bridge would reject the whole report otherwise.
+        markers.put(row.getId(), ((Number) sequence).longValue());
+      }
+    }
+    return markers;
+  }
+
+  private void checkTables(List<String> types) {
+    CacheDatabase database;
+    try {
+      database = cacheDatabase();
+    } catch (RuntimeException | LinkageError e) {
+      return; // In a release with another SQL cache, the markers alone decide.
+    }
+    TableCheck.run(database, types);
+  }
+
+  @Override
+  public List<String> listFailingIndicators() {
+    return HealthIndicators.listFailing(beans);
   }
 
   /** Returns the database of the SQL cache. */

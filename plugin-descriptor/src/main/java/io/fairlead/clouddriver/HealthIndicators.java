@@ -1,17 +1,20 @@
 package io.fairlead.clouddriver;
 
 import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
 import org.springframework.beans.factory.support.RootBeanDefinition;
 
-/** Adds a {@link HealthReport} to /health. It finds Spring Boot's types by name, because Spring Boot 4 moved them. */
+/** Extends and reads /health. It finds Spring Boot's types by name, because Spring Boot 4 moved them. */
 final class HealthIndicators {
   private static final Logger log = LoggerFactory.getLogger(HealthIndicators.class);
   private static final List<String> PACKAGES =
@@ -33,6 +36,33 @@ final class HealthIndicators {
       }
     }
     log.warn("Fairlead: /health does not show the plugin because this Clouddriver has no health types in {}", PACKAGES);
+  }
+
+  /** Returns the class names of Clouddriver's indicators that are down. An indicator can block. */
+  static List<String> listFailing(BeanFactory beans) {
+    List<String> failing = new ArrayList<>();
+    for (String name : PACKAGES) {
+      try {
+        Class<?> type = Class.forName(name + ".HealthIndicator");
+        for (Object indicator : beans.getBeanProvider(type)) {
+          if (isDown(type.getMethod("health"), indicator)) {
+            failing.add(indicator.getClass().getSimpleName());
+          }
+        }
+      } catch (ReflectiveOperationException | RuntimeException | LinkageError e) {
+        log.debug("Fairlead: cannot read the health indicators of {}", name, e);
+      }
+    }
+    return failing;
+  }
+
+  private static boolean isDown(Method check, Object indicator) throws ReflectiveOperationException {
+    try {
+      Object health = check.invoke(indicator);
+      return "DOWN".equals(health.getClass().getMethod("getStatus").invoke(health).toString());
+    } catch (InvocationTargetException e) {
+      return true;
+    }
   }
 
   private static Object createIndicator(Class<?> indicator, Class<?> health, Supplier<HealthReport> report) {

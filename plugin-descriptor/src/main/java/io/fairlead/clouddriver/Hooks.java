@@ -96,11 +96,10 @@ final class Hooks implements BeanPostProcessor {
     missingControllers.addAll(
         List.of(Clouddriver.OPERATIONS_CONTROLLER, Clouddriver.MANIFEST_CONTROLLER, Clouddriver.JOB_CONTROLLER));
     registerBean("fairleadControllerCheck", SmartInitializingSingleton.class, () -> this::reportMissingHooks);
-    if (selfCheck.usesSqlCache()) {
-      // Lookups start after Clouddriver has created all beans, so that they cannot interfere with its startup.
-      registerBean("fairleadCacheProbe", SmartInitializingSingleton.class,
-          () -> () -> cacheProbe.enable(clouddriver::hasCacheRow));
-    }
+    // Lookups start after Clouddriver has created all beans, so that they cannot interfere with its startup.
+    registerBean("fairleadCacheProbe", SmartInitializingSingleton.class,
+        () -> () -> cacheProbe.enable(clouddriver.hasCache() ? clouddriver : null,
+            beans.getBean(Environment.class).getProperty("sql.table-namespace", "")));
     if (usesFastReads) {
       registerBean("fairleadReads", ReadInterceptor.class, () -> reads);
       registerBean("fairleadReadsStarter", SmartInitializingSingleton.class,

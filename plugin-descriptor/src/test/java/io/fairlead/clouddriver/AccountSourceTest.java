@@ -197,8 +197,8 @@ class AccountSourceTest {
     bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
     AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));
     eventually(() -> bridge.statusCalls.get() == 1);
-    assertEquals(BridgeClient.JSON.createObjectNode().put("unchanged", true).put("compact", true).put("revision", ""),
-        bridge.requests.get(0));
+    assertEquals(BridgeClient.JSON.createObjectNode().put("unchanged", true).put("compact", true).put("revision", "")
+        .put("clouddriver", accounts.replicaName()), bridge.requests.get(0));
     bridge.accountLists.add("{\"unchanged\":true}");
     eventually(() -> bridge.statusCalls.get() == 2);
     assertEquals("a b", names(newSource(accounts)));

@@ -1,60 +1,116 @@
 package io.fairlead.clouddriver;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
+import io.fairlead.clouddriver.reads.TableCheck;
 import java.sql.SQLException;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
-class CacheProbeTest {
-  final List<Runnable> lookups = new ArrayList<>();
-  final CacheProbe probe = new CacheProbe(lookups::add);
+class CacheProbeTest implements CacheProbe.Source {
+  static final Map<String, ?> MARKERS = Map.of("type", "marker", "readMarkers", true, "tableTypes", List.of("pod"));
+  static final Map<String, ?> ROW = Map.of("id", "1", "type", "pod", "rowId", "web");
 
-  static JsonNode status(String probeId, String rowId) {
-    return new ObjectMapper().valueToTree(Map.of("cacheProbe", Map.of("id", probeId, "type", "pod", "rowId", rowId)));
+  long nowNanos;
+  int lookups;
+  /** Runs during each lookup. A status call from here simulates a lookup that hangs. */
+  Runnable onLookup = () -> {};
+  final CacheProbe probe = new CacheProbe(Runnable::run, () -> nowNanos);
+
+  @Override
+  public boolean hasCacheRow(String type, String id) {
+    onLookup.run();
+    return true;
   }
 
-  Object resultOf(String probeId, String rowId) {
-    probe.onStatus(status(probeId, rowId));
-    lookups.remove(0).run();
-    return probe.addResult(Map.of()).get("cacheProbeResult");
+  @Override
+  public Map<String, Object> readMarkers(String type, List<String> tableTypes) {
+    lookups++;
+    Map<String, Object> markers = Map.of("bridge", lookups);
+    onLookup.run();
+    return markers;
+  }
+
+  @Override
+  public List<String> listFailingIndicators() {
+    return List.of("SqlHealthIndicator");
+  }
+
+  /** Passes a probe, and returns the next status request. */
+  JsonNode exchange(Map<String, ?> request) {
+    nowNanos += CacheProbe.MIN_INTERVAL.toNanos();
+    probe.onStatus(BridgeClient.JSON.valueToTree(Map.of("cacheProbe", request)));
+    return BridgeClient.JSON.valueToTree(probe.addResult(Map.of()));
+  }
+
+  void failWith(String sqlState) {
+    onLookup = () -> {
+      throw new IllegalStateException(new SQLException("the cause", sqlState));
+    };
   }
 
   @Test
-  void reportsWhetherTheRowExists() {
-    probe.enable((type, id) -> type.equals("pod") && id.equals("web"));
-    assertEquals(Map.of("probeId", "1", "found", true), resultOf("1", "web"));
-    assertEquals(Map.of("probeId", "2", "found", false), resultOf("2", "other"));
+  void readsOnlyAfterStartupAndOnceInEachInterval() {
+    assertTrue(exchange(MARKERS).at("/cacheReads/starting").asBoolean());
+    probe.enable(this, "blue");
+    assertEquals(1, exchange(MARKERS).at("/cacheReads/markers/bridge").asInt());
+    nowNanos--;
+    JsonNode reads = exchange(MARKERS).path("cacheReads");
+    assertEquals(1, lookups);
+    assertEquals(CacheProbe.MIN_INTERVAL.toMillis() - 1, reads.path("markersAgeMs").asLong());
+    assertEquals("blue", reads.path("tableNamespace").asText());
   }
 
   @Test
-  void treatsOnlyAMissingTableAsAMiss() {
-    probe.enable((type, state) -> {
-      throw new IllegalStateException(new SQLException("failed", state.isEmpty() ? null : state));
-    });
-    assertNull(resultOf("1", "08S01"));
-    assertNull(resultOf("2", ""));
-    assertEquals(Map.of("probeId", "3", "found", false), resultOf("3", "42S02"));
-    assertEquals(Map.of("probeId", "4", "found", false), resultOf("4", "42P01"));
+  void countsFailuresUntilASuccess() {
+    probe.enable(this, "");
+    failWith("42S02");
+    assertTrue(exchange(MARKERS).at("/cacheReads/tableMissing").asBoolean());
+    failWith(null);
+    JsonNode reads = exchange(MARKERS).path("cacheReads");
+    assertEquals(2, reads.path("unansweredLookups").asInt());
+    assertEquals("the cause", reads.path("error").asText());
+    assertEquals("SqlHealthIndicator", reads.at("/failingIndicators/0").asText());
+    assertFalse(reads.path("tableMissing").asBoolean());
+
+    onLookup = () -> {};
+    assertEquals(0, exchange(MARKERS).at("/cacheReads/unansweredLookups").asInt());
   }
 
   @Test
-  void startsOneLookupAtATimeForEachProbe() {
-    probe.onStatus(status("1", "web"));
-    assertEquals(0, lookups.size(), "Clouddriver is still starting");
-    probe.enable((type, id) -> true);
-    probe.onStatus(new ObjectMapper().createObjectNode());
-    assertEquals(0, lookups.size(), "an old bridge sends no probe");
-    probe.onStatus(status("1", "web"));
-    probe.onStatus(status("2", "web"));
-    assertEquals(1, lookups.size(), "the first lookup has not finished");
-    lookups.remove(0).run();
-    probe.onStatus(status("1", "web"));
-    assertEquals(0, lookups.size(), "the probe has a result");
+  void countsHungLookupsAndLimitsTheirConnections() {
+    probe.enable(this, "");
+    onLookup = () -> {
+      boolean isFull = lookups == CacheProbe.MAX_RUNNING_LOOKUPS;
+      int unanswered = exchange(MARKERS).at("/cacheReads/unansweredLookups").asInt();
+      assertEquals(isFull ? lookups + 1 : 1, unanswered);
+    };
+    assertEquals(CacheProbe.MAX_RUNNING_LOOKUPS, exchange(MARKERS).at("/cacheReads/markers/bridge").asInt());
+  }
+
+  @Test
+  void answersTheRowProbeOfAnOlderBridge() {
+    probe.enable(this, "");
+    failWith("08S01");
+    assertFalse(exchange(ROW).has("cacheProbeResult"));
+    failWith("42P01");
+    assertEquals("false", exchange(ROW).at("/cacheProbeResult/found").asText());
+    onLookup = () -> {};
+    assertEquals("true", exchange(ROW).at("/cacheProbeResult/found").asText());
+  }
+
+  @Test
+  void tableCheckFailsForOneUnreadableTable() throws SQLException {
+    try (FakeSqlCache sql = new FakeSqlCache()) {
+      List<String> types = List.of("clusters", "pod");
+      TableCheck.run(sql.database(), types);
+      sql.execute("DROP TABLE pod_rel");
+      assertThrows(RuntimeException.class, () -> TableCheck.run(sql.database(), types));
+    }
   }
 }

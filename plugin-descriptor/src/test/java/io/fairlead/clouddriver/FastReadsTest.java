@@ -268,6 +268,9 @@ class FastReadsTest {
     assertEquals(Map.of(), provider.getClusterDetails("shop"));
     interceptor.check();
     assertEquals(ReadInterceptor.ReadPath.FAILING, path);
+    nowMillis += Duration.ofSeconds(61).toMillis();
+    interceptor.check();
+    assertEquals(ReadInterceptor.ReadPath.FAILING, path, "only a success clears a failure");
     sql.execute("ALTER TABLE pod RENAME COLUMN hidden TO body");
     checkView("{a=[down], b=[up]}", "a");
     nowMillis += Duration.ofMinutes(2).toMillis();
