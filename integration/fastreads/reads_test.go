@@ -108,6 +108,7 @@ func TestFastReads_MatchClouddriver(t *testing.T) {
 		})
 		t.Run("pods in a shared namespace", func(t *testing.T) { f.comparePodChanges(t, churn) })
 		t.Run("churn", func(t *testing.T) { f.compareDuringChurn(t, churn, 40) })
+		t.Run("lost rows", func(t *testing.T) { f.compareAfterLoss(t, churn) })
 		t.Run("single tables", func(t *testing.T) {
 			must.NoError(t, f.Stop(t.Context(), "agent", eastCluster, true))
 			f.checkHashesPreventRebuilds(t)

@@ -55,8 +55,12 @@ const (
 	NamespaceForbidden Code = "NamespaceForbidden"
 	// KindsPending means that some kinds are not synced yet.
 	KindsPending Code = "KindsPending"
-	// CacheRepairPending means that the cache is not yet repaired after a database restore.
+	// CacheRepairPending means that the cache has lost rows or writes, and is not yet repaired.
 	CacheRepairPending Code = "CacheRepairPending"
+	// CacheMismatch means that cached rows still differ from the cluster after repeated resyncs.
+	CacheMismatch Code = "CacheMismatch"
+	// ResourcesOmitted means that some resources cannot be stored in the cache.
+	ResourcesOmitted Code = "ResourcesOmitted"
 	// PollsFailed means that Clouddriver's polls fail.
 	PollsFailed Code = "PollsFailed"
 	// PollsDenied means that the cluster denies Clouddriver's polls.

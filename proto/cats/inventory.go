@@ -248,6 +248,9 @@ func (inv *Inventory) Problems() []Problem {
 	}
 	for _, f := range inv.tablesByFoldedType {
 		for _, t := range f.tables {
+			if !t.mayHaveLongIDs {
+				continue
+			}
 			for _, r := range t.records {
 				if err := r.idError(); err != nil && r.exists {
 					problems = append(problems, Problem{r.key(), err.Error()})
@@ -328,6 +331,9 @@ func (inv *Inventory) ensureRecord(k Key) *record {
 	inv.tracker.hasher.buffer = appendID(inv.tracker.hasher.buffer[:0], inv.account, k)
 	length, limit, _ := inv.dialect.measureID(inv.tracker.hasher.buffer)
 	r.idTooLong = length > limit
+	if r.idTooLong {
+		table.mayHaveLongIDs = true
+	}
 	table.records[path] = r
 	switch k.Type {
 	case Clusters:

@@ -150,6 +150,7 @@ type table struct {
 	listGeneration    uint32
 	listInProgress    bool
 	isWatched         bool
+	mayHaveLongIDs    bool // lets Problems skip the records of most tables
 }
 
 // digest is a row group's item count and the XOR of its hashes.

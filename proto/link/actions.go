@@ -219,6 +219,8 @@ type Note struct {
 	// IsUnexpected is true if a difference suggests that another program changed the rows. Only Bridge sets it, and
 	// only if What is NoteDiffers.
 	IsUnexpected bool
+	// IsLoss is true if a difference shows that another program deleted rows. It is set like IsUnexpected.
+	IsLoss bool
 }
 
 // NoteKind is the type of event that a Note reports. Both Agent and Bridge emit each kind, unless stated otherwise.

@@ -33,6 +33,9 @@ const (
 // and one for each pair of kinds that has links.
 const maxRowGroupsPerAccount = 4096
 
+// newGroupCheckDelay is short, because a bridge looks for lost rows only in the row groups that it has compared.
+const newGroupCheckDelay = 5 * time.Second
+
 // agentAccount is the agent's side of one account.
 type agentAccount struct {
 	name string
@@ -64,6 +67,8 @@ type agentAccount struct {
 	// lastFullAttachAt is the time of the last attach that required a full comparison. Another process may have written
 	// rows until that time.
 	lastFullAttachAt time.Time
+	// commitCount and matchCount are the counters of CacheStatus.
+	commitCount, matchCount uint64
 
 	// storedGroupsKnown is true once the bridge has listed the row groups that have rows in the database
 	// (linkv1.Survey).
@@ -210,9 +215,10 @@ func (acc *agentAccount) prepareChange(a *Agent, key itemKey) bool {
 				acc.dependsOnAllKinds(g) || acc.partlySyncedTypes[g.key.typ] || acc.partlySyncedTypes[g.key.relType]
 		}
 		// The row group was created after its types were listed, so every one of its items passes through the outbox.
-		// Treat it as in sync until its first periodic check, from which the bridge learns that it exists.
+		// Treat it as in sync until its first check, from which the bridge learns that it exists.
 		g.needsRecheck = true
 		g.markInSync(a)
+		g.nextCheckAt = a.now.Add(min(newGroupCheckDelay, g.nextCheckAt.Sub(a.now)))
 	}
 	return true
 }

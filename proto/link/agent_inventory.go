@@ -199,10 +199,10 @@ func (acc *agentAccount) dropOversizedRows(a *Agent, set *changeSet) {
 // rest of its row group can therefore be in sync, and the next snapshot deletes the item's outdated row.
 func (acc *agentAccount) markRejected(a *Agent, g *groupSyncState, key string, hash uint64, reason string) {
 	if g.rejectedItems == nil {
-		g.rejectedItems = make(map[string]uint64)
+		g.rejectedItems = make(map[string]rejectedItem)
 	}
 	if len(g.rejectedItems) < maxRejectedItems {
-		g.rejectedItems[key] = hash
+		g.rejectedItems[key] = rejectedItem{hash: hash, reason: reason}
 	}
 	g.requestRecheck(a)
 	a.emit(Note{What: NoteRejected, Account: acc.name, Epoch: acc.epoch, Group: g.protoGroup, Key: key, Reason: reason})

@@ -65,6 +65,9 @@ func (acc *agentAccount) acknowledge(a *Agent, seq uint64) {
 	before := acc.outbox.totalBytes
 	var latencies []time.Duration
 	acc.outbox.ack(seq, func(readAt time.Time) { latencies = append(latencies, max(a.now.Sub(readAt), 0)) })
+	if acc.outbox.totalBytes < before {
+		acc.commitCount++
+	}
 	if len(latencies) > 0 {
 		a.emit(Committed{Account: acc.name, Waits: latencies})
 	}
@@ -101,6 +104,7 @@ func (acc *agentAccount) handleDigestResult(a *Agent, v *linkv1.Verdict) {
 	note := Note{Account: acc.name, Epoch: acc.epoch, Group: g.protoGroup}
 	switch {
 	case v.GetEqual():
+		acc.matchCount++
 		a.session.auditInterval = fromMilliseconds(uint64(v.GetAuditIntervalMs()))
 		g.markInSync(a)
 		g.caughtUp = true // Equal digests prove that the database has no rows that are newer than the agent's index.

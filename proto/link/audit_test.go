@@ -128,3 +128,21 @@ func TestTick_DoesNotAllocateWhileIdle(t *testing.T) {
 		t.Errorf("%v allocations for each tick", allocations)
 	}
 }
+
+func TestAuditForLoss_RepairsAgentsOfEveryCapability(t *testing.T) {
+	for _, options := range [][]string{nil, {"agent capability 5"}} {
+		s := newAuditScript(t, options...)
+		audit := func(count uint64) {
+			s.agent("agent").session.core.AuditForLoss(s.now, "prod",
+				[]*linkv1.Digest{{Group: &linkv1.Group{Type: podType}, Count: count}})
+		}
+
+		s.do("cluster put c", "run")
+		audit(3) // The account is busy, and has not shrunk.
+		s.expectDigests(0, 0, "run")
+
+		s.do("db lose a")
+		audit(2)
+		s.expectDigests(2, 2, "run")
+	}
+}

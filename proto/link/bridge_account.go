@@ -33,6 +33,7 @@ type bridgeAccount struct {
 	queuedSteps       queue[inventoryStep]
 	// pendingWrites holds the writes in progress, oldest first.
 	pendingWrites []pendingWrite
+	lastWriteAt   time.Time
 	// blockingStep is the inventory frame that is waiting for a database result. Later frames are not processed until
 	// that result arrives.
 	blockingStep inventoryStep

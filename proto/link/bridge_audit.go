@@ -35,6 +35,7 @@ func (b *Bridge) Audit(now time.Time, account string, stored []*linkv1.Digest) {
 	if acc == nil || acc.phase != phaseAttached || b.inventoryFrames.len() >= b.cfg.Backlog {
 		return
 	}
+	acc.recordCounts(stored)
 	if b.SupportsAudits() {
 		audit := &linkv1.Audit{Account: account, Epoch: acc.epoch, Stored: stored}
 		b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Audit{Audit: audit}})

@@ -112,8 +112,10 @@ func (b *Bridge) startWrite(acc *bridgeAccount, s inventoryStep) {
 		}
 		if state := acc.comparisons.find(key.group()); state != nil {
 			state.lastComparedDigest = nil
+			state.storedCount = max(state.storedCount, 1)
 		}
 	}
+	acc.lastWriteAt = b.now
 	seq := s.frame.GetSeq()
 	acc.pendingWrites = append(acc.pendingWrites, pendingWrite{seq: seq})
 	b.pendingWriteBytes[writeKey{acc.name, acc.epoch, seq}] = s.bytes
@@ -172,6 +174,9 @@ func (b *Bridge) finishWrite(acc *bridgeAccount, r WriteResult) {
 		return
 	}
 	for _, rej := range r.Rejected {
+		if c := acc.comparisons.find(rowGroupKeyOf(rej.GetGroup())); c != nil {
+			c.hasRejections = true
+		}
 		frame := &linkv1.Rejected{
 			Account: acc.name,
 			Epoch:   acc.epoch,

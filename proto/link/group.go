@@ -88,8 +88,13 @@ type groupSyncState struct {
 	requestQueue   queue[string]
 	fetchQueue     queue[string]
 
-	// rejectedItems maps the key of each rejected item to its hash. Comparisons omit these items until they change.
-	rejectedItems map[string]uint64
+	// rejectedItems holds the items that cannot be stored, by key. Comparisons omit these items until they change.
+	rejectedItems map[string]rejectedItem
+}
+
+type rejectedItem struct {
+	hash   uint64
+	reason string
 }
 
 func (g *groupSyncState) involvesType(typ string) bool {
@@ -223,9 +228,9 @@ func (g *groupSyncState) clearItemState(acc *agentAccount, key itemKey) {
 // digest returns the digest of the row group's records, excluding rejected items.
 func (g *groupSyncState) digest(records Records) *linkv1.Digest {
 	count, xor := records.Digest(g.protoGroup)
-	for _, hash := range g.rejectedItems {
+	for _, item := range g.rejectedItems {
 		count--
-		xor ^= hash
+		xor ^= item.hash
 	}
 	return &linkv1.Digest{Group: g.protoGroup, Count: count, Xor: xor}
 }

@@ -39,6 +39,12 @@ type groupComparison struct {
 	// readPredatesRequest is true if the comparison in progress may have read its rows before comparisonRequested was
 	// set. Such a comparison does not satisfy the request.
 	readPredatesRequest bool
+	// hasRejections is true if a write has rejected an item. It outlasts a match, because the agent retries items.
+	hasRejections bool
+	// storedCount is the number of items at the last read, or 1 if an empty row group was written since. It is valid if
+	// isCounted is set.
+	isCounted   bool
+	storedCount uint32
 	// lastComparedDigest is the digest of the stored rows when the last comparison ended, whether or not it matched. It
 	// is nil if no comparison has ended since the agent last changed the row group.
 	lastComparedDigest *Rows
@@ -98,8 +104,9 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 		} else {
 			note.What = NoteAgreed
 		}
-		*c = groupComparison{inSync: true, comparisonRequested: c.comparisonRequested,
+		*c = groupComparison{inSync: true, comparisonRequested: c.comparisonRequested, hasRejections: c.hasRejections,
 			needsVerification: c.needsVerification, lastComparedDigest: &Rows{r.Count, r.Xor}}
+		c.recordCount(r.Count)
 		verdict.AuditIntervalMs = b.auditIntervalMillis()
 		// Omit the row group to keep this frequent frame small. Seq identifies it.
 		verdict.Equal, verdict.Group = true, nil
@@ -110,6 +117,7 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 		verdict.GiveUp, note.What = true, NoteGaveUp
 	default:
 		note.IsUnexpected = c.isDifferenceUnexpected(d.GetCount(), r.Count)
+		note.IsLoss = c.isLoss(d.GetCount(), r.Count)
 		note.What, c.inSync = NoteDiffers, false
 		b.emit(note)
 		c.resync.digestSeq = r.Seq

@@ -78,7 +78,7 @@ func (s *simulation) checkSweep(w Sweep, r SweepResult) {
 		for _, k := range w.Keys {
 			if g := acc.groups[key]; key == podGroup && s.clusters[w.Account].isUnchangedSince(strings.TrimPrefix(k,
 				"ns/"),
-				n.eventsAtAttach[w.Account]) && g.rejectedItems[k] == 0 {
+				n.eventsAtAttach[w.Account]) && g.rejectedItems[k].hash == 0 {
 				s.fail("%s of %s was swept, and its object has been there since before the attach", k, w.Account)
 			}
 			if _, has := n.records[w.Account].groups[key][k]; has && !s.isInFlightOrRejected(n, acc, key, k) {

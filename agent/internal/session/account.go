@@ -47,6 +47,11 @@ type accountSink struct {
 	refetching    bool
 	nextRefetchAt time.Time
 	refetchDelay  time.Duration
+
+	// clusterInfo is the cluster's last report, or nil.
+	clusterInfo    *linkv1.Facts
+	cacheCheck     cacheCheck
+	renderFailures renderFailures
 }
 
 // maxRefetchDelay limits the delay between attempts to fetch the same objects.
@@ -110,6 +115,7 @@ func (a *accountSink) Begin(t cats.Type) {
 	a.feedStateMachine(func(time.Time) {
 		a.relist.beginList(a.Inventory, t)
 		a.Inventory.Begin(t)
+		a.renderFailures.clearKind(t)
 		a.syncedKinds[t] = false
 		delete(a.droppedKinds, t)
 		a.session.stateMachine.NotLive(a.name, string(t))
@@ -122,6 +128,7 @@ func (a *accountSink) Put(ctx context.Context, obj map[string]any) error {
 	var renderErr error
 	err := a.updateRecords(ctx, true, func() (changes []cats.Change, _ error) {
 		changes, renderErr = a.Inventory.Put(obj)
+		a.renderFailures.record(obj, renderErr)
 		if len(changes) == 0 && renderErr == nil {
 			a.session.metrics.objectsUnchanged.Inc()
 		}
@@ -131,7 +138,7 @@ func (a *accountSink) Put(ctx context.Context, obj map[string]any) error {
 		a.session.cfg.Log.Warn("resource is cached without some of its relationships", "account", a.name,
 			"error", renderErr.Error())
 	} else if renderErr != nil {
-		// Only log the error. The resource keeps its previous row, and other resources of the kind are not affected.
+		// The resource keeps its previous row, and other resources of the kind are not affected.
 		a.session.cfg.Log.Warn("cannot convert resource for the cache", "account", a.name, "error", renderErr.Error())
 	}
 	return err
@@ -139,7 +146,10 @@ func (a *accountSink) Put(ctx context.Context, obj map[string]any) error {
 
 // Delete implements cluster.Sink.
 func (a *accountSink) Delete(ctx context.Context, key cats.Key) error {
-	return a.updateRecords(ctx, true, func() ([]cats.Change, error) { return a.Inventory.Delete(key), nil })
+	return a.updateRecords(ctx, true, func() ([]cats.Change, error) {
+		delete(a.renderFailures, key)
+		return a.Inventory.Delete(key), nil
+	})
 }
 
 // MarkSynced implements cluster.Sink.
@@ -164,6 +174,7 @@ func (a *accountSink) Drop(t cats.Type, reason string) {
 	a.updateRecordsNoWait(func(time.Time) []cats.Change { return a.Inventory.Drop(t) }, func(now time.Time) {
 		delete(a.syncedKinds, t)
 		a.droppedKinds[t] = true
+		a.renderFailures.clearKind(t)
 		a.session.stateMachine.Dropped(now, a.name, string(t))
 		a.reportLogicalTypesSync(now)
 	})
@@ -218,7 +229,10 @@ func (a *accountSink) reportLogicalTypesSync(now time.Time) {
 
 // SetClusterInfo implements cluster.Sink.
 func (a *accountSink) SetClusterInfo(facts *linkv1.Facts) {
-	a.feedStateMachine(func(time.Time) { a.session.stateMachine.SetFacts(facts) })
+	a.feedStateMachine(func(time.Time) {
+		a.clusterInfo = facts
+		a.sendClusterInfo()
+	})
 }
 
 // requeueRow queues an object's row again because the row is missing from the cache.

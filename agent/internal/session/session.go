@@ -293,7 +293,7 @@ func (s *Session) runTickLoop(ctx context.Context) {
 	defer t.Stop()
 	var refetches sync.WaitGroup
 	defer refetches.Wait()
-	for {
+	for tick := 1; ; tick++ {
 		select {
 		case <-ctx.Done():
 			return
@@ -301,6 +301,9 @@ func (s *Session) runTickLoop(ctx context.Context) {
 			t.Reset(timeUntilNextSecond(time.Now()))
 			s.feedStateMachine(func(now time.Time) { s.stateMachine.Tick(now) })
 			s.stopStandbyWatches(now)
+			if tick%ticksPerCacheCheck == 0 {
+				s.checkCaches()
+			}
 			for _, a := range s.listAccounts() {
 				if missing := a.keysToRefetch(now); len(missing) > 0 {
 					refetches.Go(func() { a.refetch(ctx, missing) })

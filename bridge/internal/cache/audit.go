@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -20,9 +21,25 @@ type auditedTable struct {
 	isLinkTable bool
 }
 
-// AuditDigests returns the digests of the given row groups by account, based on the stored hashes. The accounts share
-// the queries of each table. It does not wait for submitted writes.
+// maxGroupsPerStatement and maxTablesPerStatement limit the tables that share a statement.
+const (
+	maxGroupsPerStatement = 1000
+	maxTablesPerStatement = 100
+)
+
+// AuditDigests is like GroupDigests, and counts an audit of each account.
 func (w *Writer) AuditDigests(ctx context.Context, groups map[string][]*linkv1.Group) (map[string][]*linkv1.Digest,
+	error) {
+	digests, err := w.GroupDigests(ctx, groups)
+	if err == nil {
+		w.metrics.auditedAccounts.Add(float64(len(groups)))
+	}
+	return digests, err
+}
+
+// GroupDigests returns the digests of the given row groups by account, based on the stored hashes. Accounts and tables
+// share statements. It does not wait for submitted writes.
+func (w *Writer) GroupDigests(ctx context.Context, groups map[string][]*linkv1.Group) (map[string][]*linkv1.Digest,
 	error) {
 	exists, err := w.lowercaseTableNames(ctx)
 	if err != nil {
@@ -30,7 +47,7 @@ func (w *Writer) AuditDigests(ctx context.Context, groups map[string][]*linkv1.G
 	}
 
 	byAccount := make(map[string][]*linkv1.Digest, len(groups))
-	byTable := map[auditedTable]map[string]*linkv1.Digest{}
+	byTable := digestsByTable{}
 	for account, accountGroups := range groups {
 		for _, g := range accountGroups {
 			digest := &linkv1.Digest{Group: g}
@@ -46,12 +63,11 @@ func (w *Writer) AuditDigests(ctx context.Context, groups map[string][]*linkv1.G
 		}
 	}
 
-	for table, byCachingAgent := range byTable {
-		if err := w.fillDigests(ctx, table, byCachingAgent); err != nil {
+	for _, queries := range byTable.planStatements() {
+		if err := w.fillDigests(ctx, queries, byTable); err != nil {
 			return nil, err
 		}
 	}
-	w.metrics.auditedAccounts.Add(float64(len(groups)))
 	return byAccount, nil
 }
 
@@ -77,16 +93,45 @@ func (w *Writer) locateGroup(account string, g *linkv1.Group) (table auditedTabl
 	return auditedTable{name: w.linkTable(t), isLinkTable: true}, w.relAgentName(account, cats.Type(g.GetRelType()))
 }
 
-func (w *Writer) fillDigests(ctx context.Context, table auditedTable, byCachingAgent map[string]*linkv1.Digest) error {
-	for agents := range slices.Chunk(slices.Sorted(maps.Keys(byCachingAgent)), maxAgentsPerDigestQuery) {
-		batch := &digestBatch{table: table.name, isLinkTable: table.isLinkTable, cachingAgents: agents}
-		found, err := w.digestBatcher.query(ctx, w.opts.Store, batch)
-		if err != nil {
-			return err
+// digestsByTable holds the digests to read, by table and caching agent.
+type digestsByTable map[auditedTable]map[string]*linkv1.Digest
+
+// planStatements returns the queries of each statement. It sorts the tables, so that they are locked in one order.
+func (d digestsByTable) planStatements() (statements [][]store.DigestQuery) {
+	tables := slices.SortedFunc(maps.Keys(d), func(a, b auditedTable) int { return strings.Compare(a.name, b.name) })
+	var queries []store.DigestQuery
+	groupCount := 0
+	for _, table := range tables {
+		for agents := range slices.Chunk(slices.Sorted(maps.Keys(d[table])), maxAgentsPerDigestQuery) {
+			if groupCount+len(agents) > maxGroupsPerStatement || len(queries) == maxTablesPerStatement {
+				statements = append(statements, queries)
+				queries = nil
+				groupCount = 0
+			}
+			queries = append(queries,
+				store.DigestQuery{Table: table.name, IsLinkTable: table.isLinkTable, CachingAgents: agents})
+			groupCount += len(agents)
 		}
-		for _, agent := range agents {
-			byCachingAgent[agent].Count = found[agent].Count
-			byCachingAgent[agent].Xor = found[agent].XOR
+	}
+	if len(queries) > 0 {
+		statements = append(statements, queries)
+	}
+	return statements
+}
+
+func (w *Writer) fillDigests(ctx context.Context, queries []store.DigestQuery, byTable digestsByTable) error {
+	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
+	defer cancel()
+	found, err := w.opts.Store.TableDigests(ctx, queries)
+	if err != nil {
+		return err
+	}
+
+	for i, q := range queries {
+		digests := byTable[auditedTable{name: q.Table, isLinkTable: q.IsLinkTable}]
+		for _, agent := range q.CachingAgents {
+			digests[agent].Count = found[i][agent].Count
+			digests[agent].Xor = found[i][agent].XOR
 		}
 	}
 	return nil

@@ -35,6 +35,11 @@ func (Discard) AuditDigests(context.Context, map[string][]*linkv1.Group) (map[st
 	return map[string][]*linkv1.Digest{}, nil
 }
 
+// GroupDigests returns no digests.
+func (Discard) GroupDigests(context.Context, map[string][]*linkv1.Group) (map[string][]*linkv1.Digest, error) {
+	return map[string][]*linkv1.Digest{}, nil
+}
+
 // PopulatedGroups returns no row groups.
 func (Discard) PopulatedGroups(context.Context) (map[cats.Group]bool, error) {
 	return map[cats.Group]bool{}, nil

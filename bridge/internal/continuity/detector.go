@@ -46,6 +46,7 @@ type Detector struct {
 	log        *slog.Logger
 	latest     atomic.Pointer[encryptedMark]
 	repairs    atomic.Pointer[Repairs]
+	lostRows   atomic.Pointer[map[string]time.Time]
 }
 
 type encryptedMark struct {

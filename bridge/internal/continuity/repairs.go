@@ -18,16 +18,26 @@ const restoreLoadPeriod = 24 * time.Hour
 type Repairs struct {
 	restore  int64
 	repaired map[string]store.Fence
+	// lostAt has the accounts that have lost cached rows. Only RepairsOf sets it.
+	lostAt map[string]time.Time
 }
 
-// IsPending reports whether an account's cached rows may still be those of the backup.
+// IsPending reports whether an account's cached rows may still be missing or outdated.
 func (r Repairs) IsPending(account string) bool {
+	if _, isLost := r.lostAt[account]; isLost {
+		return true
+	}
 	_, isRepaired := r.repaired[account]
 	return r.restore != 0 && !isRepaired
 }
 
-// RestoredAt returns when the restore was detected.
-func (r Repairs) RestoredAt() time.Time { return time.UnixMilli(r.restore) }
+// PendingSince returns when the loss of a pending account was detected.
+func (r Repairs) PendingSince(account string) time.Time {
+	if at, isLost := r.lostAt[account]; isLost {
+		return at
+	}
+	return time.UnixMilli(r.restore)
+}
 
 // LastRestore returns store.LastLoss as of the last mark. It does not access the database.
 func (d *Detector) LastRestore() int64 {
@@ -55,9 +65,20 @@ func (d *Detector) Repairs(ctx context.Context) Repairs {
 	return Repairs{restore: restore}
 }
 
-// RepairsOf is like Repairs, but its result is current only for the given accounts. Long after a restore, it scans the
-// fences only while one of these accounts is pending.
+// RepairsOf is like Repairs, but includes lost rows, and its result is current only for the given accounts.
 func (d *Detector) RepairsOf(ctx context.Context, accounts []string) Repairs {
+	repairs := d.restoreRepairsOf(ctx, accounts)
+	if lostAt, err := d.store.AccountsWithLostRows(ctx); err == nil {
+		d.lostRows.Store(&lostAt)
+	}
+	if lostAt := d.lostRows.Load(); lostAt != nil {
+		repairs.lostAt = *lostAt
+	}
+	return repairs
+}
+
+// restoreRepairsOf scans the fences only soon after a restore, or while one of the accounts is pending.
+func (d *Detector) restoreRepairsOf(ctx context.Context, accounts []string) Repairs {
 	known := d.repairs.Load()
 	if known == nil || isRecent(known.restore) || slices.ContainsFunc(accounts, known.IsPending) {
 		return d.Repairs(ctx)

@@ -182,8 +182,12 @@ func (s *Service) groupsToAudit(target auditTarget) []*linkv1.Group {
 	}
 	sess.mu.Lock()
 	groups := sess.stateMachine.GroupsInSync(target.account)
+	isWaiting := sess.isWaitingForRepair(target.account)
 	sess.mu.Unlock()
 
+	if isWaiting {
+		return nil
+	}
 	if target.onlyGroups == nil {
 		return groups
 	}

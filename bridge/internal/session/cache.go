@@ -15,6 +15,7 @@ type Cache interface {
 	Digest(ctx context.Context, account string, g *linkv1.Group, mode cache.VerifyMode) (count, xor uint64, err error)
 	Digests(ctx context.Context, accounts []string, t cats.Type) (map[string]store.Digest, error)
 	AuditDigests(ctx context.Context, groups map[string][]*linkv1.Group) (map[string][]*linkv1.Digest, error)
+	GroupDigests(ctx context.Context, groups map[string][]*linkv1.Group) (map[string][]*linkv1.Digest, error)
 	PopulatedGroups(ctx context.Context) (map[cats.Group]bool, error)
 	TakeRelocatedTypes() map[cats.Type]bool
 	FindEditedGroups(ctx context.Context, account string) ([]*linkv1.Group, error)

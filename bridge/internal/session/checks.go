@@ -30,6 +30,7 @@ func (s *Service) Run(ctx context.Context) error {
 	defer wg.Wait()
 	wg.Go(func() { s.runAssigner(ctx) })
 	wg.Go(func() { s.runAudits(ctx) })
+	wg.Go(func() { s.runLossChecks(ctx) })
 	wg.Go(func() { s.runRepairs(ctx) })
 	wg.Go(func() { s.runBalancer(ctx) })
 	wg.Go(func() {

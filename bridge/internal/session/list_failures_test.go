@@ -19,12 +19,13 @@ func testListFailuresFollowAttachedReplica(t *testing.T, d *storetest.DB) {
 		w.waitFor(what, func() bool {
 			a, _ := w.registry.Get("a")
 			return a.Facts.GetServerVersion() == version && a.Facts.GetProblem() == problem &&
-				len(a.Facts.GetListFailures()) == failures
+				len(a.Facts.GetListFailures()) == failures && len(a.Facts.GetCacheProblems()) == failures
 		})
 	}
 	holder.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "a",
 		Namespaces: []string{"shop"}, ServerVersion: "v1", Problem: "cannot cache pod",
-		ListFailures: []*linkv1.ListFailure{{Type: "pod"}}}}})
+		CacheProblems: []*linkv1.CacheProblem{{ReasonCode: "ResourcesOmitted"}},
+		ListFailures:  []*linkv1.ListFailure{{Type: "pod"}}}}})
 	awaitFacts("the failure is stored", "v1", "cannot cache pod", 1)
 	standby.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "a",
 		Namespaces: []string{"shop"}, ServerVersion: "v2"}}})

@@ -14,9 +14,9 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// This file repairs the cache after a database restore. Every account is attached again. The store does not resume an
-// account that needs a repair, so agents of every release compare all row groups. Operations do not depend on an
-// attach, and continue.
+// This file repairs the cache after it has lost rows, or the database has lost writes. Each affected account is
+// attached again. The store does not resume an account that needs a repair, so agents of every release compare all row
+// groups. Operations do not depend on an attach, and continue.
 
 const (
 	repairInterval = 500 * time.Millisecond
@@ -38,6 +38,12 @@ type cacheRepair struct {
 	// restore is the last restore that the database had recorded at the attach.
 	restore   int64
 	isPending bool
+	// hasLostRows is true if the fence has recorded a loss since the attach.
+	hasLostRows bool
+	// attachedAt and customResources let expectsMissingRows recognize a handover and moved rows. attachedAt is zero for
+	// a resumed attach and for a repair.
+	attachedAt      time.Time
+	customResources []*linkv1.CustomResource
 	// hasOnlyOwnRows is true if the attach found no rows and no built-in account, and no row group has differed since.
 	hasOnlyOwnRows bool
 	// storedGroups lists the row groups that had rows after the attach. It is valid once hasStoredGroups is set.
@@ -51,13 +57,28 @@ type cacheRepair struct {
 
 // beginRepair creates the repair state of an attach that took effect. The caller holds the session lock.
 func (sess *session) beginRepair(account string, result store.AttachResult) {
-	if epoch := sess.accounts.get(account).epoch; epoch > 0 && epoch == result.Epoch {
-		sess.accounts.ensure(account).repair = &cacheRepair{epoch: epoch, restore: result.LastRestore,
-			isPending: result.NeedsRepair}
-		if sess.service.repairsCache() {
-			sess.service.pending.repairs.Add(account)
-		}
+	epoch := sess.accounts.get(account).epoch
+	if epoch == 0 || epoch != result.Epoch {
+		return
 	}
+	r := &cacheRepair{epoch: epoch, restore: result.LastRestore, isPending: result.NeedsRepair,
+		customResources: sess.service.cfg.Accounts.Declaration(account).GetCustomResources()}
+	if !result.Resumed && !result.NeedsRepair {
+		r.attachedAt = time.Now()
+	}
+	sess.accounts.ensure(account).repair = r
+	if sess.service.repairsCache() {
+		sess.service.pending.repairs.Add(account)
+	}
+}
+
+func (r *cacheRepair) needsAttach(restore int64) bool { return r.hasLostRows || r.restore < restore }
+
+// isWaitingForRepair reports whether an account has lost rows and waits for its turn. An audit would start its resyncs
+// regardless of maxActiveRepairs. The caller holds the session lock.
+func (sess *session) isWaitingForRepair(account string) bool {
+	r := sess.accounts.get(account).repair
+	return r != nil && r.hasLostRows
 }
 
 func (s *Service) repairsCache() bool { return s.cfg.DatabaseMarks != nil && !s.cfg.IsPolling }
@@ -87,9 +108,6 @@ func (s *Service) runRepairs(ctx context.Context) {
 			sessions = s.allSessions()
 			previousRestore = restore
 		}
-		if restore == 0 {
-			continue
-		}
 		maps.DeleteFunc(startedAt, func(_ string, at time.Time) bool { return time.Since(at) > repairSlotTimeout })
 		for _, sess := range sessions {
 			for account, r := range sess.advanceRepairs(restore, startedAt) {
@@ -103,7 +121,7 @@ func (s *Service) runRepairs(ctx context.Context) {
 	}
 }
 
-// advanceRepairs reattaches accounts whose attach predates restore, and adds them to startedAt, which holds the
+// advanceRepairs reattaches accounts whose attach predates a loss, and adds them to startedAt, which holds the
 // bridge's active repairs. It returns the repairs that are ready to be recorded.
 func (sess *session) advanceRepairs(restore int64, startedAt map[string]time.Time) (finished map[string]*cacheRepair) {
 	finished = map[string]*cacheRepair{}
@@ -113,11 +131,11 @@ func (sess *session) advanceRepairs(restore int64, startedAt map[string]time.Tim
 			if r == nil {
 				continue
 			}
-			if r.restore < restore || r.isPending {
+			if r.needsAttach(restore) || r.isPending {
 				sess.service.pending.repairs.Add(account)
 			}
 			switch {
-			case r.restore < restore:
+			case r.needsAttach(restore):
 				if len(startedAt) < maxActiveRepairs {
 					startedAt[account] = now
 					sess.stateMachine.Fenced(now, account, r.epoch)
@@ -176,7 +194,7 @@ func (sess *session) completeRepair(ctx context.Context, account string, r *cach
 	if err := sess.service.cfg.Fences.CompleteRepair(ctx, fence, r.restore); err != nil {
 		return err
 	}
-	sess.log.Info("cache repaired after a database restore", "account", account)
+	sess.log.Info("cache repaired", "account", account)
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	r.isPending, r.storedGroups = false, nil
@@ -210,6 +228,9 @@ func (sess *session) updateRepair(n link.Note) {
 	case n.What == link.NoteDetached, n.What == link.NoteWithdrawn:
 		sess.accounts.ensure(n.Account).repair = nil
 	case n.What == link.NoteDiffers:
+		if n.IsLoss && !r.isPending {
+			sess.service.queueLoss(n)
+		}
 		r.hasOnlyOwnRows = false
 		r.confirmations, r.confirmingGroup = 0, cats.Group{}
 	case n.What == link.NoteChecked && catslink.GroupFromProto(n.Group) == r.confirmingGroup:

@@ -65,8 +65,8 @@ type Config struct {
 	CacheCheckInterval time.Duration
 	// AuditThreshold is the number of accounts above which audits replace those checks. Zero means never.
 	AuditThreshold int
-	// ApplicationCheckInterval is how often the bridge checks whether Clouddriver has changed the application rows. The
-	// default is 10 seconds.
+	// ApplicationCheckInterval is how often the bridge checks whether Clouddriver has changed the application rows, and
+	// whether other rows are lost. The default is 10 seconds.
 	ApplicationCheckInterval time.Duration
 	// ReconnectGracePeriod is how long an account stays reserved for the agent that cached it, after that agent
 	// disconnects. The default is 6 seconds, which is longer than an agent's reconnect delay.
@@ -104,6 +104,9 @@ type DynamicAccounts interface {
 type FenceStore interface {
 	AttachUnlessHeld(ctx context.Context, b store.AttachRequest) (store.AttachResult, error)
 	CompleteRepair(ctx context.Context, fence store.Fence, restore int64) error
+	MarkRowsLost(ctx context.Context, fence store.Fence) (bool, error)
+	MarkAllRowsLost(ctx context.Context) error
+	AccountsWithLostRows(ctx context.Context) (map[string]time.Time, error)
 	ReleaseFences(ctx context.Context, instance string, accounts []string) error
 	ChangedFences(ctx context.Context, changes store.Changes) (map[string]store.Fence, error)
 }
@@ -135,6 +138,8 @@ type Service struct {
 
 	// auditEvidence holds the signs that another program changes the cache tables.
 	auditEvidence auditEvidence
+	// lossCheckErr is set while the check for lost rows keeps failing.
+	lossCheckErr atomic.Pointer[error]
 
 	// openSessionCount is the number of admitted sessions.
 	openSessionCount atomic.Int64

@@ -181,11 +181,12 @@ func (l *AccountsHandler) repairableAccounts(all []accounts.Account) []string {
 	return names
 }
 
-// markPendingRepair degrades an otherwise healthy account until its cache is repaired after a database restore.
+// markPendingRepair degrades an otherwise healthy account until its cache is repaired.
 func markPendingRepair(a *adminv1.Account, repairs continuity.Repairs) {
 	if a.GetState() == "connected" && a.GetProblem() == "" && repairs.IsPending(a.GetName()) {
-		a.Problem = "the cache is being repaired after a database restore, so Spinnaker may show outdated resources"
-		a.ProblemCode, a.Since = string(reasoncode.CacheRepairPending), timestamppb.New(repairs.RestoredAt())
+		a.Problem = "the cache has lost data and is being repaired, so resources may be missing or outdated in Spinnaker"
+		a.ProblemCode = string(reasoncode.CacheRepairPending)
+		a.Since = timestamppb.New(repairs.PendingSince(a.GetName()))
 	}
 }
 

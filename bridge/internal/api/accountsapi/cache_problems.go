@@ -1,0 +1,35 @@
+package accountsapi
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/shell"
+	"github.com/fairlead/fairlead/internal/truncate"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+// cacheFindings returns why the cache lacks resources that the account's agent has read.
+func cacheFindings(a accounts.Account) (findings []problem.Finding) {
+	reported := a.Facts.GetCacheProblems()
+	add := func(code reasoncode.Code, level problem.Level, subcommand, fix string) {
+		i := slices.IndexFunc(reported, func(p *linkv1.CacheProblem) bool { return p.GetReasonCode() == string(code) })
+		if i < 0 {
+			return
+		}
+		findings = append(findings, problem.Finding{Check: "accounts-cached", Level: level, Code: code, Fix: fix,
+			Text:    truncate.Message(reported[i].GetMessage(), link.MaxProblemLength),
+			Command: "fairlead account " + subcommand + " " + shell.Quote(a.Declaration.GetName())})
+	}
+
+	add(reasoncode.CacheLagging, problem.Fault, "show",
+		"check the database for locks, and the logs of the bridge and the agent for the failing request")
+	add(reasoncode.CacheMismatch, problem.Fault, "resync",
+		"stop any program or trigger that changes the cats_v1 tables, check that the agent may get these kinds, and resync")
+	add(reasoncode.ResourcesOmitted, problem.Warning, "resync",
+		"rename, shrink or exclude the resource, or raise the limit and resync")
+	return findings
+}
