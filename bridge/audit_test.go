@@ -20,8 +20,10 @@ var mutatingCalls = map[string]struct {
 	body                    string
 	action, target, outcome string
 }{
-	"RemoveAccount":     {`{"name":"gone"}`, "account.remove", "gone", `account "gone" not found`},
-	"ReleaseAccount":    {`{"name":"gone"}`, "account.release", "gone", `account "gone" not found`},
+	"RemoveAccount":      {`{"name":"gone"}`, "account.remove", "gone", `account "gone" not found`},
+	"ReleaseAccount":     {`{"name":"gone"}`, "account.release", "gone", `account "gone" not found`},
+	"AcknowledgeAccount": {`{"name":"gone"}`, "account.acknowledge", "gone", "not found"},
+
 	"PauseAccount":      {`{"name":"gone"}`, "account.pause", "gone", `account "gone" not found`},
 	"ResumeAccount":     {`{"name":"gone"}`, "account.resume", "gone", "not_found"},
 	"AllowClusterMove":  {`{"name":"gone","cluster":"uid:1"}`, "account.allow-move", "gone", "not found"},

@@ -27,7 +27,6 @@ func (b *Bridge) buildMonitoring() {
 		Sessions:        b.sessionService,
 		Groups:          b.groups,
 		PluginCallers:   b.pluginCallTracker,
-		History:         b.operationHistory,
 		Peers:           b.peerClient,
 		CacheProber:     b.cacheProber,
 		IsConfigInvalid: b.configWatcher.IsInvalid,

@@ -11,6 +11,7 @@ import (
 // buildOperations creates the components that route operations to sessions on this bridge and on other bridges.
 func (b *Bridge) buildOperations() error {
 	b.operationHistory = operations.NewHistory(b.store, b.cfg.Name, b.cfg.Operations.Retention, b.log)
+	b.operationHistory.OnOutcome = b.accountRegistry.ObserveOutcome
 	b.operationModes = operations.NewModes(b.store, b.cfg.Operations.Mode)
 	b.freezes = operations.NewFreezes(b.store)
 	router, err := operations.New(operations.Config{

@@ -83,6 +83,11 @@ func (p *apiProxy) countJobs() (count int) {
 }
 
 func (p *apiProxy) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	isAccessCheck := strings.Contains(r.URL.Path, "selfsubject")
+	if isAccessCheck {
+		next.ServeHTTP(w, r)
+		return
+	}
 	if r.Method != http.MethodGet && !r.URL.Query().Has("dryRun") {
 		p.serveWrite(w, r, next)
 		return

@@ -78,6 +78,7 @@ func TestFaults(t *testing.T) {
 	for _, row := range clouddriverRows() {
 		r.runTogether(t, row)
 	}
+	r.runTogether(t, accessRows()...)
 	for _, row := range sharedRows() {
 		r.runTogether(t, row)
 	}

@@ -53,6 +53,12 @@ const (
 	KindForbidden Code = "KindForbidden"
 	// NamespaceForbidden means that the agent is not permitted to list anything in a namespace.
 	NamespaceForbidden Code = "NamespaceForbidden"
+	// NamespaceMissing means that a namespace that the account lists does not exist or is being deleted.
+	NamespaceMissing Code = "NamespaceMissing"
+	// AccessLost means that the cluster denies the agent a permission that it had before.
+	AccessLost Code = "AccessLost"
+	// AgentUnstable means that the agent keeps restarting or losing its connection.
+	AgentUnstable Code = "AgentUnstable"
 	// KindsPending means that some kinds are not synced yet.
 	KindsPending Code = "KindsPending"
 	// CacheRepairPending means that the cache has lost rows or writes, and is not yet repaired.

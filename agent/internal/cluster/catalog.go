@@ -74,6 +74,8 @@ type serverLimits struct {
 	inventoryLimiter, operationLimiter *rate.Limiter
 	// watchCheckLimiter limits how often watch checks start. Their requests also pass inventoryLimiter.
 	watchCheckLimiter *rate.Limiter
+	// accessCheckLimiter limits the requests of access checks, which also pass inventoryLimiter.
+	accessCheckLimiter *rate.Limiter
 	// operationConcurrencyLimiter limits how many requests of operations run at the same time.
 	operationConcurrencyLimiter *transport.ConcurrencyLimiter
 
@@ -97,6 +99,7 @@ func (s *SharedState) limitsFor(url string) *serverLimits {
 		listLimiter:                 rate.NewLimiter(listStartRate, listStartBurst),
 		inventoryLimiter:            rate.NewLimiter(inventoryRate, inventoryBurst),
 		watchCheckLimiter:           rate.NewLimiter(watchCheckRateShare*inventoryRate, 1),
+		accessCheckLimiter:          rate.NewLimiter(accessCheckRateShare*inventoryRate, accessCheckBurst),
 		operationLimiter:            rate.NewLimiter(operationRate, operationBurst),
 		operationConcurrencyLimiter: transport.NewConcurrencyLimiter(),
 		accountSettings:             map[*Cluster]*linkv1.AccountSettings{},

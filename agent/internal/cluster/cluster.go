@@ -40,6 +40,8 @@ type Options struct {
 	RequestTimeout time.Duration
 	// WatchCheckInterval is how often each watch is checked against the cluster. Zero disables the checks.
 	WatchCheckInterval time.Duration
+	// Impersonates is true if operations impersonate their Spinnaker users.
+	Impersonates bool
 	// CacheFields selects the fields that reach the Sink.
 	CacheFields cachefields.Mode
 	UserAgent   string
@@ -59,6 +61,10 @@ type Cluster struct {
 	reachability  reachabilityTracker
 	watchChecker  *watchChecker
 	retrySignals  retrySignalSet
+	impersonates  bool
+	// neededPermissions is nil until the first discovery. accessCheckRequests starts an access check early.
+	neededPermissions   atomic.Pointer[[]permission]
+	accessCheckRequests chan struct{}
 	// lastPermittedList describes the last list of a cached kind that the API server permitted, or is nil.
 	lastPermittedList atomic.Pointer[listWatcher]
 	// boundCluster is the argument of SetBoundCluster, or nil.
@@ -134,6 +140,8 @@ func New(account config.Account, opts Options) (*Cluster, error) {
 		listSlots:           make(chan struct{}, maxListsPerAccount),
 		kindStates:          map[cats.Type]*kindState{},
 		rediscoverRequests:  make(chan struct{}, 1),
+		impersonates:        opts.Impersonates,
+		accessCheckRequests: make(chan struct{}, 1),
 		configChanged:       make(chan struct{}, 1),
 		rediscoverLimiter:   rate.NewLimiter(rate.Every(minRediscoverInterval), rediscoverBurst),
 	}

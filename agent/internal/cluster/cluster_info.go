@@ -39,6 +39,8 @@ type infoCollector struct {
 	// credentialsProblemKey.
 	problems     map[string]accountProblem
 	listFailures listFailureSet
+	// access is replaced, never modified.
+	access *linkv1.AccessReport
 }
 
 // accountProblem is a reason why an account does not work. The zero value means that there is no problem.
@@ -51,6 +53,7 @@ func newInfoCollector(account string, cacheFields cachefields.Mode) *infoCollect
 	return &infoCollector{
 		cacheFields:   cacheFields,
 		account:       account,
+		access:        &linkv1.AccessReport{Pending: true},
 		changed:       make(chan struct{}, 1),
 		problems:      map[string]accountProblem{},
 		pendingFields: map[string]bool{},
@@ -64,6 +67,12 @@ func newInfoCollector(account string, cacheFields cachefields.Mode) *infoCollect
 func (f *infoCollector) snapshotToSend() *linkv1.Facts {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if len(f.pendingFields) > 0 && f.access.GetFailure() != "" {
+		facts := f.snapshotLocked() // The API server has not responded since the agent started.
+		facts.Problem = cmp.Or(facts.GetProblem(), f.access.GetFailure())
+		facts.ProblemCode = cmp.Or(facts.GetProblemCode(), f.access.GetFailureCode())
+		return facts
+	}
 	if len(f.pendingFields) > 0 && len(f.problems) == 0 && !f.listFailures.blocksClusterInfo() {
 		return nil
 	}
@@ -102,7 +111,7 @@ func (f *infoCollector) snapshotLocked() *linkv1.Facts {
 	return &linkv1.Facts{
 		Account: f.account, Namespaces: f.namespaces, CustomResources: f.customResources,
 		ServerVersion: f.serverVersion, Problem: problem.message, ProblemCode: string(problem.code),
-		ListFailures: failures, CacheFields: string(f.cacheFields),
+		ListFailures: failures, CacheFields: string(f.cacheFields), Access: f.access,
 	}
 }
 
@@ -333,6 +342,9 @@ func (r *watchManager) ensureInfoWatches(ctx context.Context, catalog *catalog) 
 					return slices.Contains(c.account.OmitNamespaces, n)
 				})
 				c.infoCollector.update(func() {
+					if c.infoCollector.pendingFields["namespaces"] {
+						wake.Notify(c.accessCheckRequests)
+					}
 					c.infoCollector.namespaces = all
 					delete(c.infoCollector.pendingFields, "namespaces")
 				})

@@ -15,6 +15,7 @@
 // A kindWatch runs one syncRound after another, and a round has one namespaceSync for each namespace.
 //
 // An open watch can miss changes, so each watch is periodically compared with a metadata-only list (watch_check.go).
+// It also outlives its permissions and its namespace, so those have a periodic check too (access_check.go).
 //
 // Invariants:
 //   - MarkSynced(t) follows Begin(t) only after every resource of a consistent list was passed to Put and the watch has

@@ -123,9 +123,9 @@ type kindFilter struct {
 	includedKinds, omittedKinds map[cats.Type]bool
 }
 
-func (r *watchManager) kindFilter(catalog *catalog) kindFilter {
+func (r *watchManager) kindFilter(catalog *catalog, policy *linkv1.CachePolicy) kindFilter {
 	n := kindFilter{includedKinds: map[cats.Type]bool{}, omittedKinds: map[cats.Type]bool{}}
-	for _, token := range slices.Concat(r.cluster.account.OmitKinds, r.cluster.cachePolicy().GetOmitKinds()) {
+	for _, token := range slices.Concat(r.cluster.account.OmitKinds, policy.GetOmitKinds()) {
 		n.omittedKinds[r.resolveCacheType(catalog, token)] = true
 	}
 	for _, token := range r.cluster.account.Kinds {

@@ -38,6 +38,7 @@ func (s *serverLimits) setAccountLimits(c *Cluster, settings *linkv1.AccountSett
 	setRate(s.inventoryLimiter, inventoryRate, s.accountSettings, (*linkv1.AccountSettings).GetInventoryRate,
 		(*linkv1.AccountSettings).GetInventoryBurst)
 	s.watchCheckLimiter.SetLimit(watchCheckRateShare * s.inventoryLimiter.Limit())
+	s.accessCheckLimiter.SetLimit(accessCheckRateShare * s.inventoryLimiter.Limit())
 	setRate(s.operationLimiter, operationRate, s.accountSettings, (*linkv1.AccountSettings).GetRequestRate,
 		(*linkv1.AccountSettings).GetRequestBurst)
 	s.operationConcurrencyLimiter.SetLimit(int(lowestLimit(transport.DefaultConcurrencyLimit, s.accountSettings,

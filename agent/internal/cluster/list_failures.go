@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
+	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -253,6 +254,7 @@ func (w *kindWatch) hasFailure(namespace string) bool {
 // clearFailure records that the kind is up to date in namespace.
 func (w *kindWatch) clearFailure(namespace string) {
 	if info := w.cluster.infoCollector; w.hasFailure(namespace) {
+		wake.Notify(w.cluster.accessCheckRequests) // Lost access may have been restored.
 		info.update(func() {
 			if delete(info.listFailures.byWatch[w], namespace); len(info.listFailures.byWatch[w]) == 0 {
 				delete(info.listFailures.byWatch, w)

@@ -26,6 +26,7 @@ func (c *Cluster) Run(ctx context.Context, sink Sink) error {
 	g.Go(func() error { c.runAuthChecks(ctx); return nil })
 	g.Go(func() error { c.runWatchChecks(ctx); return nil })
 	g.Go(func() error { c.runDiscoveryChecks(ctx); return nil })
+	g.Go(func() error { return c.runAccessChecks(ctx) })
 	g.Go(func() error {
 		r := &watchManager{cluster: c, sink: sink, watches: map[cats.Type]*watchHandle{},
 			dropReasons: map[cats.Type]string{}}
@@ -201,6 +202,7 @@ func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
 		r.cluster.mu.Unlock()
 	}
 	r.reportPlan(p)
+	r.updateNeededPermissions(catalog, p)
 	standby := r.cluster.standby.Load()
 	if standby {
 		r.suspendKinds(p.kindsToWatch)
@@ -263,7 +265,7 @@ type watchPlan struct {
 
 func (r *watchManager) planWatches(catalog *catalog, candidates []kindCandidate) watchPlan {
 	p := watchPlan{kindsToWatch: map[cats.Type]*meta.RESTMapping{}, dropReasons: map[cats.Type]string{}}
-	selection := r.kindFilter(catalog)
+	selection := r.kindFilter(catalog, r.cluster.cachePolicy())
 	for _, c := range candidates {
 		mapping, err := catalog.cachedMapping(c.kindName)
 		if err != nil {

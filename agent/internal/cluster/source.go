@@ -55,7 +55,10 @@ type listWatcher struct {
 
 // newInventoryClient returns the client for lists and watches.
 func newInventoryClient(ctx context.Context, c *connection) (*rest.RESTClient, error) {
-	config := c.inventoryConfig(ctx)
+	return newCoreClient(c.inventoryConfig(ctx))
+}
+
+func newCoreClient(config *rest.Config) (*rest.RESTClient, error) {
 	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
 	config.GroupVersion = &schema.GroupVersion{Version: "v1"}
 	config.APIPath = "/api"

@@ -47,6 +47,11 @@ type timingConfig struct {
 	authCheckDelay, maxAuthCheckDelay time.Duration
 	// catchUpTimeout is how long a watch may take to reach the API server's revision before its kind is relisted.
 	catchUpTimeout time.Duration
+	// accessCheckInterval is how often the account's access is checked, or 0 for never. accessRetryDelay is the
+	// shortest wait between two checks, and the wait before a new denial is confirmed.
+	accessCheckInterval, accessRetryDelay time.Duration
+	// accessRequestTimeout limits each request of a check. Checks that fail for accessFailureDelay are reported.
+	accessRequestTimeout, accessFailureDelay time.Duration
 }
 
 func defaultTiming() timingConfig {
@@ -60,5 +65,8 @@ func defaultTiming() timingConfig {
 		eventTTL:        2 * time.Hour, refillDelay: time.Minute, identityCheckInterval: 40 * time.Second,
 		authCheckDelay: 2 * time.Second, maxAuthCheckDelay: 30 * time.Second, catchUpTimeout: 3 * time.Second,
 		discoveryCheckInterval: time.Minute,
+
+		accessCheckInterval: 25 * time.Second, accessRetryDelay: 5 * time.Second,
+		accessRequestTimeout: 10 * time.Second, accessFailureDelay: 15 * time.Second,
 	}
 }

@@ -150,6 +150,7 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.ClusterAcc
 		NoProxy:             f.settings.noProxy,
 		RequestTimeout:      f.settings.requestTimeout,
 		WatchCheckInterval:  f.settings.watchCheckInterval,
+		Impersonates:        f.settings.impersonation.Enabled,
 		CacheFields:         f.settings.cacheFields,
 		UserAgent:           "fairlead-agent/" + f.agentVersion,
 	})

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -285,62 +284,4 @@ func (r *Registry) findNameIgnoringCase(name string) string {
 
 func agentName(agent *linkv1.Agent) string {
 	return cmp.Or(agent.GetName(), agent.GetInstance())
-}
-
-// SetFacts stores the cluster information that an agent reports for an accepted account. It ignores unknown accounts.
-func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
-	return r.writeWithRepair(ctx, facts.GetAccount(), func() error { return r.storeFacts(ctx, facts) })
-}
-
-func (r *Registry) storeFacts(ctx context.Context, facts *linkv1.Facts) error {
-	name := facts.GetAccount()
-	minRevision := r.minRevision(name)
-	r.mu.Lock()
-	existing := r.accounts[name]
-	r.mu.Unlock()
-	if existing == nil {
-		return nil
-	}
-	if facts.GetProblem() != "" && len(facts.GetNamespaces()) == 0 {
-		// Every cluster has namespaces, so an empty list means that the agent has not read the cluster yet. Keep the
-		// previous values.
-		merged := proto.CloneOf(facts)
-		merged.Namespaces, merged.CustomResources = existing.Facts.GetNamespaces(), existing.Facts.GetCustomResources()
-		if merged.GetServerVersion() == "" {
-			merged.ServerVersion = existing.Facts.GetServerVersion()
-		}
-		facts = merged
-	} else if facts.GetProblem() != "" && len(facts.GetCustomResources()) == 0 {
-		// An agent reports a problem without waiting for its list of CRDs, so the custom kinds may be unknown. Keep the
-		// previous ones until the problem ends.
-		facts = proto.CloneOf(facts)
-		facts.CustomResources = existing.Facts.GetCustomResources()
-	}
-	if proto.Equal(existing.Facts, facts) {
-		return nil
-	}
-	text, err := protojson.Marshal(facts)
-	if err != nil {
-		return fmt.Errorf("cluster information of account %q: %w", name, err)
-	}
-	row, err := r.opts.Store.PutClusterInfo(ctx, name, string(text), minRevision)
-	if err != nil || row.Revision == 0 {
-		return err
-	}
-	if err := r.checkNotRestored(row, minRevision); err != nil {
-		return err
-	}
-
-	row.ClusterInfoJSON = ""    // The facts are already decoded.
-	next, err := decodeRow(row) // Another bridge may have changed the declaration.
-	if err != nil {
-		return fmt.Errorf("cannot decode account %q: %w", name, err)
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if current := r.accounts[name]; current != nil {
-		next.Facts, next.lastWriteSeq = proto.CloneOf(facts), current.lastWriteSeq
-		r.putWrittenEntry(name, existing, next)
-	}
-	return nil
 }

@@ -48,7 +48,7 @@ func (r *Registry) putEntry(name string, next *accountEntry) {
 			next.LastSeen = previous.LastSeen
 		}
 	}
-	if next.Facts.GetProblem() == "" {
+	if !next.HasProblem(time.Now()) {
 		next.ProblemSince = time.Time{}
 	} else if next.ProblemSince.IsZero() {
 		next.ProblemSince = time.Now()
@@ -68,6 +68,7 @@ func (r *Registry) putEntry(name string, next *accountEntry) {
 	r.changedNames.Add(name)
 	next.cachedAt = time.Now()
 	r.accounts[name] = next
+	r.observations.track(name, next.Facts)
 	r.setCacheCustomResources(name, next.Declaration)
 	if hasVisibleChange(previous, next) {
 		r.notifyAccountChangedLocked(name)
@@ -83,6 +84,7 @@ func (r *Registry) deleteEntry(name string) {
 		r.unconfirmed.Add(name)
 		r.changedNames.Add(name)
 		delete(r.accounts, name)
+		r.observations.forget(name)
 		r.setCacheCustomResources(name, nil)
 		r.notifyAccountChangedLocked(name)
 	}

@@ -2,6 +2,7 @@ package accounts
 
 import (
 	"context"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
@@ -45,3 +46,7 @@ func (r *Registry) DelayWrite(name string) (finish func()) {
 func (r *Registry) FakeConfirmation(wait func(context.Context) error) {
 	r.waitForOwner = func(ctx context.Context, _ string, _ builtin.Owner) error { return wait(ctx) }
 }
+
+func (r *Registry) WriteObservations(ctx context.Context) error { return r.writeObservations(ctx) }
+
+func (r *Registry) ObserveRecoveries(now time.Time) { r.observeRecoveries(now) }

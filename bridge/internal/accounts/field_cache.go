@@ -36,6 +36,9 @@ func (c *fieldCache) share(a *Account) {
 	if a.Facts != nil {
 		a.Facts.Namespaces = c.internStrings(a.Facts.GetNamespaces())
 	}
+	if access := a.Facts.GetAccess(); access != nil {
+		access.Permissions = c.internStrings(access.GetPermissions())
+	}
 }
 
 // internStrings returns an equal list without spare capacity, so that an append cannot affect another account.

@@ -38,6 +38,7 @@ func (r *Registry) Run(ctx context.Context) error {
 	group.Go(func() error {
 		return runPeriodically(ctx, armoryPollInterval, "accounts that wait", r.resumeArmoryPausedAccounts)
 	})
+	group.Go(func() error { return runPeriodically(ctx, pollInterval, "account checks", r.writeObservations) })
 	group.Go(func() error { return r.runReturns(ctx) })
 	return group.Wait()
 }

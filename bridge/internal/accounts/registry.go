@@ -45,6 +45,7 @@ type Registry struct {
 	sortedNames  []string
 	resourcePool *resourcePool
 	fieldCache   fieldCache
+	observations observationState
 	// uncontestedRevision is the last listRevision at which no account had the name of a built-in account.
 	uncontestedRevision uint64
 	// totalUsage is how much of Limits all accounts use. usageByOwner is how much the accounts of each identity use.
@@ -87,6 +88,7 @@ func New(opts Options) *Registry {
 		returnsChanged:     wake.New(),
 		cacheTaskSlots:     make(chan struct{}, maxCacheTasks),
 		resourcePool:       newResourcePool(),
+		observations:       newObservationState(),
 		cursor:             store.ChangeCursor{Kind: store.AccountChanges, Digest: opts.Store.AccountsDigest},
 		removingRows:       map[string]bool{},
 		usageByOwner:       map[string]quotaUsage{},

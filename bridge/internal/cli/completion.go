@@ -54,7 +54,8 @@ func (o completionProvider) registerCompletions(c *cobra.Command) {
 
 func (o completionProvider) argumentCompleter(path string) completer {
 	switch path {
-	case "account show", "account pause", "account release", "account resync", "account allow-replacement":
+	case "account show", "account pause", "account release", "account resync", "account allow-replacement",
+		"account acknowledge":
 		return positionalCompleter(o.completeAccounts)
 	case "account list", "account remove", "account evict", "account resume", "agent upgrade", "freeze", "uninstall":
 		return variadicCompleter(o.completeAccounts)

@@ -476,7 +476,7 @@ func TestDoctor_ListsUnhealthyAccounts(t *testing.T) {
 	defer server.Close()
 	out, code := runCLI(t, "doctor --bridge "+server.URL+" --token-file "+writeTempFile(t, "token", "fla_x"))
 	for _, want := range []string{"error  accounts-work", "broken-09 and 2 more: API server https://a does not take",
-		`"fairlead account show broken-00" for the cause and the fix`, "accounts broken-00, "} {
+		"fairlead account show broken-00", "accounts broken-00, "} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not in\n%s", want, out)
 		}

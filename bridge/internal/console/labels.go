@@ -52,6 +52,7 @@ func verbLabel(verb string) string {
 var auditActionLabels = map[string]string{
 	"account.diff":         "Diff manifests with",
 	"account.execute":      "Run kubectl on",
+	"account.acknowledge":  "Acknowledge account",
 	"account.allow-move":   "Allow move",
 	"account.move":         "Move to another cluster",
 	"account.approve":      "Allow replacement",

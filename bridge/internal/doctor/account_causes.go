@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/problem"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/shell"
 )
 
 // The text of a cause has one of these placeholders, for "a, b" or for "accounts a, b".
@@ -13,10 +14,18 @@ const namesPlaceholder, accountsPlaceholder = "{names}", "{accounts}"
 
 // accountCauses merges the equal findings of different accounts. The zero value is empty.
 type accountCauses struct {
-	list []*accountCause
-	// byFinding has keys without a fix, because a fix can name its account. countByCode's keys also have no text.
-	byFinding   map[problem.Key]*accountCause
-	countByCode map[problem.Key]int
+	list  []*accountCause
+	byKey map[causeKey]*accountCause
+	// countByCode has keys without a text.
+	countByCode map[causeKey]int
+}
+
+// causeKey has neither a fix nor a command, because both can name their account.
+type causeKey struct {
+	level             Level
+	code, problemCode reasoncode.Code
+	isNote            bool
+	text              string
 }
 
 type accountCause struct {
@@ -25,22 +34,27 @@ type accountCause struct {
 }
 
 func (c *accountCauses) add(account string, f Finding) {
-	if c.byFinding == nil {
-		c.byFinding, c.countByCode = map[problem.Key]*accountCause{}, map[problem.Key]int{}
+	if c.byKey == nil {
+		c.byKey = map[causeKey]*accountCause{}
+		c.countByCode = map[causeKey]int{}
 	}
-	key, code := f, f
-	key.Fix, code.Fix, code.Text = "", "", ""
-	if c.byFinding[key.Key()] == nil && c.countByCode[code.Key()] >= maxCausesPerCode {
-		key, f.Text = code, fmt.Sprintf("other accounts with the reason %s: %s", cmp.Or(f.ProblemCode, f.Code),
-			namesPlaceholder)
-		f.Fix = `run "fairlead account list" to list them`
+	code := causeKey{level: f.Level, code: f.Code, problemCode: f.ProblemCode, isNote: f.IsNote}
+	key := code
+	key.text = f.Text
+	if c.byKey[key] == nil && c.countByCode[code] >= maxCausesPerCode {
+		key = code
+		f.Text = fmt.Sprintf("other accounts with the reason %s: %s", cmp.Or(f.ProblemCode, f.Code), namesPlaceholder)
+		f.Fix = "list the accounts to see their problems"
+		f.Command = "fairlead account list"
 	}
-	if c.byFinding[key.Key()] == nil {
-		c.byFinding[key.Key()] = &accountCause{finding: f}
-		c.list = append(c.list, c.byFinding[key.Key()])
-		c.countByCode[code.Key()]++
+
+	if c.byKey[key] == nil {
+		f.Command = cmp.Or(f.Command, "fairlead account show "+shell.Quote(account))
+		c.byKey[key] = &accountCause{finding: f}
+		c.list = append(c.list, c.byKey[key])
+		c.countByCode[code]++
 	}
-	c.byFinding[key.Key()].names = append(c.byFinding[key.Key()].names, account)
+	c.byKey[key].names = append(c.byKey[key].names, account)
 }
 
 // findings returns one finding for each cause, with the fix of its first account.
@@ -54,6 +68,7 @@ func (c *accountCauses) findings() (findings []Finding) {
 		end := strings.Index(f.Text, "}") + 1
 		f.Text = strings.NewReplacer(namesPlaceholder, names, accountsPlaceholder, noun+names).Replace(f.Text[:end]) +
 			f.Text[end:]
+		f.Accounts = cause.names
 		findings = append(findings, f)
 	}
 	return findings

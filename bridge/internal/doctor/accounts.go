@@ -3,23 +3,24 @@ package doctor
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/permission"
 	"github.com/fairlead/fairlead/internal/reasoncode"
-	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // CALockoutAdvice is the first thing to check for a disconnected agent during a CA rotation.
-const CALockoutAdvice = `a CA rotation is in progress, and an agent without the new pin cannot connect; ` +
+const CALockoutAdvice = `a CA rotation is in progress, and an agent without the new pin cannot connect, so ` +
 	`give the agent the active pin from "fairlead ca show", or run "fairlead ca rollback"`
+
+const showAdvice = "see the account's details for the cause and the fix"
 
 const freezeAdvice = `wait for the freeze to expire, or lift it with "fairlead unfreeze PATTERN"`
 
@@ -49,17 +50,53 @@ type AccountsStatus struct {
 
 func accountChecks() []check {
 	return []check{
-		{"accounts-work", "all accounts are connected and healthy", func(env *checkInput) string {
+		{accounthealth.CheckWork, "all accounts are connected and healthy", func(env *checkInput) string {
 			if env.Accounts == nil {
 				return requiresBridge
 			}
 			return ""
 		}, checkAccounts},
+		outcomeCheck(accounthealth.CheckWritable, "no account's last change was blocked by a fault of its cluster"),
 		{"accounts-permissions", "the permissions of every account allow some role to deploy", accountsSkipReason,
 			checkPermissions},
 		{"accounts-moved", "no account has moved to another cluster without approval", accountsSkipReason,
 			checkClusterMoves},
 	}
+}
+
+// outcomeCheck returns a check whose findings the accounts carry.
+func outcomeCheck(name, successMessage string) check {
+	return check{name, successMessage, accountsSkipReason, func(_ context.Context, env *checkInput) []Finding {
+		var causes accountCauses
+		for _, a := range env.Accounts.List {
+			for _, f := range carriedFindings(a, name) {
+				causes.add(a.GetName(), f)
+			}
+		}
+		return causes.findings()
+	}}
+}
+
+// carriedFindings returns an account's findings of one check.
+func carriedFindings(a *adminv1.Account, check string) (findings []Finding) {
+	for _, carried := range a.GetFindings() {
+		if carried.GetCheck() != check {
+			continue
+		}
+		f := problem.FromProto(carried)
+		f.Text = accountsPlaceholder + ": " + f.Text
+		findings = append(findings, f)
+	}
+	return findings
+}
+
+// isDegradedByOutcome reports whether one of the account's carried findings describes its problem.
+func isDegradedByOutcome(a *adminv1.Account) bool {
+	describesProblem := func(f *adminv1.Finding) bool {
+		return accounthealth.IsOutcome(f) && f.GetText() == a.GetProblem()
+	}
+	isDegraded := accounthealth.ForAccount(a) == accounthealth.Degraded
+	return isDegraded && slices.ContainsFunc(a.GetFindings(), describesProblem)
 }
 
 func accountsSkipReason(env *checkInput) string {
@@ -102,36 +139,34 @@ func accountFindings(a *adminv1.Account, now time.Time) (findings []Finding) {
 	health, code := accounthealth.ForAccount(a), reasoncode.Code(a.GetProblemCode())
 	switch {
 	case code.IsPollFailure(): // PollProblems covers these accounts.
+	case isDegradedByOutcome(a):
 	case health.NeedsAttention():
-		findings = []Finding{describeAccountProblem(a, now, showAdvice(a))}
+		findings = []Finding{describeAccountProblem(a, now)}
 	case len(a.GetListFailures()) > 0: // A Role may omit kinds on purpose.
 		var resources []string
 		for _, f := range a.GetListFailures() {
 			resources = append(resources, accounthealth.DescribeResources(f.GetKind(), f.GetNamespace()))
 		}
 		findings = noteFinding(reasoncode.ListFailed, accountsPlaceholder+" cannot list or watch "+
-			summarizeNames(resources)+", so Spinnaker does not show these resources", showAdvice(a))
+			summarizeNames(resources)+", so Spinnaker does not show these resources", showAdvice)
 	}
+	findings = append(findings, carriedFindings(a, accounthealth.CheckWork)...)
 	if a.GetFreeze() != nil {
 		findings = append(findings,
 			noteFinding(reasoncode.Frozen, "a freeze rejects changes to "+namesPlaceholder, freezeAdvice)...)
 	}
 	if a.GetState() == "paused" {
 		findings = append(findings,
-			noteFinding(reasoncode.Paused, "caching is paused for "+namesPlaceholder, showAdvice(a))...)
+			noteFinding(reasoncode.Paused, "caching is paused for "+namesPlaceholder, showAdvice)...)
 	}
 	return findings
 }
 
-func showAdvice(a *adminv1.Account) string {
-	return fmt.Sprintf(`run "fairlead account show %s" for the cause and the fix`, shell.Quote(a.GetName()))
-}
-
 // describeAccountProblem returns why an account needs attention. An account without an agent is only a warning, because
 // in a large fleet some cluster is always offline.
-func describeAccountProblem(a *adminv1.Account, now time.Time, defaultFix string) Finding {
+func describeAccountProblem(a *adminv1.Account, now time.Time) Finding {
 	code := reasoncode.Code(a.GetProblemCode())
-	f := Finding{Level: Fault, Code: reasoncode.Degraded, ProblemCode: code, Fix: cmp.Or(accountFix(a), defaultFix),
+	f := Finding{Level: Fault, Code: reasoncode.Degraded, ProblemCode: code, Fix: cmp.Or(accountFix(a), showAdvice),
 		Text: accountsPlaceholder + ": " + cmp.Or(a.GetProblem(), "its state is "+a.GetState())}
 	switch {
 	case accounthealth.IsWaiting(a):
@@ -141,7 +176,7 @@ func describeAccountProblem(a *adminv1.Account, now time.Time, defaultFix string
 		f.Fix = accounthealth.WaitingAdvice
 	case a.GetState() == "refused" && code == reasoncode.DeclarationRejected:
 		f.Level, f.Code = Warning, code
-		f.Text = "the bridge rejected an agent's declaration of " + namesPlaceholder + "; deployments go to the " +
+		f.Text = "the bridge rejected an agent's declaration of " + namesPlaceholder + ", so deployments go to the " +
 			"built-in account or group of that name, or fail if there is none: " + a.GetProblem()
 	case accounthealth.ForAccount(a) == accounthealth.Disconnected:
 		f.Level, f.Code = Warning, reasoncode.Disconnected
@@ -156,7 +191,7 @@ func describeAccountProblem(a *adminv1.Account, now time.Time, defaultFix string
 		case f.ProblemCode == code:
 			f.Text += ": " + a.GetProblem()
 		default:
-			f.Text += "; the last known problem was: " + a.GetProblem()
+			f.Text += ", and the last known problem was: " + a.GetProblem()
 		}
 		// A dynamic account is not stale while it is being assigned, and gets a problem if that takes too long.
 		isBeingAssigned := code == "" && a.GetState() != "stale"

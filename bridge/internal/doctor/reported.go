@@ -31,7 +31,6 @@ func reportedChecks() []check {
 		reported("agents-configuration", "no agent reports an invalid configuration"),
 		reported("agents-identity", "no agent reports that its stored identity is lost"),
 		reported("agents-certificate", "no agent reports that its certificate is about to expire"),
-		reported("accounts-writable", "no recent change was blocked by RBAC, a webhook outage, a full etcd or a lost namespace"),
 		reported("accounts-certificate", "no agent reports that a cluster's client certificate is about to expire"),
 	}
 }

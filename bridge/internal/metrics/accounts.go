@@ -64,6 +64,7 @@ func (m *accountCollector) Collect(out chan<- prometheus.Metric) {
 	states := map[string]int{"connected": 0, "stale": 0, "paused": 0, "released": len(released)}
 	counts := map[string]int{"agent_away": 0, "problem": 0, "refused": 0}
 	var list []unhealthyAccount
+	now := time.Now()
 	for _, r := range m.RejectedAccounts() {
 		counts["refused"]++
 		list = append(list, unhealthyAccount{r.Name, "refused", r.Since})
@@ -84,7 +85,7 @@ func (m *accountCollector) Collect(out chan<- prometheus.Metric) {
 		default:
 			states["connected"]++
 		}
-		if a.Facts.GetProblem() != "" {
+		if a.HasProblem(now) {
 			counts["problem"]++
 			list = append(list, unhealthyAccount{name, "problem", a.ProblemSince})
 		}
@@ -95,7 +96,6 @@ func (m *accountCollector) Collect(out chan<- prometheus.Metric) {
 	for reason, n := range counts {
 		out <- prometheus.MustNewConstMetric(unhealthyCountDesc, prometheus.GaugeValue, float64(n), reason)
 	}
-	now := time.Now()
 	for _, u := range longestUnhealthy(list) {
 		since := 0.0
 		if !u.since.IsZero() {

@@ -51,12 +51,14 @@ const outcomeRunning = "running"
 // While the database is unavailable, rows wait in a bounded queue. If the queue is full, reads are dropped before
 // mutations. Dropped rows are counted and logged.
 type History struct {
+	// OnOutcome receives the outcome of each operation, and must not block. It may be nil. Set it before the first use.
+	OnOutcome func(account string, isMutation bool, outcome *linkv1.Outcome)
+
 	store           HistoryStore
 	bridgeName      string
 	retention       time.Duration
 	log             *slog.Logger
 	queue           *historyQueue
-	blocked         blockedChanges
 	droppedRows     atomic.Uint64
 	loggedDropCount uint64 // how many dropped rows were logged; used only by Run
 }
@@ -86,7 +88,9 @@ func (h *History) recordStart(e operationRecord) {
 
 // recordEnd queues the row of a finished operation.
 func (h *History) recordEnd(e operationRecord) {
-	h.blocked.observe(e.account, e.mutation, e.outcome)
+	if h.OnOutcome != nil {
+		h.OnOutcome(e.account, e.mutation, e.outcome)
+	}
 	row := h.newRow(e)
 	row.Outcome, row.Reason = classifyOutcome(e)
 	if e.deletion != nil {

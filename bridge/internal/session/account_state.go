@@ -20,6 +20,7 @@ type accountState struct {
 	repair *cacheRepair
 	// takeoverEpoch is the epoch of the caching session, if the assigner has allowed this session to take over.
 	takeoverEpoch uint64
+	accessReport  encodedAccessReport
 	// health is what the agent last reported, or nil.
 	health    *reportedHealth
 	rowGroups rowGroupStates

@@ -77,6 +77,7 @@ func (sess *session) dispatchActions() {
 				sess.assignFailures = append(sess.assignFailures, act.Assigned)
 			}
 		case link.StoreFacts:
+			sess.rememberAccessReport(act.Facts)
 			sess.queueClusterInfo(act.Facts)
 		default:
 			sess.pendingActions = append(sess.pendingActions, action)
@@ -105,6 +106,7 @@ func (sess *session) applyEvent(n link.Note) {
 		sess.accounts.ensure(n.Account).rowGroups = nil
 		sess.markAttached(n)
 		sess.restoreListFailures(n.Account)
+		sess.restoreAccessReport(n.Account)
 	case link.NoteContinued:
 		sess.markAttached(n)
 	case link.NoteDetached:

@@ -214,6 +214,7 @@ func (sess *session) cleanUp() {
 		state.isAccepted = false
 	}
 	sess.mu.Unlock()
+	sess.reportEnd(accounts)
 	sess.service.cfg.Directory.RemoveSession(sess.id)
 	if stopping {
 		sess.service.streamWG.Go(func() { sess.releaseFences(accounts) })

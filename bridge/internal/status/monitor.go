@@ -17,7 +17,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
-	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/problem"
@@ -39,7 +38,6 @@ type Options struct {
 	Sessions      *session.Service
 	Groups        *group.Groups
 	PluginCallers *plugin.CallTracker
-	History       *operations.History
 	Peers         *peer.Client
 	CacheProber   *cacheprobe.Prober
 	// IsConfigInvalid reports whether the last reload rejected the configuration file.

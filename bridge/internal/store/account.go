@@ -278,14 +278,18 @@ func (s *Store) conflictingName(ctx context.Context, name string) string {
 }
 
 // PutClusterInfo stores the information that an agent reports about an account's cluster, and returns the account's
-// whole row. For a removed account, it stores nothing and returns the zero value. It returns a row below minRevision
-// unchanged.
+// whole row. For a removed account, it stores nothing and returns the zero value. If the row does not have the given
+// revision, it is returned unchanged. Revision 0 matches every row.
 func (s *Store) PutClusterInfo(ctx context.Context, name, clusterInfo string,
-	minRevision uint64) (row Account, err error) {
+	revision uint64) (row Account, err error) {
+	condition := "revision = ?"
+	if revision == 0 {
+		condition = "revision >= ?"
+	}
 	err = s.runLoggedTransaction(ctx, func(tx *sql.Tx, entry changeEntry) error {
 		entry.add(AccountChanges, name)
 		if _, err := tx.ExecContext(ctx, `UPDATE fairlead_account SET facts = ?, revision = `+nextRevisionExpression+
-			` WHERE name = ? AND revision >= ? AND NOT removing`, clusterInfo, name, minRevision); err != nil {
+			` WHERE name = ? AND NOT removing AND `+condition, clusterInfo, name, revision); err != nil {
 			return err
 		}
 		err := tx.QueryRowContext(ctx,

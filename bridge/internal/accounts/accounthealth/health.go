@@ -15,8 +15,8 @@ import (
 
 // NoAccountsAdvice is what to do if there are no accounts. An account exists only after its agent has connected.
 const NoAccountsAdvice = `if you just installed an agent, wait for the agent to connect ` +
-	`("fairlead account list --watch"), or check its pod's logs; ` +
-	`otherwise, run "fairlead agent join --account NAME --enroll-within 1h"`
+	`("fairlead account list --watch"), or check its pod's logs. ` +
+	`Otherwise, run "fairlead agent join --account NAME --enroll-within 1h"`
 
 // Health is the value of the health field of an account.
 type Health string

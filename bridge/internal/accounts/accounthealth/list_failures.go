@@ -3,6 +3,7 @@ package accounthealth
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -59,4 +60,9 @@ func FormatNamespaceCount(a *adminv1.Account) string {
 		return fmt.Sprintf("%d of %d", max(all-failing, 0), all)
 	}
 	return fmt.Sprint(all)
+}
+
+// FailureCause returns the reason of a list failure without its fix.
+func FailureCause(f *adminv1.ListFailure) string {
+	return strings.TrimSuffix(f.GetReason(), "; "+f.GetFix())
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/continuity"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -45,6 +46,7 @@ type Registry interface {
 	CheckTeamTakeover(name string) string
 	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
 	ReturnOutcome(name string) store.ReturnOutcome
+	Acknowledge(ctx context.Context, name string) (found bool, err error)
 }
 
 // DynamicAccounts provides the dynamic accounts.
@@ -117,6 +119,8 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 	list := make([]*adminv1.Account, 0, len(all))
 	lockouts := sync.OnceValue(l.Lockouts)
 	reconnectingFacts := map[string]*linkv1.Facts{}
+	outcomes := map[string][]problem.Finding{}
+	now := time.Now()
 	for _, a := range all {
 		account := l.toProto(a)
 		if !a.IsConnected() {
@@ -124,6 +128,9 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 		}
 		if a.IsReconnecting {
 			reconnectingFacts[account.Name] = a.Facts
+		}
+		if failed := outcomeFindings(a, now); len(failed) > 0 {
+			outcomes[account.Name] = failed
 		}
 		account.Epoch = epochs[account.Name]
 		list = append(list, account)
@@ -145,11 +152,12 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 		if facts, isReconnecting := reconnectingFacts[a.GetName()]; isReconnecting {
 			a.Health = string(healthDuringReconnect(a, facts))
 		}
+		markFailedOutcome(a, outcomes[a.GetName()])
 	}
 	slices.SortFunc(list, func(a, b *adminv1.Account) int { return strings.Compare(a.GetName(), b.GetName()) })
 	if r.Msg.GetFindings() {
 		for _, a := range list {
-			a.Findings = l.findings(a)
+			a.Findings = withOutcomes(l.findings(a), outcomes[a.GetName()])
 		}
 	}
 	return connect.NewResponse(&adminv1.ListAccountsResponse{Accounts: list}), nil

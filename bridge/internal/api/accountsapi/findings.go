@@ -41,6 +41,7 @@ func (l *AccountsHandler) GetAccount(ctx context.Context,
 		response.Findings = append(response.Findings, freezeFinding(f))
 	}
 	if registered, ok := l.Registry.Get(name); ok {
+		response.Findings = withOutcomes(response.Findings, outcomeFindings(registered, time.Now()))
 		text, err := protojson.MarshalOptions{Multiline: true}.Marshal(registered.Declaration)
 		if err != nil {
 			return nil, connect.NewError(connect.CodeInternal, fmt.Errorf("failed to encode the settings of account %q: %w", name, err))
@@ -127,7 +128,7 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 		if accounthealth.IsReconnecting(a) {
 			add(reasoncode.Disconnected, "reconnecting", "warning",
 				"the agent's session has just ended. Deployments wait for the next session",
-				"wait a few seconds; agents reconnect periodically")
+				"wait a few seconds, because agents reconnect periodically")
 			return list
 		}
 		if code == reasoncode.Revoked || code == reasoncode.Expired {
@@ -191,8 +192,7 @@ func suggestFix(code reasoncode.Code) string {
 	case reasoncode.ClusterMismatch:
 		return "restore the account's kubeconfig, or allow the move. The agent retries within a minute"
 	case reasoncode.CacheRepairPending:
-		return "wait for the automatic repair; deployments still work. If it does not finish, " +
-			"check for kinds that are not synced or cannot be listed, and for bridges of version 0.4.0 or earlier"
+		return "wait for the automatic repair, during which deployments still work"
 	case reasoncode.NamespaceForbidden:
 		return "restore the namespace and its RoleBinding, or change the account's namespaces setting. " +
 			"The agent retries within a minute"

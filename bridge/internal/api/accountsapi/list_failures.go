@@ -64,7 +64,7 @@ func listFailureFindings(a *adminv1.Account) (faults, warnings []*adminv1.Findin
 	for _, reason := range reasons {
 		failures := byReason[reason]
 		code, fix := failures[0].GetReasonCode(), failures[0].GetFix()
-		text := describeFailures(failures...) + ": " + strings.TrimSuffix(reason, "; "+fix)
+		text := describeFailures(failures...) + ": " + accounthealth.FailureCause(failures[0])
 		if reasoncode.Code(a.GetProblemCode()).IsListFailure() &&
 			slices.ContainsFunc(failures, (*adminv1.ListFailure).GetSummarized) {
 			faults = append(faults, &adminv1.Finding{Check: "problem", Level: "fault", ReasonCode: code, Fix: fix,

@@ -75,6 +75,7 @@ var accessRules = map[string]accessRule{
 	// Accounts. A diff changes nothing, but it shows the content of resources.
 	"DiffManifests":         {teamScope, accountManager((*adminv1.DiffManifestsRequest).GetAccount)},
 	"Execute":               {teamScope, accountManager((*adminv1.ExecuteRequest).GetAccount)},
+	"AcknowledgeAccount":    {teamScope, accountManager((*adminv1.AcknowledgeAccountRequest).GetName)},
 	"PauseAccount":          {teamScope, accountManager((*adminv1.PauseAccountRequest).GetName)},
 	"ReleaseAccount":        {teamScope, accountManager((*adminv1.ReleaseAccountRequest).GetName)},
 	"RemoveAccount":         {teamScope, accountManager((*adminv1.RemoveAccountRequest).GetName)},

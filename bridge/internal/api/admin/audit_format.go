@@ -32,6 +32,8 @@ func describeRequest(procedure string, request any) (action, target, detail stri
 		return "account.remove", m.GetName(), ""
 	case *adminv1.ReleaseAccountRequest:
 		return "account.release", m.GetName(), markApproved("", m.GetApprove())
+	case *adminv1.AcknowledgeAccountRequest:
+		return "account.acknowledge", m.GetName(), ""
 	case *adminv1.PauseAccountRequest:
 		return "account.pause", m.GetName(), ""
 	case *adminv1.ResumeAccountRequest:

@@ -33,7 +33,7 @@ agents.`,
 	}
 	accounts.AddCommand(dynamicCommands(o)...)
 	accounts.AddCommand(listAccountsCommand(o), showCommand(o), removeAccountCommand(o), evictCommand(o),
-		pauseCommand(o), releaseCommand(o), resumeCommand(o), resyncCommand(o),
+		pauseCommand(o), releaseCommand(o), resumeCommand(o), resyncCommand(o), acknowledgeCommand(o),
 		withClusterFlag(o, allowReplacementCommand(o)))
 	return accounts
 }

@@ -118,7 +118,10 @@ func hasAnyState(a *adminv1.Account, states []string) bool {
 		return true
 	}
 	isBetweenSessions := a.GetState() == "stale" && accounthealth.ForAccount(a) != accounthealth.Disconnected
-	return !isBetweenSessions && slices.Contains(states, a.GetState())
+	if isBetweenSessions {
+		return slices.Contains(states, "connected")
+	}
+	return slices.Contains(states, a.GetState())
 }
 
 // forEachAccount calls fn for each account name in args, and stops at the first error. An argument can also be a

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -94,7 +95,7 @@ func (w *adoptRun) findProblems(accounts []string) (problems []accountProblem, e
 	}
 	for _, name := range slices.Sorted(slices.Values(accounts)) {
 		if reason := notReadyReason(listed[name]); reason != "" {
-			isPending := listed[name].GetState() == "connected" && listed[name].GetProblem() == ""
+			isPending := listed[name].GetState() == "connected" && !hasBlockingProblem(listed[name])
 			problems = append(problems, accountProblem{name, reason, isPending})
 		}
 	}
@@ -113,6 +114,12 @@ func (w *adoptRun) findUnconfirmed(accounts []string) (problems []accountProblem
 	return problems, err
 }
 
+// hasBlockingProblem reports whether an account has a problem that the move may have caused. A missing namespace is
+// missing for the built-in provider too.
+func hasBlockingProblem(a *adminv1.Account) bool {
+	return a.GetProblem() != "" && reasoncode.Code(a.GetProblemCode()) != reasoncode.NamespaceMissing
+}
+
 // notReadyReason returns why an account is not ready, as a phrase to print after the account's name. It returns "" if
 // the account is usable and fully cached. Polling mode caches nothing, so the server version is the evidence that the
 // agent reaches the cluster.
@@ -120,7 +127,7 @@ func notReadyReason(a *adminv1.Account) string {
 	switch {
 	case a == nil:
 		return "no longer exists: it was rolled back or removed"
-	case a.GetProblem() != "":
+	case hasBlockingProblem(a):
 		return fmt.Sprintf("is %s: %s", connectionLabel(a), output.OneLine(a.GetProblem()))
 	case a.GetState() != "connected":
 		return "is " + connectionLabel(a)

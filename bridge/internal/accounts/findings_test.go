@@ -1,0 +1,149 @@
+package accounts_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/accessreport"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// twoBridges shares one account, whose agent is connected to the first bridge.
+type twoBridges struct {
+	t             *testing.T
+	first, second *accounts.Registry
+}
+
+func startTwoBridges(t *testing.T, d *storetest.DB) twoBridges {
+	b := twoBridges{t, startRegistry(t, d, "first", nil), startRegistry(t, d, "second", nil)}
+	declare(t, b.first, prefixScope{""}, "prod")
+	addSession(b.first, "session", "prod")
+	b.expect("")
+	return b
+}
+
+// expect checks the reason code on both bridges, a day later.
+func (b twoBridges) expect(want string) {
+	b.t.Helper()
+	must.NoError(b.t, b.first.WriteObservations(b.t.Context()))
+	must.NoError(b.t, b.second.WriteObservations(b.t.Context()))
+	for _, r := range []*accounts.Registry{b.first, b.second} {
+		must.NoError(b.t, r.Refresh(b.t.Context()))
+		account, _ := r.Get("prod")
+		account.OtherBridges = []string{"first"}
+		findings := account.Findings(time.Now().Add(24 * time.Hour))
+		got := ""
+		for _, f := range findings {
+			got += string(f.Code)
+		}
+		if got != want || strings.Contains(fmt.Sprint(findings), "hunter2") {
+			b.t.Errorf("got %v, want %q", findings, want)
+		}
+	}
+}
+
+func (b twoBridges) report(r *accounts.Registry, access *linkv1.AccessReport) {
+	b.t.Helper()
+	must.NoError(b.t, r.SetFacts(b.t.Context(), &linkv1.Facts{Account: "prod", Access: access}))
+}
+
+func accessIn(namespace, letters string) *linkv1.AccessReport {
+	return &linkv1.AccessReport{Permissions: []string{"patch deployments.apps", "list pods"},
+		Scopes: accessreport.Results{namespace: letters}.Scopes()}
+}
+
+func testLostAccess(t *testing.T, d *storetest.DB) {
+	b := startTwoBridges(t, d)
+	deleted := accessIn("shop", "DD")
+	deleted.MissingNamespaces = []string{"shop"}
+	for _, step := range []struct {
+		name   string
+		report *linkv1.AccessReport
+		want   string
+	}{
+		{"read-only", accessIn("shop", "DA"), ""},
+		{"pods lost", accessIn("shop", "DD"), "AccessLost"},
+		{"agent starts", &linkv1.AccessReport{Pending: true}, "AccessLost"},
+		{"reviews unavailable", &linkv1.AccessReport{}, "AccessLost"},
+		{"API server hangs", &linkv1.AccessReport{Failure: "x", FailureCode: "Timeout"}, "TimeoutAccessLost"},
+		{"still denied", accessIn("shop", "DD"), "AccessLost"},
+		{"restored", accessIn("shop", "DA"), ""},
+		{"namespace deleted", deleted, "NamespaceMissing"},
+		{"namespace removed from the account", accessIn("other", "DD"), ""},
+		{"malformed", accessIn("other", "L"), ""},
+	} {
+		t.Log(step.name)
+		b.report(b.first, step.report)
+		b.expect(step.want)
+	}
+
+	b.report(b.first, accessIn("shop", "AA"))
+	b.report(b.second, accessIn("shop", "DA")) // This bridge has not polled the previous report.
+	b.expect("AccessLost")
+	_, err := b.first.Acknowledge(t.Context(), "prod")
+	must.NoError(t, err)
+	b.report(b.second, accessIn("shop", "DA"))
+	b.expect("")
+
+	b.report(b.second, accessIn("shop", "DD"))
+	b.expect("AccessLost")
+	b.first.RestoreAccessReport("prod", func() *linkv1.AccessReport { return accessIn("shop", "DA") })
+	b.expect("")
+}
+
+func testBlockedChange(t *testing.T, d *storetest.DB) {
+	b := startTwoBridges(t, d)
+	fail := func(message string) {
+		b.first.ObserveOutcome("prod", true, &linkv1.Outcome{Failures: []*linkv1.Failure{{Message: message}}})
+		failedAt := time.Now().UnixMilli()
+		must.Eventually(t, time.Minute, "the clock advances", func() bool { return time.Now().UnixMilli() > failedAt })
+	}
+	success := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
+	const denial = `secrets "hunter2" is forbidden: User "agent" cannot patch resource "secrets" in API group ""`
+	for message, want := range map[string]string{
+		denial: "Forbidden",
+		`failed calling webhook "policy.example.com": hunter2`:      "APIUnavailable",
+		`etcdserver: mvcc: database space exceeded`:                 "ServerError",
+		`admission webhook "policy.example.com" denied the request`: "",
+		`namespaces "typo" not found`:                               "",
+		`pods "web" is forbidden: exceeded quota`:                   "",
+	} {
+		fail(message)
+		b.first.ObserveOutcome("prod", false, success)
+		b.expect(want)
+		b.second.ObserveOutcome("prod", true, success)
+		b.expect("")
+	}
+
+	b.report(b.first, accessIn("shop", "DA"))
+	fail(denial)
+	b.expect("")
+}
+
+func testCrashLoop(t *testing.T, d *storetest.DB) {
+	b := startTwoBridges(t, d)
+	endedAt := time.Now()
+	crash := func() {
+		endedAt = endedAt.Add(time.Second)
+		b.first.ObserveSessionEnd(accounts.EndedSession{Accounts: []string{"prod"}, StartedAt: endedAt,
+			EndedAt: endedAt})
+	}
+	crash()
+	b.expect("")
+	addSession(b.first, "replica", "prod")
+	crash()
+	b.expect("")
+
+	b.first.Directory().RemoveSession("replica")
+	crash()
+	b.expect("AgentUnstable")
+	b.report(b.first, nil)
+	b.expect("AgentUnstable")
+	b.first.ObserveRecoveries(time.Now().Add(time.Minute))
+	b.expect("")
+}
