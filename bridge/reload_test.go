@@ -46,7 +46,7 @@ func TestConfigReload_AppliesServiceAccountRules(t *testing.T) {
 	}
 	isInvalid := func() bool {
 		_, status := b.Post("/fairlead.admin.v1.AdminService/GetStatus", "{}")
-		return strings.Contains(status, "is invalid; the bridge is using its previous settings")
+		return strings.Contains(status, "is invalid, so the bridge is using its previous settings")
 	}
 	connect := func(account string) *bridgetest.Agent {
 		agent := b.ConnectAgentWithToken(token, bridgetest.NewHello("agent-"+account, account))

@@ -146,7 +146,7 @@ func TestDoctor_DiagnosesOffline(t *testing.T) {
 			d.Exec(t, "SET GLOBAL read_only = ON")
 			t.Cleanup(func() { d.Exec(t, "SET GLOBAL read_only = OFF") })
 			return bridgeConfigFlag(t, d.RestrictedDSN(t))
-		}, "database-writable", "is read-only; it is a replica or a reader endpoint",
+		}, "database-writable", "is read-only, like a replica or a reader endpoint",
 			"set database.dsn to the writer endpoint"},
 		{"rights", func(t *testing.T, d *storetest.DB) string {
 			return bridgeConfigFlag(t, limitedUserDSN(t, d, "SELECT, INSERT, UPDATE, CREATE, DROP"))

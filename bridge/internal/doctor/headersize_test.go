@@ -35,7 +35,7 @@ func TestHeaderSize_ComparesAccountsWithLimit(t *testing.T) {
 		"unknown, few":       {10, 0, "", Skipped, "limit is unknown"},
 		"unknown, many":      {700, 0, "", Warning, "limit is unknown"},
 		"profile":            {2000, 0, both, OK, "262144 bytes (set in spinnaker-local.yml)"},
-		"profile, unset":     {700, 0, "sql.enabled: true", Fault, "the default; not set in spinnaker-local.yml"},
+		"profile, unset":     {700, 0, "sql.enabled: true", Fault, "the default, not set in spinnaker-local.yml"},
 		"profile, lower name": {2000, 0, both + "\n---\nserver.max-http-header-size: 16384", Fault,
 			"16384 bytes"},
 		"profile, one name": {2000, 0, "server.max-http-request-header-size: 1MB", Warning,

@@ -13,7 +13,7 @@ func TestProbePrivileges_RenewsOnlyMissingPrivilege(t *testing.T) {
 	t.Parallel()
 	d := storetest.Migrated(t)
 	must.NoError(t, d.Open(t).ProbePrivileges(t.Context()))
-	if d.Open(t).IsPostgres() {
+	if d.IsPostgres {
 		return // The remaining statements are specific to MySQL.
 	}
 
