@@ -22,6 +22,7 @@ type Client interface {
 	PauseAccount(ctx context.Context, request *adminv1.PauseAccountRequest) (*adminv1.PauseAccountResponse, error)
 	ResumeAccount(ctx context.Context, request *adminv1.ResumeAccountRequest) (*adminv1.ResumeAccountResponse, error)
 	AllowReplacement(ctx context.Context, request *adminv1.AllowReplacementRequest) (*adminv1.AllowReplacementResponse, error)
+	AcknowledgeAccount(ctx context.Context, request *adminv1.AcknowledgeAccountRequest) (*adminv1.AcknowledgeAccountResponse, error)
 	AllowClusterMove(ctx context.Context, request *adminv1.AllowClusterMoveRequest) (*adminv1.AllowClusterMoveResponse, error)
 	ResyncAccount(ctx context.Context, request *adminv1.ResyncAccountRequest) (*adminv1.ResyncAccountResponse, error)
 	CreateToken(ctx context.Context, request *adminv1.CreateTokenRequest) (*adminv1.CreateTokenResponse, error)
@@ -150,6 +151,14 @@ func (c *client) ResumeAccount(ctx context.Context, request *adminv1.ResumeAccou
 
 func (c *client) AllowReplacement(ctx context.Context, request *adminv1.AllowReplacementRequest) (*adminv1.AllowReplacementResponse, error) {
 	response, err := c.service.AllowReplacement(ctx, connect.NewRequest(request))
+	if err != nil {
+		return nil, err
+	}
+	return response.Msg, nil
+}
+
+func (c *client) AcknowledgeAccount(ctx context.Context, request *adminv1.AcknowledgeAccountRequest) (*adminv1.AcknowledgeAccountResponse, error) {
+	response, err := c.service.AcknowledgeAccount(ctx, connect.NewRequest(request))
 	if err != nil {
 		return nil, err
 	}

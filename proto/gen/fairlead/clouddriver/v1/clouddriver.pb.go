@@ -45,7 +45,7 @@ const (
 	ReadPath_READ_PATH_UNSUPPORTED ReadPath = 3
 	// Clouddriver cannot read the cache's revisions from its database.
 	ReadPath_READ_PATH_UNAVAILABLE ReadPath = 4
-	// A recent fast read failed, and Clouddriver's own code then succeeded.
+	// A fast read failed, and has not succeeded since.
 	ReadPath_READ_PATH_FAILING ReadPath = 5
 )
 
@@ -2339,7 +2339,9 @@ type WatchAccountsRequest struct {
 	Revision string `protobuf:"bytes,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The caller supports WatchAccountsResponse.delta and Account.custom_kind_set. Definitions then have only the
 	// declared customResources, and accounts have no caching_agents or types.
-	Compact       bool `protobuf:"varint,3,opt,name=compact,proto3" json:"compact,omitempty"`
+	Compact bool `protobuf:"varint,3,opt,name=compact,proto3" json:"compact,omitempty"`
+	// As in GetStatusRequest. While the stream is open, this Clouddriver must report its status to some bridge.
+	Clouddriver   string `protobuf:"bytes,4,opt,name=clouddriver,proto3" json:"clouddriver,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2393,6 +2395,13 @@ func (x *WatchAccountsRequest) GetCompact() bool {
 		return x.Compact
 	}
 	return false
+}
+
+func (x *WatchAccountsRequest) GetClouddriver() string {
+	if x != nil {
+		return x.Clouddriver
+	}
+	return ""
 }
 
 type WatchAccountsResponse struct {
@@ -3933,8 +3942,12 @@ type GetStatusRequest struct {
 	SelfCheck *SelfCheck `protobuf:"bytes,1,opt,name=self_check,json=selfCheck,proto3" json:"self_check,omitempty"`
 	// The result of the last lookup that did not fail. Unset for older plugins.
 	CacheProbeResult *CacheProbeResult `protobuf:"bytes,2,opt,name=cache_probe_result,json=cacheProbeResult,proto3" json:"cache_probe_result,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Unset for plugins of 0.5.0 and earlier.
+	CacheReads *CacheReads `protobuf:"bytes,3,opt,name=cache_reads,json=cacheReads,proto3" json:"cache_reads,omitempty"`
+	// The name of the Clouddriver replica, which survives a restart of its container. Empty for the same plugins.
+	Clouddriver   string `protobuf:"bytes,4,opt,name=clouddriver,proto3" json:"clouddriver,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetStatusRequest) Reset() {
@@ -3981,14 +3994,32 @@ func (x *GetStatusRequest) GetCacheProbeResult() *CacheProbeResult {
 	return nil
 }
 
-// CacheProbe asks the plugin to look up a row of the bridge's database in Clouddriver's cache, once.
+func (x *GetStatusRequest) GetCacheReads() *CacheReads {
+	if x != nil {
+		return x.CacheReads
+	}
+	return nil
+}
+
+func (x *GetStatusRequest) GetClouddriver() string {
+	if x != nil {
+		return x.Clouddriver
+	}
+	return ""
+}
+
+// CacheProbe asks the plugin to look up a row of the bridge's database in Clouddriver's cache.
 type CacheProbe struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Identifies the probe. Probes of the same row have different IDs.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Clouddriver's cache type, such as "pod".
-	Type          string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
-	RowId         string `protobuf:"bytes,3,opt,name=row_id,json=rowId,proto3" json:"row_id,omitempty"`
+	Type  string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
+	RowId string `protobuf:"bytes,3,opt,name=row_id,json=rowId,proto3" json:"row_id,omitempty"`
+	// The plugin reads all rows of the type instead, and reports them in CacheReads.markers. Older plugins ignore this.
+	ReadMarkers bool `protobuf:"varint,4,opt,name=read_markers,json=readMarkers,proto3" json:"read_markers,omitempty"`
+	// With read_markers, the lookup fails unless the tables of these cache types are readable.
+	TableTypes    []string `protobuf:"bytes,5,rep,name=table_types,json=tableTypes,proto3" json:"table_types,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4044,6 +4075,127 @@ func (x *CacheProbe) GetRowId() string {
 	return ""
 }
 
+func (x *CacheProbe) GetReadMarkers() bool {
+	if x != nil {
+		return x.ReadMarkers
+	}
+	return false
+}
+
+func (x *CacheProbe) GetTableTypes() []string {
+	if x != nil {
+		return x.TableTypes
+	}
+	return nil
+}
+
+// CacheReads is the outcome of a plugin's lookups, for whichever bridges. Lookups start about 8 s apart.
+type CacheReads struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Clouddriver has not finished starting, so the plugin makes no lookups.
+	Starting bool `protobuf:"varint,1,opt,name=starting,proto3" json:"starting,omitempty"`
+	// The number of lookups after the last successful one. They have failed, are running, or could not start.
+	UnansweredLookups int64 `protobuf:"varint,2,opt,name=unanswered_lookups,json=unansweredLookups,proto3" json:"unanswered_lookups,omitempty"`
+	// The last error of those lookups, if any, and whether it means that a table does not exist.
+	Error        string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	TableMissing bool   `protobuf:"varint,4,opt,name=table_missing,json=tableMissing,proto3" json:"table_missing,omitempty"`
+	// The sequence number of each bridge's marker, and the time since that read began. Unset before the first read.
+	Markers      map[string]int64 `protobuf:"bytes,5,rep,name=markers,proto3" json:"markers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	MarkersAgeMs *int64           `protobuf:"varint,6,opt,name=markers_age_ms,json=markersAgeMs,proto3,oneof" json:"markers_age_ms,omitempty"`
+	// Clouddriver's sql.table-namespace.
+	TableNamespace string `protobuf:"bytes,7,opt,name=table_namespace,json=tableNamespace,proto3" json:"table_namespace,omitempty"`
+	// Clouddriver's health indicators that are down. The plugin checks them only while lookups are unanswered.
+	FailingIndicators []string `protobuf:"bytes,8,rep,name=failing_indicators,json=failingIndicators,proto3" json:"failing_indicators,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *CacheReads) Reset() {
+	*x = CacheReads{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CacheReads) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CacheReads) ProtoMessage() {}
+
+func (x *CacheReads) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CacheReads.ProtoReflect.Descriptor instead.
+func (*CacheReads) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *CacheReads) GetStarting() bool {
+	if x != nil {
+		return x.Starting
+	}
+	return false
+}
+
+func (x *CacheReads) GetUnansweredLookups() int64 {
+	if x != nil {
+		return x.UnansweredLookups
+	}
+	return 0
+}
+
+func (x *CacheReads) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *CacheReads) GetTableMissing() bool {
+	if x != nil {
+		return x.TableMissing
+	}
+	return false
+}
+
+func (x *CacheReads) GetMarkers() map[string]int64 {
+	if x != nil {
+		return x.Markers
+	}
+	return nil
+}
+
+func (x *CacheReads) GetMarkersAgeMs() int64 {
+	if x != nil && x.MarkersAgeMs != nil {
+		return *x.MarkersAgeMs
+	}
+	return 0
+}
+
+func (x *CacheReads) GetTableNamespace() string {
+	if x != nil {
+		return x.TableNamespace
+	}
+	return ""
+}
+
+func (x *CacheReads) GetFailingIndicators() []string {
+	if x != nil {
+		return x.FailingIndicators
+	}
+	return nil
+}
+
 // CacheProbeResult reports whether Clouddriver's cache has the row of a CacheProbe.
 type CacheProbeResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4055,7 +4207,7 @@ type CacheProbeResult struct {
 
 func (x *CacheProbeResult) Reset() {
 	*x = CacheProbeResult{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4067,7 +4219,7 @@ func (x *CacheProbeResult) String() string {
 func (*CacheProbeResult) ProtoMessage() {}
 
 func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4080,7 +4232,7 @@ func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbeResult.ProtoReflect.Descriptor instead.
 func (*CacheProbeResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CacheProbeResult) GetProbeId() string {
@@ -4137,7 +4289,7 @@ type SelfCheck struct {
 
 func (x *SelfCheck) Reset() {
 	*x = SelfCheck{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4149,7 +4301,7 @@ func (x *SelfCheck) String() string {
 func (*SelfCheck) ProtoMessage() {}
 
 func (x *SelfCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4162,7 +4314,7 @@ func (x *SelfCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck.ProtoReflect.Descriptor instead.
 func (*SelfCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SelfCheck) GetCommandsVerified() bool {
@@ -4285,7 +4437,7 @@ type GetStatusResponse struct {
 	AccountsConnected uint32                 `protobuf:"varint,4,opt,name=accounts_connected,json=accountsConnected,proto3" json:"accounts_connected,omitempty"`
 	// Empty if the bridge is healthy.
 	Problems []string `protobuf:"bytes,5,rep,name=problems,proto3" json:"problems,omitempty"`
-	// Unset in polling mode, if nothing is cached, and for older bridges.
+	// Unset until the bridge has something to look up.
 	CacheProbe    *CacheProbe `protobuf:"bytes,6,opt,name=cache_probe,json=cacheProbe,proto3" json:"cache_probe,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4293,7 +4445,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4305,7 +4457,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4318,7 +4470,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *GetStatusResponse) GetVersion() string {
@@ -4375,7 +4527,7 @@ type Health_Notice struct {
 
 func (x *Health_Notice) Reset() {
 	*x = Health_Notice{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4387,7 +4539,7 @@ func (x *Health_Notice) String() string {
 func (*Health_Notice) ProtoMessage() {}
 
 func (x *Health_Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4427,7 +4579,7 @@ type Health_CacheRow struct {
 
 func (x *Health_CacheRow) Reset() {
 	*x = Health_CacheRow{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4439,7 +4591,7 @@ func (x *Health_CacheRow) String() string {
 func (*Health_CacheRow) ProtoMessage() {}
 
 func (x *Health_CacheRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4480,7 +4632,7 @@ type RolloutRequest_Command struct {
 
 func (x *RolloutRequest_Command) Reset() {
 	*x = RolloutRequest_Command{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4492,7 +4644,7 @@ func (x *RolloutRequest_Command) String() string {
 func (*RolloutRequest_Command) ProtoMessage() {}
 
 func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4540,7 +4692,7 @@ type RolloutRequest_Plan struct {
 
 func (x *RolloutRequest_Plan) Reset() {
 	*x = RolloutRequest_Plan{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4552,7 +4704,7 @@ func (x *RolloutRequest_Plan) String() string {
 func (*RolloutRequest_Plan) ProtoMessage() {}
 
 func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4615,7 +4767,7 @@ type RolloutResponse_PlanRequest struct {
 
 func (x *RolloutResponse_PlanRequest) Reset() {
 	*x = RolloutResponse_PlanRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4627,7 +4779,7 @@ func (x *RolloutResponse_PlanRequest) String() string {
 func (*RolloutResponse_PlanRequest) ProtoMessage() {}
 
 func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4678,7 +4830,7 @@ type RolloutResponse_Result struct {
 
 func (x *RolloutResponse_Result) Reset() {
 	*x = RolloutResponse_Result{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4690,7 +4842,7 @@ func (x *RolloutResponse_Result) String() string {
 func (*RolloutResponse_Result) ProtoMessage() {}
 
 func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4760,7 +4912,7 @@ type RolloutResponse_Section struct {
 
 func (x *RolloutResponse_Section) Reset() {
 	*x = RolloutResponse_Section{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4772,7 +4924,7 @@ func (x *RolloutResponse_Section) String() string {
 func (*RolloutResponse_Section) ProtoMessage() {}
 
 func (x *RolloutResponse_Section) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4814,7 +4966,7 @@ type RolloutResponse_Output struct {
 
 func (x *RolloutResponse_Output) Reset() {
 	*x = RolloutResponse_Output{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4826,7 +4978,7 @@ func (x *RolloutResponse_Output) String() string {
 func (*RolloutResponse_Output) ProtoMessage() {}
 
 func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4880,7 +5032,7 @@ type SyncTasksResponse_Claim struct {
 
 func (x *SyncTasksResponse_Claim) Reset() {
 	*x = SyncTasksResponse_Claim{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4892,7 +5044,7 @@ func (x *SyncTasksResponse_Claim) String() string {
 func (*SyncTasksResponse_Claim) ProtoMessage() {}
 
 func (x *SyncTasksResponse_Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4966,7 +5118,7 @@ type ListOverdueStagesResponse_Stage struct {
 
 func (x *ListOverdueStagesResponse_Stage) Reset() {
 	*x = ListOverdueStagesResponse_Stage{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4978,7 +5130,7 @@ func (x *ListOverdueStagesResponse_Stage) String() string {
 func (*ListOverdueStagesResponse_Stage) ProtoMessage() {}
 
 func (x *ListOverdueStagesResponse_Stage) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5042,7 +5194,7 @@ type InspectionResult_Pod struct {
 
 func (x *InspectionResult_Pod) Reset() {
 	*x = InspectionResult_Pod{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5054,7 +5206,7 @@ func (x *InspectionResult_Pod) String() string {
 func (*InspectionResult_Pod) ProtoMessage() {}
 
 func (x *InspectionResult_Pod) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5102,7 +5254,7 @@ type SelfCheck_UnloadedAccount struct {
 
 func (x *SelfCheck_UnloadedAccount) Reset() {
 	*x = SelfCheck_UnloadedAccount{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5114,7 +5266,7 @@ func (x *SelfCheck_UnloadedAccount) String() string {
 func (*SelfCheck_UnloadedAccount) ProtoMessage() {}
 
 func (x *SelfCheck_UnloadedAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5127,7 +5279,7 @@ func (x *SelfCheck_UnloadedAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck_UnloadedAccount.ProtoReflect.Descriptor instead.
 func (*SelfCheck_UnloadedAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{59, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{60, 0}
 }
 
 func (x *SelfCheck_UnloadedAccount) GetName() string {
@@ -5361,11 +5513,12 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x12\n" +
 	"\x04view\x18\x03 \x01(\tR\x04view\x12;\n" +
-	"\x06access\x18\x04 \x01(\v2#.fairlead.clouddriver.v1.UserAccessR\x06access\"j\n" +
+	"\x06access\x18\x04 \x01(\v2#.fairlead.clouddriver.v1.UserAccessR\x06access\"\x8c\x01\n" +
 	"\x14WatchAccountsRequest\x12\x1c\n" +
 	"\tunchanged\x18\x01 \x01(\bR\tunchanged\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\tR\brevision\x12\x18\n" +
-	"\acompact\x18\x03 \x01(\bR\acompact\"\x81\x04\n" +
+	"\acompact\x18\x03 \x01(\bR\acompact\x12 \n" +
+	"\vclouddriver\x18\x04 \x01(\tR\vclouddriver\"\x81\x04\n" +
 	"\x15WatchAccountsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\tR\brevision\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12<\n" +
@@ -5494,16 +5647,36 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
 	"namespaces\x18\x02 \x03(\tR\n" +
-	"namespaces\"\xae\x01\n" +
+	"namespaces\"\x96\x02\n" +
 	"\x10GetStatusRequest\x12A\n" +
 	"\n" +
 	"self_check\x18\x01 \x01(\v2\".fairlead.clouddriver.v1.SelfCheckR\tselfCheck\x12W\n" +
-	"\x12cache_probe_result\x18\x02 \x01(\v2).fairlead.clouddriver.v1.CacheProbeResultR\x10cacheProbeResult\"G\n" +
+	"\x12cache_probe_result\x18\x02 \x01(\v2).fairlead.clouddriver.v1.CacheProbeResultR\x10cacheProbeResult\x12D\n" +
+	"\vcache_reads\x18\x03 \x01(\v2#.fairlead.clouddriver.v1.CacheReadsR\n" +
+	"cacheReads\x12 \n" +
+	"\vclouddriver\x18\x04 \x01(\tR\vclouddriver\"\x8b\x01\n" +
 	"\n" +
 	"CacheProbe\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x15\n" +
-	"\x06row_id\x18\x03 \x01(\tR\x05rowId\"C\n" +
+	"\x06row_id\x18\x03 \x01(\tR\x05rowId\x12!\n" +
+	"\fread_markers\x18\x04 \x01(\bR\vreadMarkers\x12\x1f\n" +
+	"\vtable_types\x18\x05 \x03(\tR\n" +
+	"tableTypes\"\xb0\x03\n" +
+	"\n" +
+	"CacheReads\x12\x1a\n" +
+	"\bstarting\x18\x01 \x01(\bR\bstarting\x12-\n" +
+	"\x12unanswered_lookups\x18\x02 \x01(\x03R\x11unansweredLookups\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12#\n" +
+	"\rtable_missing\x18\x04 \x01(\bR\ftableMissing\x12J\n" +
+	"\amarkers\x18\x05 \x03(\v20.fairlead.clouddriver.v1.CacheReads.MarkersEntryR\amarkers\x12)\n" +
+	"\x0emarkers_age_ms\x18\x06 \x01(\x03H\x00R\fmarkersAgeMs\x88\x01\x01\x12'\n" +
+	"\x0ftable_namespace\x18\a \x01(\tR\x0etableNamespace\x12-\n" +
+	"\x12failing_indicators\x18\b \x03(\tR\x11failingIndicators\x1a:\n" +
+	"\fMarkersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x11\n" +
+	"\x0f_markers_age_ms\"C\n" +
 	"\x10CacheProbeResult\x12\x19\n" +
 	"\bprobe_id\x18\x01 \x01(\tR\aprobeId\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\bR\x05found\"\xcc\x06\n" +
@@ -5587,7 +5760,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
+var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(ReadPath)(0),                           // 0: fairlead.clouddriver.v1.ReadPath
 	(UserAccess_Source)(0),                  // 1: fairlead.clouddriver.v1.UserAccess.Source
@@ -5651,125 +5824,129 @@ var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(*AccountNamespaces)(nil),               // 59: fairlead.clouddriver.v1.AccountNamespaces
 	(*GetStatusRequest)(nil),                // 60: fairlead.clouddriver.v1.GetStatusRequest
 	(*CacheProbe)(nil),                      // 61: fairlead.clouddriver.v1.CacheProbe
-	(*CacheProbeResult)(nil),                // 62: fairlead.clouddriver.v1.CacheProbeResult
-	(*SelfCheck)(nil),                       // 63: fairlead.clouddriver.v1.SelfCheck
-	(*GetStatusResponse)(nil),               // 64: fairlead.clouddriver.v1.GetStatusResponse
-	(*Health_Notice)(nil),                   // 65: fairlead.clouddriver.v1.Health.Notice
-	(*Health_CacheRow)(nil),                 // 66: fairlead.clouddriver.v1.Health.CacheRow
-	(*RolloutRequest_Command)(nil),          // 67: fairlead.clouddriver.v1.RolloutRequest.Command
-	(*RolloutRequest_Plan)(nil),             // 68: fairlead.clouddriver.v1.RolloutRequest.Plan
-	(*RolloutResponse_PlanRequest)(nil),     // 69: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	(*RolloutResponse_Result)(nil),          // 70: fairlead.clouddriver.v1.RolloutResponse.Result
-	(*RolloutResponse_Section)(nil),         // 71: fairlead.clouddriver.v1.RolloutResponse.Section
-	(*RolloutResponse_Output)(nil),          // 72: fairlead.clouddriver.v1.RolloutResponse.Output
-	(*SyncTasksResponse_Claim)(nil),         // 73: fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	(*ListOverdueStagesResponse_Stage)(nil), // 74: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	nil,                                     // 75: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	nil,                                     // 76: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	nil,                                     // 77: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*InspectionResult_Pod)(nil),            // 78: fairlead.clouddriver.v1.InspectionResult.Pod
-	(*SelfCheck_UnloadedAccount)(nil),       // 79: fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
-	(*structpb.Struct)(nil),                 // 80: google.protobuf.Struct
-	(*GetDeckViewResponse)(nil),             // 81: fairlead.clouddriver.v1.GetDeckViewResponse
+	(*CacheReads)(nil),                      // 62: fairlead.clouddriver.v1.CacheReads
+	(*CacheProbeResult)(nil),                // 63: fairlead.clouddriver.v1.CacheProbeResult
+	(*SelfCheck)(nil),                       // 64: fairlead.clouddriver.v1.SelfCheck
+	(*GetStatusResponse)(nil),               // 65: fairlead.clouddriver.v1.GetStatusResponse
+	(*Health_Notice)(nil),                   // 66: fairlead.clouddriver.v1.Health.Notice
+	(*Health_CacheRow)(nil),                 // 67: fairlead.clouddriver.v1.Health.CacheRow
+	(*RolloutRequest_Command)(nil),          // 68: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),             // 69: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil),     // 70: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Result)(nil),          // 71: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Section)(nil),         // 72: fairlead.clouddriver.v1.RolloutResponse.Section
+	(*RolloutResponse_Output)(nil),          // 73: fairlead.clouddriver.v1.RolloutResponse.Output
+	(*SyncTasksResponse_Claim)(nil),         // 74: fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	(*ListOverdueStagesResponse_Stage)(nil), // 75: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	nil,                                     // 76: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	nil,                                     // 77: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	nil,                                     // 78: fairlead.clouddriver.v1.Credentials.FilesEntry
+	(*InspectionResult_Pod)(nil),            // 79: fairlead.clouddriver.v1.InspectionResult.Pod
+	nil,                                     // 80: fairlead.clouddriver.v1.CacheReads.MarkersEntry
+	(*SelfCheck_UnloadedAccount)(nil),       // 81: fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
+	(*structpb.Struct)(nil),                 // 82: google.protobuf.Struct
+	(*GetDeckViewResponse)(nil),             // 83: fairlead.clouddriver.v1.GetDeckViewResponse
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
 	12, // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
 	7,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
 	6,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
 	5,  // 3: fairlead.clouddriver.v1.ExecuteRequest.deploy_hint:type_name -> fairlead.clouddriver.v1.DeployHint
-	80, // 4: fairlead.clouddriver.v1.DeployHint.manifests:type_name -> google.protobuf.Struct
+	82, // 4: fairlead.clouddriver.v1.DeployHint.manifests:type_name -> google.protobuf.Struct
 	1,  // 5: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
 	2,  // 6: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
-	65, // 7: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
-	66, // 8: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
+	66, // 7: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
+	67, // 8: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
 	9,  // 9: fairlead.clouddriver.v1.Health.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	80, // 10: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
+	82, // 10: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
 	14, // 11: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
 	8,  // 12: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
-	67, // 13: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
-	68, // 14: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	68, // 13: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	69, // 14: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
 	6,  // 15: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	74, // 16: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	69, // 17: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	70, // 18: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
-	73, // 19: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	74, // 20: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	75, // 16: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	70, // 17: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	71, // 18: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	74, // 19: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	75, // 20: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
 	6,  // 21: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
 	56, // 22: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
 	37, // 23: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	75, // 24: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	76, // 25: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	80, // 26: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	76, // 24: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	77, // 25: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	82, // 26: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
 	41, // 27: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	77, // 28: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	78, // 28: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
 	43, // 29: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
 	45, // 30: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
-	80, // 31: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
+	82, // 31: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
 	3,  // 32: fairlead.clouddriver.v1.BuiltInAccount.owner:type_name -> fairlead.clouddriver.v1.BuiltInAccount.Owner
-	80, // 33: fairlead.clouddriver.v1.BuiltInAccount.properties:type_name -> google.protobuf.Struct
+	82, // 33: fairlead.clouddriver.v1.BuiltInAccount.properties:type_name -> google.protobuf.Struct
 	51, // 34: fairlead.clouddriver.v1.ClaimInspectionResponse.inspection:type_name -> fairlead.clouddriver.v1.Inspection
-	78, // 35: fairlead.clouddriver.v1.InspectionResult.pod:type_name -> fairlead.clouddriver.v1.InspectionResult.Pod
+	79, // 35: fairlead.clouddriver.v1.InspectionResult.pod:type_name -> fairlead.clouddriver.v1.InspectionResult.Pod
 	56, // 36: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	80, // 37: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	82, // 37: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
 	59, // 38: fairlead.clouddriver.v1.ListNamespacesResponse.accounts:type_name -> fairlead.clouddriver.v1.AccountNamespaces
-	63, // 39: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
-	62, // 40: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
-	0,  // 41: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
-	79, // 42: fairlead.clouddriver.v1.SelfCheck.unloaded_accounts:type_name -> fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
-	61, // 43: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
-	72, // 44: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
-	71, // 45: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
-	9,  // 46: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	36, // 47: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
-	4,  // 48: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	15, // 49: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
-	17, // 50: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
-	19, // 51: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
-	21, // 52: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
-	10, // 53: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
-	23, // 54: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
-	25, // 55: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
-	27, // 56: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
-	29, // 57: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:input_type -> fairlead.clouddriver.v1.ClaimRoleSyncRequest
-	31, // 58: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:input_type -> fairlead.clouddriver.v1.ReportRoleSyncRequest
-	33, // 59: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
-	34, // 60: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	54, // 61: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	38, // 62: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	40, // 63: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	44, // 64: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	47, // 65: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:input_type -> fairlead.clouddriver.v1.RenewBuiltInReportRequest
-	49, // 66: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:input_type -> fairlead.clouddriver.v1.ClaimInspectionRequest
-	52, // 67: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:input_type -> fairlead.clouddriver.v1.InspectionResult
-	57, // 68: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:input_type -> fairlead.clouddriver.v1.ListNamespacesRequest
-	60, // 69: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	13, // 70: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	16, // 71: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
-	18, // 72: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
-	20, // 73: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
-	22, // 74: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
-	11, // 75: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
-	24, // 76: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
-	26, // 77: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
-	28, // 78: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
-	30, // 79: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:output_type -> fairlead.clouddriver.v1.ClaimRoleSyncResponse
-	32, // 80: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:output_type -> fairlead.clouddriver.v1.ReportRoleSyncResponse
-	81, // 81: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
-	35, // 82: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	55, // 83: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	39, // 84: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	42, // 85: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	46, // 86: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	48, // 87: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:output_type -> fairlead.clouddriver.v1.RenewBuiltInReportResponse
-	50, // 88: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:output_type -> fairlead.clouddriver.v1.ClaimInspectionResponse
-	53, // 89: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:output_type -> fairlead.clouddriver.v1.ReportInspectionResponse
-	58, // 90: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:output_type -> fairlead.clouddriver.v1.ListNamespacesResponse
-	64, // 91: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	70, // [70:92] is the sub-list for method output_type
-	48, // [48:70] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	64, // 39: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
+	63, // 40: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
+	62, // 41: fairlead.clouddriver.v1.GetStatusRequest.cache_reads:type_name -> fairlead.clouddriver.v1.CacheReads
+	80, // 42: fairlead.clouddriver.v1.CacheReads.markers:type_name -> fairlead.clouddriver.v1.CacheReads.MarkersEntry
+	0,  // 43: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
+	81, // 44: fairlead.clouddriver.v1.SelfCheck.unloaded_accounts:type_name -> fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
+	61, // 45: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
+	73, // 46: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	72, // 47: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
+	9,  // 48: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	36, // 49: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
+	4,  // 50: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	15, // 51: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	17, // 52: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
+	19, // 53: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
+	21, // 54: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
+	10, // 55: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
+	23, // 56: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	25, // 57: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
+	27, // 58: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
+	29, // 59: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:input_type -> fairlead.clouddriver.v1.ClaimRoleSyncRequest
+	31, // 60: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:input_type -> fairlead.clouddriver.v1.ReportRoleSyncRequest
+	33, // 61: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
+	34, // 62: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	54, // 63: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	38, // 64: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	40, // 65: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	44, // 66: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	47, // 67: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:input_type -> fairlead.clouddriver.v1.RenewBuiltInReportRequest
+	49, // 68: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:input_type -> fairlead.clouddriver.v1.ClaimInspectionRequest
+	52, // 69: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:input_type -> fairlead.clouddriver.v1.InspectionResult
+	57, // 70: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:input_type -> fairlead.clouddriver.v1.ListNamespacesRequest
+	60, // 71: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	13, // 72: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	16, // 73: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	18, // 74: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
+	20, // 75: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
+	22, // 76: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
+	11, // 77: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
+	24, // 78: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	26, // 79: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
+	28, // 80: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
+	30, // 81: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:output_type -> fairlead.clouddriver.v1.ClaimRoleSyncResponse
+	32, // 82: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:output_type -> fairlead.clouddriver.v1.ReportRoleSyncResponse
+	83, // 83: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
+	35, // 84: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	55, // 85: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	39, // 86: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	42, // 87: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	46, // 88: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	48, // 89: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:output_type -> fairlead.clouddriver.v1.RenewBuiltInReportResponse
+	50, // 90: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:output_type -> fairlead.clouddriver.v1.ClaimInspectionResponse
+	53, // 91: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:output_type -> fairlead.clouddriver.v1.ReportInspectionResponse
+	58, // 92: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:output_type -> fairlead.clouddriver.v1.ListNamespacesResponse
+	65, // 93: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	72, // [72:94] is the sub-list for method output_type
+	50, // [50:72] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -5788,14 +5965,15 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 		(*RolloutResponse_Plan)(nil),
 		(*RolloutResponse_Result_)(nil),
 	}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   76,
+			NumMessages:   78,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

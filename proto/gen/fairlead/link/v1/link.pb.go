@@ -91,7 +91,7 @@ func (x Problem_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Type.Descriptor instead.
 func (Problem_Type) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{19, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{24, 0}
 }
 
 type DryRunResult_State int32
@@ -153,7 +153,7 @@ func (x DryRunResult_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DryRunResult_State.Descriptor instead.
 func (DryRunResult_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42, 0}
 }
 
 type Close_Code int32
@@ -220,7 +220,7 @@ func (x Close_Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Close_Code.Descriptor instead.
 func (Close_Code) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45, 0}
 }
 
 type Outcome_State int32
@@ -283,7 +283,7 @@ func (x Outcome_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Outcome_State.Descriptor instead.
 func (Outcome_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69, 0}
 }
 
 type Cause_Type int32
@@ -368,7 +368,7 @@ func (x Cause_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Cause_Type.Descriptor instead.
 func (Cause_Type) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70, 0}
 }
 
 type Failure_Cause int32
@@ -427,7 +427,7 @@ func (x Failure_Cause) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failure_Cause.Descriptor instead.
 func (Failure_Cause) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72, 0}
 }
 
 // SessionUp is a frame from the agent on the session stream. The first frame is Hello, preceded by a Proof if the
@@ -1932,7 +1932,15 @@ type Facts struct {
 	ProblemCode string `protobuf:"bytes,7,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
 	// The agent's kubernetes.cacheFields: "reduced" or "full". If it is empty, the agent sends whole manifests, because
 	// the setting is unset or the agent is of 0.4.0 or earlier.
-	CacheFields   string `protobuf:"bytes,8,opt,name=cache_fields,json=cacheFields,proto3" json:"cache_fields,omitempty"`
+	CacheFields string `protobuf:"bytes,8,opt,name=cache_fields,json=cacheFields,proto3" json:"cache_fields,omitempty"`
+	// Why the cache lacks resources that the agent has read. Only the replica that caches the account sets it.
+	CacheProblems []*CacheProblem `protobuf:"bytes,9,rep,name=cache_problems,json=cacheProblems,proto3" json:"cache_problems,omitempty"`
+	// Agents of 0.5.0 and earlier do not check their access.
+	Access *AccessReport `protobuf:"bytes,10,opt,name=access,proto3" json:"access,omitempty"`
+	// Set by the bridge.
+	ShortSessions *ShortSessions `protobuf:"bytes,11,opt,name=short_sessions,json=shortSessions,proto3" json:"short_sessions,omitempty"`
+	// Set by the bridge.
+	BlockedChange *BlockedChange `protobuf:"bytes,12,opt,name=blocked_change,json=blockedChange,proto3" json:"blocked_change,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2023,6 +2031,348 @@ func (x *Facts) GetCacheFields() string {
 	return ""
 }
 
+func (x *Facts) GetCacheProblems() []*CacheProblem {
+	if x != nil {
+		return x.CacheProblems
+	}
+	return nil
+}
+
+func (x *Facts) GetAccess() *AccessReport {
+	if x != nil {
+		return x.Access
+	}
+	return nil
+}
+
+func (x *Facts) GetShortSessions() *ShortSessions {
+	if x != nil {
+		return x.ShortSessions
+	}
+	return nil
+}
+
+func (x *Facts) GetBlockedChange() *BlockedChange {
+	if x != nil {
+		return x.BlockedChange
+	}
+	return nil
+}
+
+// AccessReport is the result of an agent's periodic check of an account's API server, namespaces and permissions.
+type AccessReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first check has not finished, so the bridge keeps the previous report.
+	Pending bool `protobuf:"varint,1,opt,name=pending,proto3" json:"pending,omitempty"`
+	// Why the checks keep failing, and the reason code. The bridge keeps the previous values of the other fields.
+	Failure     string `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"`
+	FailureCode string `protobuf:"bytes,3,opt,name=failure_code,json=failureCode,proto3" json:"failure_code,omitempty"`
+	// The agent may read the namespaces in Account.namespaces. Otherwise, the two lists are empty.
+	NamespacesChecked     bool     `protobuf:"varint,4,opt,name=namespaces_checked,json=namespacesChecked,proto3" json:"namespaces_checked,omitempty"`
+	MissingNamespaces     []string `protobuf:"bytes,5,rep,name=missing_namespaces,json=missingNamespaces,proto3" json:"missing_namespaces,omitempty"`
+	TerminatingNamespaces []string `protobuf:"bytes,6,rep,name=terminating_namespaces,json=terminatingNamespaces,proto3" json:"terminating_namespaces,omitempty"`
+	// The reviewed permissions, such as "patch deployments.apps", the most important first. If there are none, the bridge
+	// keeps the previous permissions and scopes.
+	Permissions   []string       `protobuf:"bytes,7,rep,name=permissions,proto3" json:"permissions,omitempty"`
+	Scopes        []*AccessScope `protobuf:"bytes,8,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessReport) Reset() {
+	*x = AccessReport{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessReport) ProtoMessage() {}
+
+func (x *AccessReport) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessReport.ProtoReflect.Descriptor instead.
+func (*AccessReport) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *AccessReport) GetPending() bool {
+	if x != nil {
+		return x.Pending
+	}
+	return false
+}
+
+func (x *AccessReport) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *AccessReport) GetFailureCode() string {
+	if x != nil {
+		return x.FailureCode
+	}
+	return ""
+}
+
+func (x *AccessReport) GetNamespacesChecked() bool {
+	if x != nil {
+		return x.NamespacesChecked
+	}
+	return false
+}
+
+func (x *AccessReport) GetMissingNamespaces() []string {
+	if x != nil {
+		return x.MissingNamespaces
+	}
+	return nil
+}
+
+func (x *AccessReport) GetTerminatingNamespaces() []string {
+	if x != nil {
+		return x.TerminatingNamespaces
+	}
+	return nil
+}
+
+func (x *AccessReport) GetPermissions() []string {
+	if x != nil {
+		return x.Permissions
+	}
+	return nil
+}
+
+func (x *AccessReport) GetScopes() []*AccessScope {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+// AccessScope is a set of namespaces in which an account has the same permissions.
+type AccessScope struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An empty name stands for the cluster-wide permissions.
+	Namespaces []string `protobuf:"bytes,1,rep,name=namespaces,proto3" json:"namespaces,omitempty"`
+	// One letter for each of AccessReport.permissions: "A" (allowed), "D" (denied) or "-" (not reviewed). The bridge
+	// stores "L" (lost) for a denied permission that was allowed before.
+	Results       string `protobuf:"bytes,2,opt,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessScope) Reset() {
+	*x = AccessScope{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessScope) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessScope) ProtoMessage() {}
+
+func (x *AccessScope) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
+func (*AccessScope) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *AccessScope) GetNamespaces() []string {
+	if x != nil {
+		return x.Namespaces
+	}
+	return nil
+}
+
+func (x *AccessScope) GetResults() string {
+	if x != nil {
+		return x.Results
+	}
+	return ""
+}
+
+// ShortSessions counts the sessions that have ended early and left an account without an agent, since its last stable
+// session.
+type ShortSessions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Count uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// The sessions that ended without a Goodbye.
+	AbruptCount uint32 `protobuf:"varint,2,opt,name=abrupt_count,json=abruptCount,proto3" json:"abrupt_count,omitempty"`
+	// The sessions that began after a longer gap than a routine reconnect has.
+	OutageCount uint32 `protobuf:"varint,3,opt,name=outage_count,json=outageCount,proto3" json:"outage_count,omitempty"`
+	// When the last counted session ended, in Unix milliseconds.
+	LastEndedAtMs int64 `protobuf:"varint,4,opt,name=last_ended_at_ms,json=lastEndedAtMs,proto3" json:"last_ended_at_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShortSessions) Reset() {
+	*x = ShortSessions{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShortSessions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShortSessions) ProtoMessage() {}
+
+func (x *ShortSessions) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShortSessions.ProtoReflect.Descriptor instead.
+func (*ShortSessions) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ShortSessions) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *ShortSessions) GetAbruptCount() uint32 {
+	if x != nil {
+		return x.AbruptCount
+	}
+	return 0
+}
+
+func (x *ShortSessions) GetOutageCount() uint32 {
+	if x != nil {
+		return x.OutageCount
+	}
+	return 0
+}
+
+func (x *ShortSessions) GetLastEndedAtMs() int64 {
+	if x != nil {
+		return x.LastEndedAtMs
+	}
+	return 0
+}
+
+// BlockedChange is a change that failed because of the cluster's condition, with no successful change since.
+type BlockedChange struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	ReasonCode string                 `protobuf:"bytes,1,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
+	Message    string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Fix        string                 `protobuf:"bytes,3,opt,name=fix,proto3" json:"fix,omitempty"`
+	// The missing namespace, if that was the cause.
+	Namespace string `protobuf:"bytes,4,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// In Unix milliseconds.
+	BlockedAtMs   int64 `protobuf:"varint,5,opt,name=blocked_at_ms,json=blockedAtMs,proto3" json:"blocked_at_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlockedChange) Reset() {
+	*x = BlockedChange{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlockedChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlockedChange) ProtoMessage() {}
+
+func (x *BlockedChange) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlockedChange.ProtoReflect.Descriptor instead.
+func (*BlockedChange) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *BlockedChange) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
+}
+
+func (x *BlockedChange) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *BlockedChange) GetFix() string {
+	if x != nil {
+		return x.Fix
+	}
+	return ""
+}
+
+func (x *BlockedChange) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *BlockedChange) GetBlockedAtMs() int64 {
+	if x != nil {
+		return x.BlockedAtMs
+	}
+	return 0
+}
+
 // ListFailure identifies resources whose cached rows may be out of date.
 type ListFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2044,7 +2394,7 @@ type ListFailure struct {
 
 func (x *ListFailure) Reset() {
 	*x = ListFailure{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[14]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +2406,7 @@ func (x *ListFailure) String() string {
 func (*ListFailure) ProtoMessage() {}
 
 func (x *ListFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[14]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +2419,7 @@ func (x *ListFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFailure.ProtoReflect.Descriptor instead.
 func (*ListFailure) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListFailure) GetType() string {
@@ -2114,6 +2464,60 @@ func (x *ListFailure) GetSummarized() bool {
 	return false
 }
 
+// CacheProblem is a lasting difference between an agent's records and the cache.
+type CacheProblem struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "ResourcesOmitted", "CacheLagging" or "CacheMismatch". Each code occurs at most once.
+	ReasonCode    string `protobuf:"bytes,1,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
+	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CacheProblem) Reset() {
+	*x = CacheProblem{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CacheProblem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CacheProblem) ProtoMessage() {}
+
+func (x *CacheProblem) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CacheProblem.ProtoReflect.Descriptor instead.
+func (*CacheProblem) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *CacheProblem) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
+}
+
+func (x *CacheProblem) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
 // Compared reports comparison results that the bridge cannot know. After an Attached that continues, it has the results
 // from an earlier session. After a Survey, it has the groups that are empty on both sides.
 type Compared struct {
@@ -2129,7 +2533,7 @@ type Compared struct {
 
 func (x *Compared) Reset() {
 	*x = Compared{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2141,7 +2545,7 @@ func (x *Compared) String() string {
 func (*Compared) ProtoMessage() {}
 
 func (x *Compared) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2154,7 +2558,7 @@ func (x *Compared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Compared.ProtoReflect.Descriptor instead.
 func (*Compared) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Compared) GetAccount() string {
@@ -2198,7 +2602,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2614,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2627,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Heartbeat) GetNumber() uint64 {
@@ -2252,7 +2656,7 @@ type Metrics struct {
 
 func (x *Metrics) Reset() {
 	*x = Metrics{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2264,7 +2668,7 @@ func (x *Metrics) String() string {
 func (*Metrics) ProtoMessage() {}
 
 func (x *Metrics) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2277,7 +2681,7 @@ func (x *Metrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metrics.ProtoReflect.Descriptor instead.
 func (*Metrics) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{17}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Metrics) GetText() []byte {
@@ -2297,7 +2701,7 @@ type ProblemReport struct {
 
 func (x *ProblemReport) Reset() {
 	*x = ProblemReport{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2309,7 +2713,7 @@ func (x *ProblemReport) String() string {
 func (*ProblemReport) ProtoMessage() {}
 
 func (x *ProblemReport) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2322,7 +2726,7 @@ func (x *ProblemReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemReport.ProtoReflect.Descriptor instead.
 func (*ProblemReport) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{18}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ProblemReport) GetProblems() []*Problem {
@@ -2347,7 +2751,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2359,7 +2763,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2372,7 +2776,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{19}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Problem) GetType() Problem_Type {
@@ -2415,7 +2819,7 @@ type ServedElsewhere struct {
 
 func (x *ServedElsewhere) Reset() {
 	*x = ServedElsewhere{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2427,7 +2831,7 @@ func (x *ServedElsewhere) String() string {
 func (*ServedElsewhere) ProtoMessage() {}
 
 func (x *ServedElsewhere) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2440,7 +2844,7 @@ func (x *ServedElsewhere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServedElsewhere.ProtoReflect.Descriptor instead.
 func (*ServedElsewhere) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{20}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ServedElsewhere) GetAccounts() map[string]bool {
@@ -2461,7 +2865,7 @@ type Goodbye struct {
 
 func (x *Goodbye) Reset() {
 	*x = Goodbye{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2473,7 +2877,7 @@ func (x *Goodbye) String() string {
 func (*Goodbye) ProtoMessage() {}
 
 func (x *Goodbye) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2486,7 +2890,7 @@ func (x *Goodbye) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Goodbye.ProtoReflect.Descriptor instead.
 func (*Goodbye) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{21}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Goodbye) GetReason() string {
@@ -2537,7 +2941,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2549,7 +2953,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2562,7 +2966,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{22}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Welcome) GetCapability() uint32 {
@@ -2697,7 +3101,7 @@ type AccountVerdict struct {
 
 func (x *AccountVerdict) Reset() {
 	*x = AccountVerdict{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2709,7 +3113,7 @@ func (x *AccountVerdict) String() string {
 func (*AccountVerdict) ProtoMessage() {}
 
 func (x *AccountVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2722,7 +3126,7 @@ func (x *AccountVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountVerdict.ProtoReflect.Descriptor instead.
 func (*AccountVerdict) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{23}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AccountVerdict) GetAccount() string {
@@ -2793,7 +3197,7 @@ type AccountSettings struct {
 
 func (x *AccountSettings) Reset() {
 	*x = AccountSettings{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2805,7 +3209,7 @@ func (x *AccountSettings) String() string {
 func (*AccountSettings) ProtoMessage() {}
 
 func (x *AccountSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2818,7 +3222,7 @@ func (x *AccountSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountSettings.ProtoReflect.Descriptor instead.
 func (*AccountSettings) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{24}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AccountSettings) GetLogLevel() string {
@@ -2898,7 +3302,7 @@ type CachePolicy struct {
 
 func (x *CachePolicy) Reset() {
 	*x = CachePolicy{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2910,7 +3314,7 @@ func (x *CachePolicy) String() string {
 func (*CachePolicy) ProtoMessage() {}
 
 func (x *CachePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2923,7 +3327,7 @@ func (x *CachePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachePolicy.ProtoReflect.Descriptor instead.
 func (*CachePolicy) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CachePolicy) GetKinds() []string {
@@ -2990,7 +3394,7 @@ type Assign struct {
 
 func (x *Assign) Reset() {
 	*x = Assign{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3002,7 +3406,7 @@ func (x *Assign) String() string {
 func (*Assign) ProtoMessage() {}
 
 func (x *Assign) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3015,7 +3419,7 @@ func (x *Assign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assign.ProtoReflect.Descriptor instead.
 func (*Assign) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Assign) GetAccount() string {
@@ -3076,7 +3480,7 @@ type Assigned struct {
 
 func (x *Assigned) Reset() {
 	*x = Assigned{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3088,7 +3492,7 @@ func (x *Assigned) String() string {
 func (*Assigned) ProtoMessage() {}
 
 func (x *Assigned) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3101,7 +3505,7 @@ func (x *Assigned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assigned.ProtoReflect.Descriptor instead.
 func (*Assigned) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{27}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Assigned) GetAccount() string {
@@ -3143,7 +3547,7 @@ type Withdraw struct {
 
 func (x *Withdraw) Reset() {
 	*x = Withdraw{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3155,7 +3559,7 @@ func (x *Withdraw) String() string {
 func (*Withdraw) ProtoMessage() {}
 
 func (x *Withdraw) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3168,7 +3572,7 @@ func (x *Withdraw) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Withdraw.ProtoReflect.Descriptor instead.
 func (*Withdraw) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Withdraw) GetAccount() string {
@@ -3193,7 +3597,7 @@ type Attached struct {
 
 func (x *Attached) Reset() {
 	*x = Attached{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3205,7 +3609,7 @@ func (x *Attached) String() string {
 func (*Attached) ProtoMessage() {}
 
 func (x *Attached) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3218,7 +3622,7 @@ func (x *Attached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attached.ProtoReflect.Descriptor instead.
 func (*Attached) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Attached) GetAccount() string {
@@ -3256,7 +3660,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3268,7 +3672,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3281,7 +3685,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Survey) GetAccount() string {
@@ -3322,7 +3726,7 @@ type Relist struct {
 
 func (x *Relist) Reset() {
 	*x = Relist{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3334,7 +3738,7 @@ func (x *Relist) String() string {
 func (*Relist) ProtoMessage() {}
 
 func (x *Relist) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3347,7 +3751,7 @@ func (x *Relist) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relist.ProtoReflect.Descriptor instead.
 func (*Relist) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Relist) GetAccount() string {
@@ -3395,7 +3799,7 @@ type Relisted struct {
 
 func (x *Relisted) Reset() {
 	*x = Relisted{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3407,7 +3811,7 @@ func (x *Relisted) String() string {
 func (*Relisted) ProtoMessage() {}
 
 func (x *Relisted) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3420,7 +3824,7 @@ func (x *Relisted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relisted.ProtoReflect.Descriptor instead.
 func (*Relisted) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Relisted) GetAccount() string {
@@ -3478,7 +3882,7 @@ type HandoverCheck struct {
 
 func (x *HandoverCheck) Reset() {
 	*x = HandoverCheck{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3490,7 +3894,7 @@ func (x *HandoverCheck) String() string {
 func (*HandoverCheck) ProtoMessage() {}
 
 func (x *HandoverCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3503,7 +3907,7 @@ func (x *HandoverCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverCheck.ProtoReflect.Descriptor instead.
 func (*HandoverCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *HandoverCheck) GetAccount() string {
@@ -3566,7 +3970,7 @@ type HandoverCheckResult struct {
 
 func (x *HandoverCheckResult) Reset() {
 	*x = HandoverCheckResult{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3578,7 +3982,7 @@ func (x *HandoverCheckResult) String() string {
 func (*HandoverCheckResult) ProtoMessage() {}
 
 func (x *HandoverCheckResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3591,7 +3995,7 @@ func (x *HandoverCheckResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverCheckResult.ProtoReflect.Descriptor instead.
 func (*HandoverCheckResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *HandoverCheckResult) GetId() uint64 {
@@ -3645,7 +4049,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3657,7 +4061,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3670,7 +4074,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Access) GetVerb() string {
@@ -3718,7 +4122,7 @@ type DeployedResource struct {
 
 func (x *DeployedResource) Reset() {
 	*x = DeployedResource{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3730,7 +4134,7 @@ func (x *DeployedResource) String() string {
 func (*DeployedResource) ProtoMessage() {}
 
 func (x *DeployedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3743,7 +4147,7 @@ func (x *DeployedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployedResource.ProtoReflect.Descriptor instead.
 func (*DeployedResource) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DeployedResource) GetGroup() string {
@@ -3813,7 +4217,7 @@ type DryRunResult struct {
 
 func (x *DryRunResult) Reset() {
 	*x = DryRunResult{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3825,7 +4229,7 @@ func (x *DryRunResult) String() string {
 func (*DryRunResult) ProtoMessage() {}
 
 func (x *DryRunResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3838,7 +4242,7 @@ func (x *DryRunResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DryRunResult.ProtoReflect.Descriptor instead.
 func (*DryRunResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DryRunResult) GetState() DryRunResult_State {
@@ -3888,7 +4292,7 @@ type Detached struct {
 
 func (x *Detached) Reset() {
 	*x = Detached{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3900,7 +4304,7 @@ func (x *Detached) String() string {
 func (*Detached) ProtoMessage() {}
 
 func (x *Detached) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3913,7 +4317,7 @@ func (x *Detached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Detached.ProtoReflect.Descriptor instead.
 func (*Detached) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Detached) GetAccount() string {
@@ -3950,7 +4354,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3962,7 +4366,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3975,7 +4379,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Drain) GetGraceMs() uint32 {
@@ -4011,7 +4415,7 @@ type Close struct {
 
 func (x *Close) Reset() {
 	*x = Close{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4023,7 +4427,7 @@ func (x *Close) String() string {
 func (*Close) ProtoMessage() {}
 
 func (x *Close) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4036,7 +4440,7 @@ func (x *Close) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Close.ProtoReflect.Descriptor instead.
 func (*Close) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Close) GetCode() Close_Code {
@@ -4079,7 +4483,7 @@ type InventoryUp struct {
 
 func (x *InventoryUp) Reset() {
 	*x = InventoryUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4091,7 +4495,7 @@ func (x *InventoryUp) String() string {
 func (*InventoryUp) ProtoMessage() {}
 
 func (x *InventoryUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4104,7 +4508,7 @@ func (x *InventoryUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryUp.ProtoReflect.Descriptor instead.
 func (*InventoryUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *InventoryUp) GetAccount() string {
@@ -4194,7 +4598,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4206,7 +4610,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4219,7 +4623,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Batch) GetChanges() []*Change {
@@ -4245,7 +4649,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4257,7 +4661,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4270,7 +4674,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Change) GetChange() isChange_Change {
@@ -4359,7 +4763,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4371,7 +4775,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4384,7 +4788,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Key) GetType() string {
@@ -4419,7 +4823,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4431,7 +4835,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4444,7 +4848,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Row) GetKey() *Key {
@@ -4472,7 +4876,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4484,7 +4888,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4497,7 +4901,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Link) GetFrom() *Key {
@@ -4525,7 +4929,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4537,7 +4941,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4550,7 +4954,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Group) GetType() string {
@@ -4580,7 +4984,7 @@ type Digest struct {
 
 func (x *Digest) Reset() {
 	*x = Digest{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4592,7 +4996,7 @@ func (x *Digest) String() string {
 func (*Digest) ProtoMessage() {}
 
 func (x *Digest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4605,7 +5009,7 @@ func (x *Digest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Digest.ProtoReflect.Descriptor instead.
 func (*Digest) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Digest) GetGroup() *Group {
@@ -4643,7 +5047,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4655,7 +5059,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4668,7 +5072,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Page) GetGroup() *Group {
@@ -4712,7 +5116,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4724,7 +5128,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4737,7 +5141,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Entry) GetKey() string {
@@ -4772,7 +5176,7 @@ type InventoryDown struct {
 
 func (x *InventoryDown) Reset() {
 	*x = InventoryDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4784,7 +5188,7 @@ func (x *InventoryDown) String() string {
 func (*InventoryDown) ProtoMessage() {}
 
 func (x *InventoryDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4797,7 +5201,7 @@ func (x *InventoryDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryDown.ProtoReflect.Descriptor instead.
 func (*InventoryDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *InventoryDown) GetFrame() isInventoryDown_Frame {
@@ -4913,7 +5317,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4925,7 +5329,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4938,7 +5342,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Ack) GetAccount() string {
@@ -4972,7 +5376,7 @@ type Credit struct {
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4984,7 +5388,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4997,7 +5401,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Credit) GetBytes() uint64 {
@@ -5027,7 +5431,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5039,7 +5443,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5052,7 +5456,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Verdict) GetAccount() string {
@@ -5117,7 +5521,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5129,7 +5533,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5142,7 +5546,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Audit) GetAccount() string {
@@ -5179,7 +5583,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5191,7 +5595,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5204,7 +5608,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Want) GetAccount() string {
@@ -5249,7 +5653,7 @@ type Rejected struct {
 
 func (x *Rejected) Reset() {
 	*x = Rejected{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5261,7 +5665,7 @@ func (x *Rejected) String() string {
 func (*Rejected) ProtoMessage() {}
 
 func (x *Rejected) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5274,7 +5678,7 @@ func (x *Rejected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejected.ProtoReflect.Descriptor instead.
 func (*Rejected) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Rejected) GetAccount() string {
@@ -5332,7 +5736,7 @@ type OperationDown struct {
 
 func (x *OperationDown) Reset() {
 	*x = OperationDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5344,7 +5748,7 @@ func (x *OperationDown) String() string {
 func (*OperationDown) ProtoMessage() {}
 
 func (x *OperationDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5357,7 +5761,7 @@ func (x *OperationDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationDown.ProtoReflect.Descriptor instead.
 func (*OperationDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *OperationDown) GetId() string {
@@ -5467,7 +5871,7 @@ type Start struct {
 
 func (x *Start) Reset() {
 	*x = Start{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5479,7 +5883,7 @@ func (x *Start) String() string {
 func (*Start) ProtoMessage() {}
 
 func (x *Start) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5492,7 +5896,7 @@ func (x *Start) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Start.ProtoReflect.Descriptor instead.
 func (*Start) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Start) GetAccount() string {
@@ -5546,7 +5950,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5558,7 +5962,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5571,7 +5975,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Cancel) GetReason() string {
@@ -5589,7 +5993,7 @@ type Received struct {
 
 func (x *Received) Reset() {
 	*x = Received{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5601,7 +6005,7 @@ func (x *Received) String() string {
 func (*Received) ProtoMessage() {}
 
 func (x *Received) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5614,7 +6018,7 @@ func (x *Received) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Received.ProtoReflect.Descriptor instead.
 func (*Received) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
 }
 
 // OperationUp is a frame from the agent about one operation.
@@ -5632,7 +6036,7 @@ type OperationUp struct {
 
 func (x *OperationUp) Reset() {
 	*x = OperationUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5644,7 +6048,7 @@ func (x *OperationUp) String() string {
 func (*OperationUp) ProtoMessage() {}
 
 func (x *OperationUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5657,7 +6061,7 @@ func (x *OperationUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationUp.ProtoReflect.Descriptor instead.
 func (*OperationUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *OperationUp) GetId() string {
@@ -5719,7 +6123,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5731,7 +6135,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5744,7 +6148,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Output) GetOffset() uint64 {
@@ -5800,7 +6204,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5812,7 +6216,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5825,7 +6229,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Outcome) GetState() Outcome_State {
@@ -5947,7 +6351,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5959,7 +6363,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5972,7 +6376,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Cause) GetType() Cause_Type {
@@ -6053,7 +6457,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6065,7 +6469,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6078,7 +6482,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Effect) GetResource() string {
@@ -6131,7 +6535,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6143,7 +6547,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6156,7 +6560,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Failure) GetCause() Failure_Cause {
@@ -6239,7 +6643,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6251,7 +6655,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6264,7 +6668,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Operation) GetOperation() isOperation_Operation {
@@ -6536,7 +6940,7 @@ type Rehearsal struct {
 
 func (x *Rehearsal) Reset() {
 	*x = Rehearsal{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6548,7 +6952,7 @@ func (x *Rehearsal) String() string {
 func (*Rehearsal) ProtoMessage() {}
 
 func (x *Rehearsal) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6561,7 +6965,7 @@ func (x *Rehearsal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rehearsal.ProtoReflect.Descriptor instead.
 func (*Rehearsal) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Rehearsal) GetOperation() *Operation {
@@ -6584,7 +6988,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6596,7 +7000,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6609,7 +7013,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Caller) GetUser() string {
@@ -6653,7 +7057,7 @@ type Get struct {
 
 func (x *Get) Reset() {
 	*x = Get{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6665,7 +7069,7 @@ func (x *Get) String() string {
 func (*Get) ProtoMessage() {}
 
 func (x *Get) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6678,7 +7082,7 @@ func (x *Get) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Get.ProtoReflect.Descriptor instead.
 func (*Get) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Get) GetKind() string {
@@ -6768,7 +7172,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6780,7 +7184,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6793,7 +7197,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *List) GetKinds() []string {
@@ -6871,7 +7275,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6883,7 +7287,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6896,7 +7300,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Apply) GetManifests() []byte {
@@ -6962,7 +7366,7 @@ type Create struct {
 
 func (x *Create) Reset() {
 	*x = Create{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6974,7 +7378,7 @@ func (x *Create) String() string {
 func (*Create) ProtoMessage() {}
 
 func (x *Create) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6987,7 +7391,7 @@ func (x *Create) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Create.ProtoReflect.Descriptor instead.
 func (*Create) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{74}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Create) GetManifests() []byte {
@@ -7038,7 +7442,7 @@ type Replace struct {
 
 func (x *Replace) Reset() {
 	*x = Replace{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7050,7 +7454,7 @@ func (x *Replace) String() string {
 func (*Replace) ProtoMessage() {}
 
 func (x *Replace) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[75]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7063,7 +7467,7 @@ func (x *Replace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replace.ProtoReflect.Descriptor instead.
 func (*Replace) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{75}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Replace) GetManifests() []byte {
@@ -7119,7 +7523,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7131,7 +7535,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[76]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7144,7 +7548,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{76}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Delete) GetKind() string {
@@ -7244,7 +7648,7 @@ type Logs struct {
 
 func (x *Logs) Reset() {
 	*x = Logs{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7256,7 +7660,7 @@ func (x *Logs) String() string {
 func (*Logs) ProtoMessage() {}
 
 func (x *Logs) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[77]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7269,7 +7673,7 @@ func (x *Logs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Logs.ProtoReflect.Descriptor instead.
 func (*Logs) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{77}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Logs) GetKind() string {
@@ -7365,7 +7769,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7377,7 +7781,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[78]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7390,7 +7794,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{78}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Scale) GetKind() string {
@@ -7453,7 +7857,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7465,7 +7869,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[79]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7478,7 +7882,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{79}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Patch) GetKind() string {
@@ -7544,7 +7948,7 @@ type RolloutHistory struct {
 
 func (x *RolloutHistory) Reset() {
 	*x = RolloutHistory{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7556,7 +7960,7 @@ func (x *RolloutHistory) String() string {
 func (*RolloutHistory) ProtoMessage() {}
 
 func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[80]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7569,7 +7973,7 @@ func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutHistory.ProtoReflect.Descriptor instead.
 func (*RolloutHistory) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{80}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RolloutHistory) GetKind() string {
@@ -7614,7 +8018,7 @@ type RolloutUndo struct {
 
 func (x *RolloutUndo) Reset() {
 	*x = RolloutUndo{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7626,7 +8030,7 @@ func (x *RolloutUndo) String() string {
 func (*RolloutUndo) ProtoMessage() {}
 
 func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[81]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7639,7 +8043,7 @@ func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutUndo.ProtoReflect.Descriptor instead.
 func (*RolloutUndo) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{81}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RolloutUndo) GetKind() string {
@@ -7682,7 +8086,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7694,7 +8098,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[82]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7707,7 +8111,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{82}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Rollout) GetKind() string {
@@ -7745,7 +8149,7 @@ type Top struct {
 
 func (x *Top) Reset() {
 	*x = Top{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7757,7 +8161,7 @@ func (x *Top) String() string {
 func (*Top) ProtoMessage() {}
 
 func (x *Top) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[83]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7770,7 +8174,7 @@ func (x *Top) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Top.ProtoReflect.Descriptor instead.
 func (*Top) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{83}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Top) GetNamespace() string {
@@ -7931,7 +8335,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x15max_entries_per_agent\x18\x02 \x01(\rR\x12maxEntriesPerAgent\"[\n" +
 	"\bAccounts\x125\n" +
 	"\baccounts\x18\x01 \x03(\v2\x19.fairlead.link.v1.AccountR\baccounts\x12\x18\n" +
-	"\aremoved\x18\x02 \x03(\tR\aremoved\"\xd9\x02\n" +
+	"\aremoved\x18\x02 \x03(\tR\aremoved\"\xe8\x04\n" +
 	"\x05Facts\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1e\n" +
 	"\n" +
@@ -7942,7 +8346,38 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\aproblem\x18\x05 \x01(\tR\aproblem\x12B\n" +
 	"\rlist_failures\x18\x06 \x03(\v2\x1d.fairlead.link.v1.ListFailureR\flistFailures\x12!\n" +
 	"\fproblem_code\x18\a \x01(\tR\vproblemCode\x12!\n" +
-	"\fcache_fields\x18\b \x01(\tR\vcacheFields\"\xaa\x01\n" +
+	"\fcache_fields\x18\b \x01(\tR\vcacheFields\x12E\n" +
+	"\x0ecache_problems\x18\t \x03(\v2\x1e.fairlead.link.v1.CacheProblemR\rcacheProblems\x126\n" +
+	"\x06access\x18\n" +
+	" \x01(\v2\x1e.fairlead.link.v1.AccessReportR\x06access\x12F\n" +
+	"\x0eshort_sessions\x18\v \x01(\v2\x1f.fairlead.link.v1.ShortSessionsR\rshortSessions\x12F\n" +
+	"\x0eblocked_change\x18\f \x01(\v2\x1f.fairlead.link.v1.BlockedChangeR\rblockedChange\"\xd3\x02\n" +
+	"\fAccessReport\x12\x18\n" +
+	"\apending\x18\x01 \x01(\bR\apending\x12\x18\n" +
+	"\afailure\x18\x02 \x01(\tR\afailure\x12!\n" +
+	"\ffailure_code\x18\x03 \x01(\tR\vfailureCode\x12-\n" +
+	"\x12namespaces_checked\x18\x04 \x01(\bR\x11namespacesChecked\x12-\n" +
+	"\x12missing_namespaces\x18\x05 \x03(\tR\x11missingNamespaces\x125\n" +
+	"\x16terminating_namespaces\x18\x06 \x03(\tR\x15terminatingNamespaces\x12 \n" +
+	"\vpermissions\x18\a \x03(\tR\vpermissions\x125\n" +
+	"\x06scopes\x18\b \x03(\v2\x1d.fairlead.link.v1.AccessScopeR\x06scopes\"G\n" +
+	"\vAccessScope\x12\x1e\n" +
+	"\n" +
+	"namespaces\x18\x01 \x03(\tR\n" +
+	"namespaces\x12\x18\n" +
+	"\aresults\x18\x02 \x01(\tR\aresults\"\x94\x01\n" +
+	"\rShortSessions\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\rR\x05count\x12!\n" +
+	"\fabrupt_count\x18\x02 \x01(\rR\vabruptCount\x12!\n" +
+	"\foutage_count\x18\x03 \x01(\rR\voutageCount\x12'\n" +
+	"\x10last_ended_at_ms\x18\x04 \x01(\x03R\rlastEndedAtMs\"\x9e\x01\n" +
+	"\rBlockedChange\x12\x1f\n" +
+	"\vreason_code\x18\x01 \x01(\tR\n" +
+	"reasonCode\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x10\n" +
+	"\x03fix\x18\x03 \x01(\tR\x03fix\x12\x1c\n" +
+	"\tnamespace\x18\x04 \x01(\tR\tnamespace\x12\"\n" +
+	"\rblocked_at_ms\x18\x05 \x01(\x03R\vblockedAtMs\"\xaa\x01\n" +
 	"\vListFailure\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
@@ -7952,7 +8387,11 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x03fix\x18\x05 \x01(\tR\x03fix\x12\x1e\n" +
 	"\n" +
 	"summarized\x18\x06 \x01(\bR\n" +
-	"summarized\"\x98\x01\n" +
+	"summarized\"I\n" +
+	"\fCacheProblem\x12\x1f\n" +
+	"\vreason_code\x18\x01 \x01(\tR\n" +
+	"reasonCode\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\x98\x01\n" +
 	"\bCompared\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12/\n" +
@@ -8458,7 +8897,7 @@ func file_fairlead_link_v1_link_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_link_v1_link_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 87)
+var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_fairlead_link_v1_link_proto_goTypes = []any{
 	(Problem_Type)(0),           // 0: fairlead.link.v1.Problem.Type
 	(DryRunResult_State)(0),     // 1: fairlead.link.v1.DryRunResult.State
@@ -8480,198 +8919,208 @@ var file_fairlead_link_v1_link_proto_goTypes = []any{
 	(*CachingPolicy)(nil),       // 17: fairlead.link.v1.CachingPolicy
 	(*Accounts)(nil),            // 18: fairlead.link.v1.Accounts
 	(*Facts)(nil),               // 19: fairlead.link.v1.Facts
-	(*ListFailure)(nil),         // 20: fairlead.link.v1.ListFailure
-	(*Compared)(nil),            // 21: fairlead.link.v1.Compared
-	(*Heartbeat)(nil),           // 22: fairlead.link.v1.Heartbeat
-	(*Metrics)(nil),             // 23: fairlead.link.v1.Metrics
-	(*ProblemReport)(nil),       // 24: fairlead.link.v1.ProblemReport
-	(*Problem)(nil),             // 25: fairlead.link.v1.Problem
-	(*ServedElsewhere)(nil),     // 26: fairlead.link.v1.ServedElsewhere
-	(*Goodbye)(nil),             // 27: fairlead.link.v1.Goodbye
-	(*Welcome)(nil),             // 28: fairlead.link.v1.Welcome
-	(*AccountVerdict)(nil),      // 29: fairlead.link.v1.AccountVerdict
-	(*AccountSettings)(nil),     // 30: fairlead.link.v1.AccountSettings
-	(*CachePolicy)(nil),         // 31: fairlead.link.v1.CachePolicy
-	(*Assign)(nil),              // 32: fairlead.link.v1.Assign
-	(*Assigned)(nil),            // 33: fairlead.link.v1.Assigned
-	(*Withdraw)(nil),            // 34: fairlead.link.v1.Withdraw
-	(*Attached)(nil),            // 35: fairlead.link.v1.Attached
-	(*Survey)(nil),              // 36: fairlead.link.v1.Survey
-	(*Relist)(nil),              // 37: fairlead.link.v1.Relist
-	(*Relisted)(nil),            // 38: fairlead.link.v1.Relisted
-	(*HandoverCheck)(nil),       // 39: fairlead.link.v1.HandoverCheck
-	(*HandoverCheckResult)(nil), // 40: fairlead.link.v1.HandoverCheckResult
-	(*Access)(nil),              // 41: fairlead.link.v1.Access
-	(*DeployedResource)(nil),    // 42: fairlead.link.v1.DeployedResource
-	(*DryRunResult)(nil),        // 43: fairlead.link.v1.DryRunResult
-	(*Detached)(nil),            // 44: fairlead.link.v1.Detached
-	(*Drain)(nil),               // 45: fairlead.link.v1.Drain
-	(*Close)(nil),               // 46: fairlead.link.v1.Close
-	(*InventoryUp)(nil),         // 47: fairlead.link.v1.InventoryUp
-	(*Batch)(nil),               // 48: fairlead.link.v1.Batch
-	(*Change)(nil),              // 49: fairlead.link.v1.Change
-	(*Key)(nil),                 // 50: fairlead.link.v1.Key
-	(*Row)(nil),                 // 51: fairlead.link.v1.Row
-	(*Link)(nil),                // 52: fairlead.link.v1.Link
-	(*Group)(nil),               // 53: fairlead.link.v1.Group
-	(*Digest)(nil),              // 54: fairlead.link.v1.Digest
-	(*Page)(nil),                // 55: fairlead.link.v1.Page
-	(*Entry)(nil),               // 56: fairlead.link.v1.Entry
-	(*InventoryDown)(nil),       // 57: fairlead.link.v1.InventoryDown
-	(*Ack)(nil),                 // 58: fairlead.link.v1.Ack
-	(*Credit)(nil),              // 59: fairlead.link.v1.Credit
-	(*Verdict)(nil),             // 60: fairlead.link.v1.Verdict
-	(*Audit)(nil),               // 61: fairlead.link.v1.Audit
-	(*Want)(nil),                // 62: fairlead.link.v1.Want
-	(*Rejected)(nil),            // 63: fairlead.link.v1.Rejected
-	(*OperationDown)(nil),       // 64: fairlead.link.v1.OperationDown
-	(*Start)(nil),               // 65: fairlead.link.v1.Start
-	(*Cancel)(nil),              // 66: fairlead.link.v1.Cancel
-	(*Received)(nil),            // 67: fairlead.link.v1.Received
-	(*OperationUp)(nil),         // 68: fairlead.link.v1.OperationUp
-	(*Output)(nil),              // 69: fairlead.link.v1.Output
-	(*Outcome)(nil),             // 70: fairlead.link.v1.Outcome
-	(*Cause)(nil),               // 71: fairlead.link.v1.Cause
-	(*Effect)(nil),              // 72: fairlead.link.v1.Effect
-	(*Failure)(nil),             // 73: fairlead.link.v1.Failure
-	(*Operation)(nil),           // 74: fairlead.link.v1.Operation
-	(*Rehearsal)(nil),           // 75: fairlead.link.v1.Rehearsal
-	(*Caller)(nil),              // 76: fairlead.link.v1.Caller
-	(*Get)(nil),                 // 77: fairlead.link.v1.Get
-	(*List)(nil),                // 78: fairlead.link.v1.List
-	(*Apply)(nil),               // 79: fairlead.link.v1.Apply
-	(*Create)(nil),              // 80: fairlead.link.v1.Create
-	(*Replace)(nil),             // 81: fairlead.link.v1.Replace
-	(*Delete)(nil),              // 82: fairlead.link.v1.Delete
-	(*Logs)(nil),                // 83: fairlead.link.v1.Logs
-	(*Scale)(nil),               // 84: fairlead.link.v1.Scale
-	(*Patch)(nil),               // 85: fairlead.link.v1.Patch
-	(*RolloutHistory)(nil),      // 86: fairlead.link.v1.RolloutHistory
-	(*RolloutUndo)(nil),         // 87: fairlead.link.v1.RolloutUndo
-	(*Rollout)(nil),             // 88: fairlead.link.v1.Rollout
-	(*Top)(nil),                 // 89: fairlead.link.v1.Top
-	nil,                         // 90: fairlead.link.v1.Account.PermissionsEntry
-	nil,                         // 91: fairlead.link.v1.Account.LabelsEntry
-	nil,                         // 92: fairlead.link.v1.ServedElsewhere.AccountsEntry
+	(*AccessReport)(nil),        // 20: fairlead.link.v1.AccessReport
+	(*AccessScope)(nil),         // 21: fairlead.link.v1.AccessScope
+	(*ShortSessions)(nil),       // 22: fairlead.link.v1.ShortSessions
+	(*BlockedChange)(nil),       // 23: fairlead.link.v1.BlockedChange
+	(*ListFailure)(nil),         // 24: fairlead.link.v1.ListFailure
+	(*CacheProblem)(nil),        // 25: fairlead.link.v1.CacheProblem
+	(*Compared)(nil),            // 26: fairlead.link.v1.Compared
+	(*Heartbeat)(nil),           // 27: fairlead.link.v1.Heartbeat
+	(*Metrics)(nil),             // 28: fairlead.link.v1.Metrics
+	(*ProblemReport)(nil),       // 29: fairlead.link.v1.ProblemReport
+	(*Problem)(nil),             // 30: fairlead.link.v1.Problem
+	(*ServedElsewhere)(nil),     // 31: fairlead.link.v1.ServedElsewhere
+	(*Goodbye)(nil),             // 32: fairlead.link.v1.Goodbye
+	(*Welcome)(nil),             // 33: fairlead.link.v1.Welcome
+	(*AccountVerdict)(nil),      // 34: fairlead.link.v1.AccountVerdict
+	(*AccountSettings)(nil),     // 35: fairlead.link.v1.AccountSettings
+	(*CachePolicy)(nil),         // 36: fairlead.link.v1.CachePolicy
+	(*Assign)(nil),              // 37: fairlead.link.v1.Assign
+	(*Assigned)(nil),            // 38: fairlead.link.v1.Assigned
+	(*Withdraw)(nil),            // 39: fairlead.link.v1.Withdraw
+	(*Attached)(nil),            // 40: fairlead.link.v1.Attached
+	(*Survey)(nil),              // 41: fairlead.link.v1.Survey
+	(*Relist)(nil),              // 42: fairlead.link.v1.Relist
+	(*Relisted)(nil),            // 43: fairlead.link.v1.Relisted
+	(*HandoverCheck)(nil),       // 44: fairlead.link.v1.HandoverCheck
+	(*HandoverCheckResult)(nil), // 45: fairlead.link.v1.HandoverCheckResult
+	(*Access)(nil),              // 46: fairlead.link.v1.Access
+	(*DeployedResource)(nil),    // 47: fairlead.link.v1.DeployedResource
+	(*DryRunResult)(nil),        // 48: fairlead.link.v1.DryRunResult
+	(*Detached)(nil),            // 49: fairlead.link.v1.Detached
+	(*Drain)(nil),               // 50: fairlead.link.v1.Drain
+	(*Close)(nil),               // 51: fairlead.link.v1.Close
+	(*InventoryUp)(nil),         // 52: fairlead.link.v1.InventoryUp
+	(*Batch)(nil),               // 53: fairlead.link.v1.Batch
+	(*Change)(nil),              // 54: fairlead.link.v1.Change
+	(*Key)(nil),                 // 55: fairlead.link.v1.Key
+	(*Row)(nil),                 // 56: fairlead.link.v1.Row
+	(*Link)(nil),                // 57: fairlead.link.v1.Link
+	(*Group)(nil),               // 58: fairlead.link.v1.Group
+	(*Digest)(nil),              // 59: fairlead.link.v1.Digest
+	(*Page)(nil),                // 60: fairlead.link.v1.Page
+	(*Entry)(nil),               // 61: fairlead.link.v1.Entry
+	(*InventoryDown)(nil),       // 62: fairlead.link.v1.InventoryDown
+	(*Ack)(nil),                 // 63: fairlead.link.v1.Ack
+	(*Credit)(nil),              // 64: fairlead.link.v1.Credit
+	(*Verdict)(nil),             // 65: fairlead.link.v1.Verdict
+	(*Audit)(nil),               // 66: fairlead.link.v1.Audit
+	(*Want)(nil),                // 67: fairlead.link.v1.Want
+	(*Rejected)(nil),            // 68: fairlead.link.v1.Rejected
+	(*OperationDown)(nil),       // 69: fairlead.link.v1.OperationDown
+	(*Start)(nil),               // 70: fairlead.link.v1.Start
+	(*Cancel)(nil),              // 71: fairlead.link.v1.Cancel
+	(*Received)(nil),            // 72: fairlead.link.v1.Received
+	(*OperationUp)(nil),         // 73: fairlead.link.v1.OperationUp
+	(*Output)(nil),              // 74: fairlead.link.v1.Output
+	(*Outcome)(nil),             // 75: fairlead.link.v1.Outcome
+	(*Cause)(nil),               // 76: fairlead.link.v1.Cause
+	(*Effect)(nil),              // 77: fairlead.link.v1.Effect
+	(*Failure)(nil),             // 78: fairlead.link.v1.Failure
+	(*Operation)(nil),           // 79: fairlead.link.v1.Operation
+	(*Rehearsal)(nil),           // 80: fairlead.link.v1.Rehearsal
+	(*Caller)(nil),              // 81: fairlead.link.v1.Caller
+	(*Get)(nil),                 // 82: fairlead.link.v1.Get
+	(*List)(nil),                // 83: fairlead.link.v1.List
+	(*Apply)(nil),               // 84: fairlead.link.v1.Apply
+	(*Create)(nil),              // 85: fairlead.link.v1.Create
+	(*Replace)(nil),             // 86: fairlead.link.v1.Replace
+	(*Delete)(nil),              // 87: fairlead.link.v1.Delete
+	(*Logs)(nil),                // 88: fairlead.link.v1.Logs
+	(*Scale)(nil),               // 89: fairlead.link.v1.Scale
+	(*Patch)(nil),               // 90: fairlead.link.v1.Patch
+	(*RolloutHistory)(nil),      // 91: fairlead.link.v1.RolloutHistory
+	(*RolloutUndo)(nil),         // 92: fairlead.link.v1.RolloutUndo
+	(*Rollout)(nil),             // 93: fairlead.link.v1.Rollout
+	(*Top)(nil),                 // 94: fairlead.link.v1.Top
+	nil,                         // 95: fairlead.link.v1.Account.PermissionsEntry
+	nil,                         // 96: fairlead.link.v1.Account.LabelsEntry
+	nil,                         // 97: fairlead.link.v1.ServedElsewhere.AccountsEntry
 }
 var file_fairlead_link_v1_link_proto_depIdxs = []int32{
 	10,  // 0: fairlead.link.v1.SessionUp.hello:type_name -> fairlead.link.v1.Hello
 	18,  // 1: fairlead.link.v1.SessionUp.accounts:type_name -> fairlead.link.v1.Accounts
 	19,  // 2: fairlead.link.v1.SessionUp.facts:type_name -> fairlead.link.v1.Facts
-	22,  // 3: fairlead.link.v1.SessionUp.heartbeat:type_name -> fairlead.link.v1.Heartbeat
-	27,  // 4: fairlead.link.v1.SessionUp.goodbye:type_name -> fairlead.link.v1.Goodbye
+	27,  // 3: fairlead.link.v1.SessionUp.heartbeat:type_name -> fairlead.link.v1.Heartbeat
+	32,  // 4: fairlead.link.v1.SessionUp.goodbye:type_name -> fairlead.link.v1.Goodbye
 	9,   // 5: fairlead.link.v1.SessionUp.proof:type_name -> fairlead.link.v1.Proof
-	21,  // 6: fairlead.link.v1.SessionUp.compared:type_name -> fairlead.link.v1.Compared
-	23,  // 7: fairlead.link.v1.SessionUp.metrics:type_name -> fairlead.link.v1.Metrics
-	33,  // 8: fairlead.link.v1.SessionUp.assigned:type_name -> fairlead.link.v1.Assigned
-	38,  // 9: fairlead.link.v1.SessionUp.relisted:type_name -> fairlead.link.v1.Relisted
-	24,  // 10: fairlead.link.v1.SessionUp.problem_report:type_name -> fairlead.link.v1.ProblemReport
-	40,  // 11: fairlead.link.v1.SessionUp.handover_check_result:type_name -> fairlead.link.v1.HandoverCheckResult
-	28,  // 12: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
-	29,  // 13: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
-	35,  // 14: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
-	44,  // 15: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
-	22,  // 16: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
-	45,  // 17: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
-	46,  // 18: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
+	26,  // 6: fairlead.link.v1.SessionUp.compared:type_name -> fairlead.link.v1.Compared
+	28,  // 7: fairlead.link.v1.SessionUp.metrics:type_name -> fairlead.link.v1.Metrics
+	38,  // 8: fairlead.link.v1.SessionUp.assigned:type_name -> fairlead.link.v1.Assigned
+	43,  // 9: fairlead.link.v1.SessionUp.relisted:type_name -> fairlead.link.v1.Relisted
+	29,  // 10: fairlead.link.v1.SessionUp.problem_report:type_name -> fairlead.link.v1.ProblemReport
+	45,  // 11: fairlead.link.v1.SessionUp.handover_check_result:type_name -> fairlead.link.v1.HandoverCheckResult
+	33,  // 12: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
+	34,  // 13: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
+	40,  // 14: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
+	49,  // 15: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
+	27,  // 16: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
+	50,  // 17: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
+	51,  // 18: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
 	8,   // 19: fairlead.link.v1.SessionDown.challenge:type_name -> fairlead.link.v1.Challenge
-	36,  // 20: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
-	32,  // 21: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
-	34,  // 22: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
-	37,  // 23: fairlead.link.v1.SessionDown.relist:type_name -> fairlead.link.v1.Relist
-	26,  // 24: fairlead.link.v1.SessionDown.served_elsewhere:type_name -> fairlead.link.v1.ServedElsewhere
-	39,  // 25: fairlead.link.v1.SessionDown.handover_check:type_name -> fairlead.link.v1.HandoverCheck
+	41,  // 20: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
+	37,  // 21: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
+	39,  // 22: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
+	42,  // 23: fairlead.link.v1.SessionDown.relist:type_name -> fairlead.link.v1.Relist
+	31,  // 24: fairlead.link.v1.SessionDown.served_elsewhere:type_name -> fairlead.link.v1.ServedElsewhere
+	44,  // 25: fairlead.link.v1.SessionDown.handover_check:type_name -> fairlead.link.v1.HandoverCheck
 	11,  // 26: fairlead.link.v1.Hello.agent:type_name -> fairlead.link.v1.Agent
 	13,  // 27: fairlead.link.v1.Hello.accounts:type_name -> fairlead.link.v1.Account
 	12,  // 28: fairlead.link.v1.Hello.resumes:type_name -> fairlead.link.v1.Resume
 	16,  // 29: fairlead.link.v1.Account.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	90,  // 30: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
+	95,  // 30: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
 	17,  // 31: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
 	14,  // 32: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
-	91,  // 33: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
+	96,  // 33: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
 	13,  // 34: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
 	16,  // 35: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	20,  // 36: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
-	53,  // 37: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
-	53,  // 38: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
-	11,  // 39: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
-	25,  // 40: fairlead.link.v1.ProblemReport.problems:type_name -> fairlead.link.v1.Problem
-	0,   // 41: fairlead.link.v1.Problem.type:type_name -> fairlead.link.v1.Problem.Type
-	92,  // 42: fairlead.link.v1.ServedElsewhere.accounts:type_name -> fairlead.link.v1.ServedElsewhere.AccountsEntry
-	31,  // 43: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
-	30,  // 44: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
-	17,  // 45: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	53,  // 46: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
-	20,  // 47: fairlead.link.v1.Relisted.failures:type_name -> fairlead.link.v1.ListFailure
-	32,  // 48: fairlead.link.v1.HandoverCheck.assign:type_name -> fairlead.link.v1.Assign
-	41,  // 49: fairlead.link.v1.HandoverCheck.access:type_name -> fairlead.link.v1.Access
-	42,  // 50: fairlead.link.v1.HandoverCheck.resources:type_name -> fairlead.link.v1.DeployedResource
-	13,  // 51: fairlead.link.v1.HandoverCheckResult.declaration:type_name -> fairlead.link.v1.Account
-	41,  // 52: fairlead.link.v1.HandoverCheckResult.denied:type_name -> fairlead.link.v1.Access
-	43,  // 53: fairlead.link.v1.HandoverCheckResult.dry_runs:type_name -> fairlead.link.v1.DryRunResult
-	1,   // 54: fairlead.link.v1.DryRunResult.state:type_name -> fairlead.link.v1.DryRunResult.State
-	41,  // 55: fairlead.link.v1.DryRunResult.denied:type_name -> fairlead.link.v1.Access
-	2,   // 56: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
-	48,  // 57: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
-	54,  // 58: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
-	55,  // 59: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
-	49,  // 60: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
-	51,  // 61: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
-	50,  // 62: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
-	52,  // 63: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
-	52,  // 64: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
-	50,  // 65: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
-	50,  // 66: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
-	50,  // 67: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
-	53,  // 68: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
-	53,  // 69: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
-	56,  // 70: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
-	58,  // 71: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
-	59,  // 72: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
-	60,  // 73: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
-	62,  // 74: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
-	63,  // 75: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
-	61,  // 76: fairlead.link.v1.InventoryDown.audit:type_name -> fairlead.link.v1.Audit
-	53,  // 77: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
-	54,  // 78: fairlead.link.v1.Audit.stored:type_name -> fairlead.link.v1.Digest
-	53,  // 79: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
-	53,  // 80: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
-	65,  // 81: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
-	66,  // 82: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
-	67,  // 83: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
-	74,  // 84: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
-	69,  // 85: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
-	70,  // 86: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
-	3,   // 87: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
-	73,  // 88: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
-	72,  // 89: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
-	71,  // 90: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
-	4,   // 91: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
-	5,   // 92: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
-	77,  // 93: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
-	78,  // 94: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
-	79,  // 95: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
-	80,  // 96: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
-	81,  // 97: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
-	82,  // 98: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
-	83,  // 99: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
-	84,  // 100: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
-	85,  // 101: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
-	86,  // 102: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
-	87,  // 103: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
-	88,  // 104: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
-	88,  // 105: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
-	88,  // 106: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
-	89,  // 107: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
-	75,  // 108: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
-	76,  // 109: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
-	74,  // 110: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
-	15,  // 111: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
-	112, // [112:112] is the sub-list for method output_type
-	112, // [112:112] is the sub-list for method input_type
-	112, // [112:112] is the sub-list for extension type_name
-	112, // [112:112] is the sub-list for extension extendee
-	0,   // [0:112] is the sub-list for field type_name
+	24,  // 36: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
+	25,  // 37: fairlead.link.v1.Facts.cache_problems:type_name -> fairlead.link.v1.CacheProblem
+	20,  // 38: fairlead.link.v1.Facts.access:type_name -> fairlead.link.v1.AccessReport
+	22,  // 39: fairlead.link.v1.Facts.short_sessions:type_name -> fairlead.link.v1.ShortSessions
+	23,  // 40: fairlead.link.v1.Facts.blocked_change:type_name -> fairlead.link.v1.BlockedChange
+	21,  // 41: fairlead.link.v1.AccessReport.scopes:type_name -> fairlead.link.v1.AccessScope
+	58,  // 42: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
+	58,  // 43: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
+	11,  // 44: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
+	30,  // 45: fairlead.link.v1.ProblemReport.problems:type_name -> fairlead.link.v1.Problem
+	0,   // 46: fairlead.link.v1.Problem.type:type_name -> fairlead.link.v1.Problem.Type
+	97,  // 47: fairlead.link.v1.ServedElsewhere.accounts:type_name -> fairlead.link.v1.ServedElsewhere.AccountsEntry
+	36,  // 48: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
+	35,  // 49: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
+	17,  // 50: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	58,  // 51: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
+	24,  // 52: fairlead.link.v1.Relisted.failures:type_name -> fairlead.link.v1.ListFailure
+	37,  // 53: fairlead.link.v1.HandoverCheck.assign:type_name -> fairlead.link.v1.Assign
+	46,  // 54: fairlead.link.v1.HandoverCheck.access:type_name -> fairlead.link.v1.Access
+	47,  // 55: fairlead.link.v1.HandoverCheck.resources:type_name -> fairlead.link.v1.DeployedResource
+	13,  // 56: fairlead.link.v1.HandoverCheckResult.declaration:type_name -> fairlead.link.v1.Account
+	46,  // 57: fairlead.link.v1.HandoverCheckResult.denied:type_name -> fairlead.link.v1.Access
+	48,  // 58: fairlead.link.v1.HandoverCheckResult.dry_runs:type_name -> fairlead.link.v1.DryRunResult
+	1,   // 59: fairlead.link.v1.DryRunResult.state:type_name -> fairlead.link.v1.DryRunResult.State
+	46,  // 60: fairlead.link.v1.DryRunResult.denied:type_name -> fairlead.link.v1.Access
+	2,   // 61: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
+	53,  // 62: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
+	59,  // 63: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
+	60,  // 64: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
+	54,  // 65: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
+	56,  // 66: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
+	55,  // 67: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
+	57,  // 68: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
+	57,  // 69: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
+	55,  // 70: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
+	55,  // 71: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
+	55,  // 72: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
+	58,  // 73: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
+	58,  // 74: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
+	61,  // 75: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
+	63,  // 76: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
+	64,  // 77: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
+	65,  // 78: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
+	67,  // 79: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
+	68,  // 80: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
+	66,  // 81: fairlead.link.v1.InventoryDown.audit:type_name -> fairlead.link.v1.Audit
+	58,  // 82: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
+	59,  // 83: fairlead.link.v1.Audit.stored:type_name -> fairlead.link.v1.Digest
+	58,  // 84: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
+	58,  // 85: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
+	70,  // 86: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
+	71,  // 87: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
+	72,  // 88: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
+	79,  // 89: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
+	74,  // 90: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
+	75,  // 91: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
+	3,   // 92: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
+	78,  // 93: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
+	77,  // 94: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
+	76,  // 95: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
+	4,   // 96: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
+	5,   // 97: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
+	82,  // 98: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
+	83,  // 99: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
+	84,  // 100: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
+	85,  // 101: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
+	86,  // 102: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
+	87,  // 103: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
+	88,  // 104: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
+	89,  // 105: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
+	90,  // 106: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
+	91,  // 107: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
+	92,  // 108: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
+	93,  // 109: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
+	93,  // 110: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
+	93,  // 111: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
+	94,  // 112: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
+	80,  // 113: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
+	81,  // 114: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
+	79,  // 115: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
+	15,  // 116: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
+	117, // [117:117] is the sub-list for method output_type
+	117, // [117:117] is the sub-list for method input_type
+	117, // [117:117] is the sub-list for extension type_name
+	117, // [117:117] is the sub-list for extension extendee
+	0,   // [0:117] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_link_v1_link_proto_init() }
@@ -8709,18 +9158,18 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*SessionDown_ServedElsewhere)(nil),
 		(*SessionDown_HandoverCheck)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[41].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[46].OneofWrappers = []any{
 		(*InventoryUp_Batch)(nil),
 		(*InventoryUp_Digest)(nil),
 		(*InventoryUp_Page)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[43].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[48].OneofWrappers = []any{
 		(*Change_PutRow)(nil),
 		(*Change_DeleteRow)(nil),
 		(*Change_PutLink)(nil),
 		(*Change_DeleteLink)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[51].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[56].OneofWrappers = []any{
 		(*InventoryDown_Ack)(nil),
 		(*InventoryDown_Credit)(nil),
 		(*InventoryDown_Verdict)(nil),
@@ -8728,18 +9177,18 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*InventoryDown_Rejected)(nil),
 		(*InventoryDown_Audit)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[58].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[63].OneofWrappers = []any{
 		(*OperationDown_Start)(nil),
 		(*OperationDown_Cancel)(nil),
 		(*OperationDown_Received)(nil),
 		(*OperationDown_OutputCredit)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[62].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[67].OneofWrappers = []any{
 		(*OperationUp_Output)(nil),
 		(*OperationUp_Outcome)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[64].OneofWrappers = []any{}
-	file_fairlead_link_v1_link_proto_msgTypes[68].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[69].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[73].OneofWrappers = []any{
 		(*Operation_Get)(nil),
 		(*Operation_List)(nil),
 		(*Operation_Apply)(nil),
@@ -8757,15 +9206,15 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*Operation_Top)(nil),
 		(*Operation_Rehearsal)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[77].OneofWrappers = []any{}
-	file_fairlead_link_v1_link_proto_msgTypes[78].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[82].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[83].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_link_v1_link_proto_rawDesc), len(file_fairlead_link_v1_link_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   87,
+			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -63,6 +63,9 @@ const (
 	// AdminServiceAllowReplacementProcedure is the fully-qualified name of the AdminService's
 	// AllowReplacement RPC.
 	AdminServiceAllowReplacementProcedure = "/fairlead.admin.v1.AdminService/AllowReplacement"
+	// AdminServiceAcknowledgeAccountProcedure is the fully-qualified name of the AdminService's
+	// AcknowledgeAccount RPC.
+	AdminServiceAcknowledgeAccountProcedure = "/fairlead.admin.v1.AdminService/AcknowledgeAccount"
 	// AdminServiceAllowClusterMoveProcedure is the fully-qualified name of the AdminService's
 	// AllowClusterMove RPC.
 	AdminServiceAllowClusterMoveProcedure = "/fairlead.admin.v1.AdminService/AllowClusterMove"
@@ -237,6 +240,8 @@ type AdminServiceClient interface {
 	// AllowReplacement allows an agent to replace one of Clouddriver's built-in Kubernetes accounts. RemoveAccount
 	// withdraws the approval.
 	AllowReplacement(context.Context, *connect.Request[v1.AllowReplacementRequest]) (*connect.Response[v1.AllowReplacementResponse], error)
+	// AcknowledgeAccount accepts an account's lost permissions as intended, and clears its blocked change.
+	AcknowledgeAccount(context.Context, *connect.Request[v1.AcknowledgeAccountRequest]) (*connect.Response[v1.AcknowledgeAccountResponse], error)
 	// AllowClusterMove allows an account to move to one other cluster, or confirms its current cluster.
 	AllowClusterMove(context.Context, *connect.Request[v1.AllowClusterMoveRequest]) (*connect.Response[v1.AllowClusterMoveResponse], error)
 	// ResyncAccount compares an account's cache, including the stored bodies, with its agent's records. It returns when
@@ -439,6 +444,12 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			httpClient,
 			baseURL+AdminServiceAllowReplacementProcedure,
 			connect.WithSchema(adminServiceMethods.ByName("AllowReplacement")),
+			connect.WithClientOptions(opts...),
+		),
+		acknowledgeAccount: connect.NewClient[v1.AcknowledgeAccountRequest, v1.AcknowledgeAccountResponse](
+			httpClient,
+			baseURL+AdminServiceAcknowledgeAccountProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("AcknowledgeAccount")),
 			connect.WithClientOptions(opts...),
 		),
 		allowClusterMove: connect.NewClient[v1.AllowClusterMoveRequest, v1.AllowClusterMoveResponse](
@@ -768,6 +779,7 @@ type adminServiceClient struct {
 	pauseAccount           *connect.Client[v1.PauseAccountRequest, v1.PauseAccountResponse]
 	resumeAccount          *connect.Client[v1.ResumeAccountRequest, v1.ResumeAccountResponse]
 	allowReplacement       *connect.Client[v1.AllowReplacementRequest, v1.AllowReplacementResponse]
+	acknowledgeAccount     *connect.Client[v1.AcknowledgeAccountRequest, v1.AcknowledgeAccountResponse]
 	allowClusterMove       *connect.Client[v1.AllowClusterMoveRequest, v1.AllowClusterMoveResponse]
 	resyncAccount          *connect.Client[v1.ResyncAccountRequest, v1.ResyncAccountResponse]
 	createToken            *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
@@ -870,6 +882,11 @@ func (c *adminServiceClient) ResumeAccount(ctx context.Context, req *connect.Req
 // AllowReplacement calls fairlead.admin.v1.AdminService.AllowReplacement.
 func (c *adminServiceClient) AllowReplacement(ctx context.Context, req *connect.Request[v1.AllowReplacementRequest]) (*connect.Response[v1.AllowReplacementResponse], error) {
 	return c.allowReplacement.CallUnary(ctx, req)
+}
+
+// AcknowledgeAccount calls fairlead.admin.v1.AdminService.AcknowledgeAccount.
+func (c *adminServiceClient) AcknowledgeAccount(ctx context.Context, req *connect.Request[v1.AcknowledgeAccountRequest]) (*connect.Response[v1.AcknowledgeAccountResponse], error) {
+	return c.acknowledgeAccount.CallUnary(ctx, req)
 }
 
 // AllowClusterMove calls fairlead.admin.v1.AdminService.AllowClusterMove.
@@ -1158,6 +1175,8 @@ type AdminServiceHandler interface {
 	// AllowReplacement allows an agent to replace one of Clouddriver's built-in Kubernetes accounts. RemoveAccount
 	// withdraws the approval.
 	AllowReplacement(context.Context, *connect.Request[v1.AllowReplacementRequest]) (*connect.Response[v1.AllowReplacementResponse], error)
+	// AcknowledgeAccount accepts an account's lost permissions as intended, and clears its blocked change.
+	AcknowledgeAccount(context.Context, *connect.Request[v1.AcknowledgeAccountRequest]) (*connect.Response[v1.AcknowledgeAccountResponse], error)
 	// AllowClusterMove allows an account to move to one other cluster, or confirms its current cluster.
 	AllowClusterMove(context.Context, *connect.Request[v1.AllowClusterMoveRequest]) (*connect.Response[v1.AllowClusterMoveResponse], error)
 	// ResyncAccount compares an account's cache, including the stored bodies, with its agent's records. It returns when
@@ -1356,6 +1375,12 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		AdminServiceAllowReplacementProcedure,
 		svc.AllowReplacement,
 		connect.WithSchema(adminServiceMethods.ByName("AllowReplacement")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceAcknowledgeAccountHandler := connect.NewUnaryHandler(
+		AdminServiceAcknowledgeAccountProcedure,
+		svc.AcknowledgeAccount,
+		connect.WithSchema(adminServiceMethods.ByName("AcknowledgeAccount")),
 		connect.WithHandlerOptions(opts...),
 	)
 	adminServiceAllowClusterMoveHandler := connect.NewUnaryHandler(
@@ -1692,6 +1717,8 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceResumeAccountHandler.ServeHTTP(w, r)
 		case AdminServiceAllowReplacementProcedure:
 			adminServiceAllowReplacementHandler.ServeHTTP(w, r)
+		case AdminServiceAcknowledgeAccountProcedure:
+			adminServiceAcknowledgeAccountHandler.ServeHTTP(w, r)
 		case AdminServiceAllowClusterMoveProcedure:
 			adminServiceAllowClusterMoveHandler.ServeHTTP(w, r)
 		case AdminServiceResyncAccountProcedure:
@@ -1843,6 +1870,10 @@ func (UnimplementedAdminServiceHandler) ResumeAccount(context.Context, *connect.
 
 func (UnimplementedAdminServiceHandler) AllowReplacement(context.Context, *connect.Request[v1.AllowReplacementRequest]) (*connect.Response[v1.AllowReplacementResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.AllowReplacement is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) AcknowledgeAccount(context.Context, *connect.Request[v1.AcknowledgeAccountRequest]) (*connect.Response[v1.AcknowledgeAccountResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.AcknowledgeAccount is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) AllowClusterMove(context.Context, *connect.Request[v1.AllowClusterMoveRequest]) (*connect.Response[v1.AllowClusterMoveResponse], error) {
