@@ -26,7 +26,8 @@ func NewValueFilter(op *linkv1.Operation) func(message string) string {
 	r := inspectRequest(op)
 	payload := slices.Concat(op.GetApply().GetManifests(), op.GetCreate().GetManifests(),
 		op.GetReplace().GetManifests(), op.GetPatch().GetPatch())
-	r.addManifestValues(decodeDocuments(payload))
+	documents, _ := r.decodeDocuments(payload)
+	r.addManifestValues(documents)
 	slices.Sort(r.values)
 	r.values = slices.Compact(r.values)
 
