@@ -121,8 +121,8 @@ func testAutomaticRollback(f rollbackFixture) {
 	f.expect(f.t, "", "group status "+f.name, 1, "stopped, rolled back", "(automatic)")
 	f.expect(f.t, "", "group list", 0, "last rollout: rolled back 1 of 1")
 	f.expect(f.t, "", "group sync "+f.name+" --dry-run", 0, "1 of 1 cluster already in sync (4 resources)", "!outdated")
-	if _, output := f.run(f.t, "", "status"); !strings.Contains(output, "rolled back 1 of 1") {
-		f.t.Errorf("fairlead status does not mention the rollback:\n%s", output)
+	if _, output := f.run(f.t, "", "status"); strings.Contains(output, `group "`+f.name+`": rollout`) {
+		f.t.Errorf("fairlead status lists a complete rollback as a problem:\n%s", output)
 	}
 	f.rollBack(0, "rolled back 1 of 1")
 	f.expectState(rollbackKinds, before)

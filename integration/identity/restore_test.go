@@ -131,7 +131,7 @@ func TestRestore_DoesNotShareJoinToken(t *testing.T) {
 	copied.awaitOutput("msg=attached")
 	must.NoError(t, p.env.Resume("agent", 0))
 	for _, command := range []string{"status", "doctor"} {
-		p.expectProblem(command, "may have lost an earlier enrollment; accepted: "+describeAgent(t, copyDir))
+		p.expectProblem(command, "may have lost an earlier enrollment (accepted: "+describeAgent(t, copyDir))
 	}
 	start(originalDir).awaitOutput("msg=attached")
 	copied.awaitOutput(refusal)
