@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
@@ -246,11 +247,21 @@ func (a *accountSink) requeueRow(ctx context.Context, _ cats.Key, obj map[string
 	return a.updateRecords(ctx, false, func() ([]cats.Change, error) { return a.Inventory.Render(obj) })
 }
 
+// startRefetches starts the refetches that are due. It runs every second, so it allocates nothing in an idle agent.
+func (s *Session) startRefetches(ctx context.Context, now time.Time, refetches *sync.WaitGroup) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, a := range s.accounts {
+		if missing := a.keysToRefetch(now); len(missing) > 0 {
+			refetches.Go(func() { a.refetch(ctx, missing) })
+		}
+	}
+}
+
 // keysToRefetch returns the keys of the objects that must be read again before their rows can be written. It returns
 // nil while a refetch is running or backing off.
+// The caller holds Session.mu.
 func (a *accountSink) keysToRefetch(now time.Time) []cats.Key {
-	a.session.mu.Lock()
-	defer a.session.mu.Unlock()
 	if a.refetching || now.Before(a.nextRefetchAt) {
 		return nil
 	}

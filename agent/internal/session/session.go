@@ -304,11 +304,7 @@ func (s *Session) runTickLoop(ctx context.Context) {
 			if tick%ticksPerCacheCheck == 0 {
 				s.checkCaches()
 			}
-			for _, a := range s.listAccounts() {
-				if missing := a.keysToRefetch(now); len(missing) > 0 {
-					refetches.Go(func() { a.refetch(ctx, missing) })
-				}
-			}
+			s.startRefetches(ctx, now, &refetches)
 		}
 	}
 }
