@@ -69,8 +69,17 @@ final class RowBatch {
         .forEach((key, ids) -> row.relatedOfType(key.split(":", 2)[0]).addAll(ids));
   }
 
+  private boolean readsLinksByType(String relatedType) {
+    if (type.equals(Ids.APPLICATIONS)) {
+      return true;
+    }
+    // Deck's periodic search asks for one type. A hash must count each link once, so it needs all links in one read.
+    boolean isFirstType = loadedLinkTypes.isEmpty() || loadedLinkTypes.contains(relatedType);
+    return type.equals(Ids.CLUSTERS) && !needsHashes && isFirstType;
+  }
+
   private void loadLinks(String relatedType) {
-    boolean byType = type.equals(Ids.APPLICATIONS);
+    boolean byType = readsLinksByType(relatedType);
     if (loadedLinkTypes.add(byType ? relatedType : "")) {
       String sql = "SELECT id, rel_type, rel_id FROM " + session.database.linkTable(type)
           + (byType ? " WHERE rel_type = ? AND id IN" : " WHERE id IN");
