@@ -191,7 +191,7 @@ func (p *fixture) rowsChanged(ctx context.Context) (bodies, links int64, err err
 	tables, err := p.env.RowsChanged(ctx)
 	for name, n := range tables {
 		switch {
-		case !strings.HasPrefix(name, "cats_v1_"):
+		case !isCacheTable(name):
 		case strings.HasSuffix(name, "_rel"):
 			links += n
 		default:
@@ -201,7 +201,11 @@ func (p *fixture) rowsChanged(ctx context.Context) (bodies, links int64, err err
 	return bodies, links, err
 }
 
-func isCacheTable(table string) bool { return strings.HasPrefix(table, "cats_v1_") }
-func isLinkTable(table string) bool  { return isCacheTable(table) && strings.HasSuffix(table, "_rel") }
+// isCacheTable reports whether a table has resources or links. Bridges update their markers at a fixed rate.
+func isCacheTable(table string) bool {
+	return strings.HasPrefix(table, "cats_v1_") && table != "cats_v1_fairleadmarker"
+}
+
+func isLinkTable(table string) bool { return isCacheTable(table) && strings.HasSuffix(table, "_rel") }
 
 func joinErrors(a, b error) error { return errors.Join(a, b) }
