@@ -1,7 +1,6 @@
 package link
 
 import (
-	"math"
 	"time"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -83,7 +82,7 @@ func (acc *bridgeAccount) recordCounts(stored []*linkv1.Digest) {
 }
 
 func (c *groupComparison) recordCount(count uint64) {
-	c.storedCount = uint32(min(count, math.MaxInt32))
+	c.storedCount = uint32(clampInt(count))
 	c.isCounted = true
 }
 

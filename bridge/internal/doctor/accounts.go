@@ -56,6 +56,7 @@ func accountChecks() []check {
 			}
 			return ""
 		}, checkAccounts},
+		outcomeCheck("accounts-cached", "no agent reports resources that do not reach the cache"),
 		outcomeCheck(accounthealth.CheckWritable, "no account's last change was blocked by a fault of its cluster"),
 		{"accounts-permissions", "the permissions of every account allow some role to deploy", accountsSkipReason,
 			checkPermissions},

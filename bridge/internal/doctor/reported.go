@@ -25,6 +25,7 @@ func reportedChecks() []check {
 		reported(CheckMetrics, "the metrics address is available"),
 		reported("peers", "no other bridge is unreachable"),
 		reported("bridges-capacity", "the bridges have room for their agents, also if one of several fails"),
+		reported("cache-audits", "the bridge can check the cache for lost rows"),
 		reported("plugin-settings", "no plugin reports an invalid setting"),
 		reported("clouddriver-accounts", "no plugin reports an account that Clouddriver has not loaded"),
 		reported("clouddriver-authorization", "no plugin reports that Fiat is unavailable"),

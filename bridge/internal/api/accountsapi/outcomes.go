@@ -18,6 +18,7 @@ import (
 func outcomeFindings(a accounts.Account, now time.Time) []problem.Finding {
 	return slices.Concat(
 		a.Findings(now),
+		cacheFindings(a),
 	)
 }
 
