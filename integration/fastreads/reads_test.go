@@ -82,6 +82,9 @@ func (f *fixture) checkNoFallback(t *testing.T) {
 	if _, rest, found := strings.Cut(string(log), "fast read failed"); found {
 		t.Fatalf("a fast read failed%.2000s", rest)
 	}
+	if _, rest, found := strings.Cut(string(log), "cannot reduce the cost"); found {
+		t.Errorf("the plugin cannot reduce the cost%.300s", rest)
+	}
 }
 
 func TestFastReads_MatchClouddriver(t *testing.T) {

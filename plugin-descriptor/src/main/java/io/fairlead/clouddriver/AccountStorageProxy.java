@@ -98,7 +98,7 @@ final class AccountStorageProxy implements BeanFactoryAware, SmartInitializingSi
   /** Returns a proxy for the repository bean. Methods are matched by name, because {@code save} was added in 1.29. */
   Object wrap(Object repository) {
     log.info("Fairlead: watching stored accounts ({})", repository.getClass().getSimpleName());
-    accountLookup = name -> Clouddriver.storedAccount(repository, name);
+    accountLookup = name -> QueryScope.withDeadline(() -> Clouddriver.storedAccount(repository, name));
     return Proxy.newProxyInstance(repository.getClass().getClassLoader(), ClassUtils.getAllInterfaces(repository), (proxy, method, arguments) -> {
       int count = arguments == null ? 0 : arguments.length;
       switch (method.getName()) {
@@ -121,7 +121,8 @@ final class AccountStorageProxy implements BeanFactoryAware, SmartInitializingSi
           // The loader calls the one-argument overload. Users page through the other overload.
           if (count == 1 && TYPE.equals(arguments[0])) {
             accounts.awaitInitialList();
-            return excludeAgentAccounts((List<?>) invoke(repository, method, arguments));
+            // Loads are serialized, so one stalled query would block all later account changes.
+            return excludeAgentAccounts((List<?>) QueryScope.withDeadline(() -> invoke(repository, method, arguments)));
           }
           break;
         default:

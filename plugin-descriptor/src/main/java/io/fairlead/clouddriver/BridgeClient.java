@@ -66,7 +66,7 @@ final class BridgeClient {
 
   private final Settings settings;
   private final boolean https;
-  private HttpClient http;
+  private volatile HttpClient http;
   // For HTTPS: the file contents that the client was built from, and when the files were last checked.
   private byte[][] loadedPem;
   private long lastCheckedAt;
@@ -85,37 +85,52 @@ final class BridgeClient {
   }
 
   /** Returns a client with the current certificates. If the files are invalid, the previous client stays in use. */
-  private synchronized HttpClient currentClient() throws NotStartedException {
-    long now = System.nanoTime();
-    if (!https || http != null && now - lastCheckedAt < CERTIFICATE_CHECK_INTERVAL.toNanos()) {
+  private HttpClient currentClient() throws NotStartedException {
+    if (!https || !claimCertificateCheck()) {
       return http;
     }
-    lastCheckedAt = now;
     try {
-      byte[][] pem = Certificates.readFiles(settings.certificateFile, settings.keyFile, settings.caFile);
-      if (http == null || !Arrays.deepEquals(pem, loadedPem)) {
-        HttpClient next = newClientBuilder().sslContext(Certificates.createSslContext(pem[0], pem[1], pem[2])).build();
-        if (loadedPem != null) {
-          log.info("Fairlead: loaded new certificates for the bridge at {}", settings.bridge);
-        }
-        http = next;
-        loadedPem = pem;
-      }
-      lastProblem = "";
-      return http;
+      // The files are read without the lock, so that other calls do not wait for a slow volume.
+      useCertificates(Certificates.readFiles(settings.certificateFile, settings.keyFile, settings.caFile));
     } catch (IOException | GeneralSecurityException e) {
-      String problem = "cannot read the certificates for the bridge at " + settings.bridge + ": "
-          + (e instanceof GeneralSecurityException ? e.getMessage() : e)
-          + "; run \"fairlead plugin certificate\" to create certificateFile (" + settings.certificateFile
-          + "), keyFile (" + settings.keyFile + ") and caFile (" + settings.caFile + ")";
-      if (http == null) {
-        throw new NotStartedException(problem, e);
+      reportCertificateFailure(e);
+    }
+    return http;
+  }
+
+  /** Reports whether the caller must check the certificate files. */
+  private synchronized boolean claimCertificateCheck() {
+    long now = System.nanoTime();
+    if (http != null && now - lastCheckedAt < CERTIFICATE_CHECK_INTERVAL.toNanos()) {
+      return false;
+    }
+    lastCheckedAt = now;
+    return true;
+  }
+
+  private synchronized void useCertificates(byte[][] pem) throws IOException, GeneralSecurityException {
+    if (!Arrays.deepEquals(pem, loadedPem)) {
+      http = newClientBuilder().sslContext(Certificates.createSslContext(pem[0], pem[1], pem[2])).build();
+      if (loadedPem != null) {
+        log.info("Fairlead: loaded new certificates for the bridge at {}", settings.bridge);
       }
-      if (!problem.equals(lastProblem)) {
-        log.warn("Fairlead: {}; continuing to use the previous certificates", problem);
-        lastProblem = problem;
-      }
-      return http;
+      loadedPem = pem;
+    }
+    lastProblem = "";
+  }
+
+  /** Logs a failure once. Throws instead if there is no previous client. */
+  private synchronized void reportCertificateFailure(Exception e) throws NotStartedException {
+    String problem = "cannot read the certificates for the bridge at " + settings.bridge + ": "
+        + (e instanceof GeneralSecurityException ? e.getMessage() : e)
+        + "; run \"fairlead plugin certificate\" to create certificateFile (" + settings.certificateFile
+        + "), keyFile (" + settings.keyFile + ") and caFile (" + settings.caFile + ")";
+    if (http == null) {
+      throw new NotStartedException(problem, e);
+    }
+    if (!problem.equals(lastProblem)) {
+      log.warn("Fairlead: {}; continuing to use the previous certificates", problem);
+      lastProblem = problem;
     }
   }
 

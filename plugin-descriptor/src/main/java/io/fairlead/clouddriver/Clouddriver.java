@@ -494,7 +494,8 @@ final class Clouddriver implements CacheProbe.Source {
 
   /** Returns the application of a cached Kubernetes resource, or null if the resource is not cached. */
   String cachedApplication(String type, String id) {
-    CacheData row = beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME).get(type, id);
+    CacheData row = QueryScope.withDeadline(
+        () -> beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME).get(type, id));
     Object moniker = row == null ? null : row.getAttributes().get("moniker");
     return moniker == null ? null : BridgeClient.JSON.valueToTree(moniker).path("app").textValue();
   }

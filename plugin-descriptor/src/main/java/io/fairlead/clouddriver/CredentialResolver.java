@@ -14,11 +14,14 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 
 /**
  * Resolves the credentials that an account definition references, as Clouddriver does: a local or config server file, a
  * secret, or this pod's service account. The credentials are sent only to the bridge.
+ *
+ * <p>Requests call {@link #invalidate}, which never waits for a read. One background thread calls all other methods.
  */
 final class CredentialResolver {
   /** Limits both the request rate to config servers and vaults and the time to detect a rotation. */
@@ -34,8 +37,7 @@ final class CredentialResolver {
   private final Function<String, String> localPath;
   private final Path serviceAccount;
   private final InClusterConfig inCluster;
-  // The fields below are guarded by this.
-  private final Map<String, CacheEntry> cache = new HashMap<>();
+  private final Map<String, CacheEntry> cache = new ConcurrentHashMap<>();
   private final Map<String, Set<String>> requestedFiles = new HashMap<>();
 
   /**
@@ -54,7 +56,7 @@ final class CredentialResolver {
   }
 
   /** Returns an account's credentials as the protocol's {@code Credentials}. */
-  synchronized ObjectNode resolve(String name, Callable<JsonNode> definition) {
+  ObjectNode resolve(String name, Callable<JsonNode> definition) {
     CacheEntry entry = cache.computeIfAbsent(name, n -> new CacheEntry());
     if (entry.credentials == null || System.nanoTime() - entry.readAt >= CACHE_TTL.toNanos()) {
       entry.credentials = readCredentials(name, definition);
@@ -98,19 +100,19 @@ final class CredentialResolver {
   }
 
   /** Adds files that the account's kubeconfig references to the next report. */
-  synchronized void requestFiles(String name, Collection<String> paths) {
+  void requestFiles(String name, Collection<String> paths) {
     if (requestedFiles.computeIfAbsent(name, n -> new TreeSet<>()).addAll(paths)) {
       cache.remove(name);
     }
   }
 
   /** Drops the cached credentials of an account that has changed. */
-  synchronized void invalidate(String name) {
+  void invalidate(String name) {
     cache.remove(name);
   }
 
   /** Drops the state of all accounts except the given ones. */
-  synchronized void retain(Set<String> names) {
+  void retain(Set<String> names) {
     cache.keySet().retainAll(names);
     requestedFiles.keySet().retainAll(names);
   }

@@ -56,8 +56,15 @@ final class DeckStatus {
   }
 
   private void setApplication(Object manifest, JsonNode row) throws ReflectiveOperationException {
-    String application =
-        row.isMissingNode() ? null : cachedApplication.apply(row.path("type").asText(), row.path("id").asText());
+    if (row.isMissingNode()) {
+      return;
+    }
+    String application;
+    try {
+      application = cachedApplication.apply(row.path("type").asText(), row.path("id").asText());
+    } catch (QueryScope.FailedReadException e) {
+      return; // The manifest is from the cluster, so it stays readable without the database.
+    }
     if (application != null) {
       Clouddriver.call(Clouddriver.call(manifest, "getMoniker"), "setApp", application);
     }

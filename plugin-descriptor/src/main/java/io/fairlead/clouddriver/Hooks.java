@@ -190,6 +190,7 @@ final class Hooks implements BeanPostProcessor {
         ParserGuard.install(bean, isAgentAccount);
       } else if (type.equals(Clouddriver.SQL_CONTEXT)) {
         TaskOrder.install(bean);
+        QueryListener.install(bean);
         selfCheck.addSqlContext(SqlSyntax.isMysqlOnly(bean));
       }
       return bean;

@@ -93,7 +93,9 @@ final class ReadInterceptor implements AutoCloseable {
     try {
       Field field = cacheUtils.getClass().getDeclaredField("cache");
       field.setAccessible(true);
-      Cache cache = (Cache) field.get(cacheUtils);
+      Object unchecked = field.get(cacheUtils);
+      Cache cache = Proxies.wrap(Cache.class,
+          (method, arguments) -> QueryScope.checked(() -> ReflectionUtils.invokeMethod(method, unchecked, arguments)));
       reads = new FastReads(database.get(), agentAccounts, clockMillis, cache::filterIdentifiers);
       if (hasPostProcessors) {
         reads.stopSharingServerGroups();
@@ -121,21 +123,32 @@ final class ReadInterceptor implements AutoCloseable {
     for (int attempt = 1;; attempt++) {
       try {
         return reads.callProvider(method, Arrays.asList(arguments), original);
+      } catch (QueryScope.FailedReadException e) {
+        throw e; // Clouddriver has already retried its own search, and a user's invalid pattern can be the cause.
       } catch (RuntimeException | LinkageError e) {
         if (isNetworkTimeout(e)) { // Clouddriver's own code would wait for the same database without a deadline.
           recordFailure(method, e, "because the database did not respond");
           throw e;
         }
         if (!isPoolTimeout(e)) {
-          Object result = original.get(); // If this throws too, fast reads are not the cause.
-          recordFailure(method, e, "so Clouddriver's own code served the request");
-          return result;
+          return fallBack(method, e, original);
         }
         recordFailure(method, e, "because Clouddriver's connection pool timed out");
         if (attempt == MAX_CONNECTION_ATTEMPTS) {
           throw e;
         }
       }
+    }
+  }
+
+  private Object fallBack(String method, Throwable cause, Supplier<Object> original) {
+    try {
+      Object result = original.get(); // After any other exception, neither fast reads nor the database are the cause.
+      recordFailure(method, cause, "so Clouddriver's own code served the request");
+      return result;
+    } catch (QueryScope.FailedReadException e) {
+      recordFailure(method, cause, "and Clouddriver's own query failed too");
+      throw e;
     }
   }
 

@@ -42,7 +42,7 @@ final class StageReporter implements Stages, SmartInitializingSingleton, Disposa
   });
   /** The keys of the calls that are queued, running or not due again. They bound the queue by the bridge's list. */
   private final Set<String> busy = ConcurrentHashMap.newKeySet();
-  private OrcaClient orca;
+  private volatile OrcaClient orca;
   private volatile String probeError = "";
   private String lastError = "", failedRollout, readError;
   private long readFailedAt;
@@ -143,7 +143,8 @@ final class StageReporter implements Stages, SmartInitializingSingleton, Disposa
     return e instanceof IOException ? e.getMessage() : e.toString();
   }
 
-  private synchronized OrcaClient client() throws Exception {
+  /** Takes no lock, because creating a client can read a key store. Concurrent first calls create one client each. */
+  private OrcaClient client() throws Exception {
     if (orca == null) {
       orca = createClient.call();
     }

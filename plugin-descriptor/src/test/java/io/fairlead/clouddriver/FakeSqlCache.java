@@ -25,6 +25,9 @@ final class FakeSqlCache implements ConnectionProvider, AutoCloseable {
   final List<String> queries = new ArrayList<>();
   /** Runs before each query. */
   Consumer<String> onQuery = sql -> {};
+  /** Each network timeout that the connection has had. H2 ignores that setting. */
+  final List<Integer> timeouts = new ArrayList<>(List.of(0));
+  boolean expectsFastReads = true;
   private final Connection connection;
   private final Semaphore pool = new Semaphore(1);
   private long revision;
@@ -99,8 +102,27 @@ final class FakeSqlCache implements ConnectionProvider, AutoCloseable {
   @Override
   public Connection acquire() {
     assertTrue(pool.tryAcquire(), "a request holds two connections, or has leaked one");
+    return wrapConnection();
+  }
+
+  private int currentTimeout() {
+    return timeouts.get(timeouts.size() - 1);
+  }
+
+  private Connection wrapConnection() {
     return Proxies.wrap(Connection.class, (method, arguments) -> {
-      if (method.getName().equals("prepareStatement")) {
+      switch (method.getName()) {
+        case "unwrap":
+          return wrapConnection();
+        case "getNetworkTimeout":
+          return currentTimeout();
+        case "setNetworkTimeout":
+          timeouts.add((Integer) arguments[1]);
+          return null;
+        default:
+      }
+      if (expectsFastReads && method.getName().equals("prepareStatement")) {
+        assertTrue(currentTimeout() > 0, "a query has no timeout");
         assertFalse((Boolean) Clouddriver.call(connection, "getAutoCommit"), "a query runs outside a transaction");
         queries.add((String) arguments[0]);
         onQuery.accept((String) arguments[0]);
@@ -111,6 +133,7 @@ final class FakeSqlCache implements ConnectionProvider, AutoCloseable {
 
   @Override
   public void release(Connection released) {
+    assertTrue(currentTimeout() == timeouts.get(0), "a connection returns to the pool with another timeout");
     pool.release();
   }
 

@@ -8,6 +8,9 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import com.netflix.spinnaker.cats.cache.Cache;
 import com.netflix.spinnaker.cats.cache.CacheData;
 import com.netflix.spinnaker.clouddriver.model.view.ServerGroupViewModelPostProcessor;
+import java.lang.management.ManagementFactory;
+import java.lang.management.ThreadInfo;
+import java.net.SocketTimeoutException;
 import java.sql.SQLException;
 import java.sql.SQLTransientConnectionException;
 import java.time.Duration;
@@ -219,6 +222,55 @@ class FastReadsTest {
     checkApplications("[bank=2, shop=5]");
     sql.execute("DELETE FROM clusters WHERE id LIKE '%:bank:%'");
     checkApplications("[shop=5]");
+    assertEquals(List.of(), clouddriverReads);
+  }
+
+  @Test
+  void transfersFencesAndRevisionsOnlyAfterAChange() {
+    sql.execute("INSERT INTO fairlead_cache_revision SELECT 1025, account, 9223372036854775807 FROM fairlead_fence");
+    checkApplications("[shop=2]", "shop=2");
+    sql.onQuery = query -> assertFalse(query.startsWith("SELECT account"), query);
+    checkApplications("[shop=2]");
+  }
+
+  @Test
+  void seesEachChangeOfAFence() {
+    sql.execute("UPDATE fairlead_fence SET epoch = 5, tracked_epoch = 5");
+    checkApplications("[shop=2]", "shop=2");
+
+    // A restore and an attach leave the sum of the epochs unchanged.
+    sql.execute("UPDATE fairlead_fence SET epoch = 4, tracked_epoch = 4 WHERE account = 'a'");
+    sql.execute("UPDATE fairlead_fence SET epoch = 6, tracked_epoch = 6 WHERE account = 'b'");
+    sql.execute("DELETE FROM clusters WHERE id LIKE '%:a:%'");
+    checkApplications("[shop=1]", "shop=1");
+
+    sql.execute("UPDATE fairlead_fence SET tracked_epoch = 0 WHERE account = 'b'");
+    sql.execute("DELETE FROM clusters");
+    checkApplications("[]");
+  }
+
+  @Test
+  @SuppressWarnings("deprecation") // Java 11 lacks Thread.threadId.
+  void holdsNoLockDuringAQuery() {
+    long[] thread = {Thread.currentThread().getId()};
+    sql.onQuery = query -> {
+      ThreadInfo info = ManagementFactory.getThreadMXBean().getThreadInfo(thread, true, false)[0];
+      assertEquals(List.of(), List.of(info.getLockedMonitors()), query);
+    };
+    addAccount("c");
+    checkApplications("[shop=3]", "shop=3");
+    checkView("{a=[up], b=[up], c=[up]}", "c");
+    assertEquals(3, provider.search("*shop*").size());
+  }
+
+  @Test
+  void failsOnlyTheRequestWhoseQueryTimesOut() {
+    sql.onQuery = query -> {
+      sql.onQuery = next -> {};
+      throw new IllegalStateException(new SocketTimeoutException());
+    };
+    assertThrows(IllegalStateException.class, provider::getApplications);
+    checkApplications("[shop=2]", "shop=2");
     assertEquals(List.of(), clouddriverReads);
   }
 

@@ -16,14 +16,11 @@ import java.util.List;
 final class SqlSession implements AutoCloseable {
   /** MariaDB converts lists of 1,000 values to subqueries, which are slower. */
   static final int MAX_LIST_SIZE = 500;
-  /** How long the database may be silent. Unlike a query timeout, this also ends the wait on a dead connection. */
-  private static final int NETWORK_TIMEOUT_MILLIS = 30_000;
 
   final CacheDatabase database;
   private Connection connection;
   private boolean ownsTransaction;
-  /** The network timeout that the connection had in the pool. Zero means none. */
-  private int poolTimeoutMillis;
+  private boolean ownsTimeout;
 
   SqlSession(CacheDatabase database) {
     this.database = database;
@@ -47,10 +44,7 @@ final class SqlSession implements AutoCloseable {
       return connection;
     }
     connection = database.connections.acquire();
-    poolTimeoutMillis = connection.getNetworkTimeout();
-    if (poolTimeoutMillis == 0) {
-      connection.setNetworkTimeout(Runnable::run, NETWORK_TIMEOUT_MILLIS);
-    }
+    ownsTimeout = NetworkTimeout.setIfAbsent(connection);
     ownsTransaction = connection.getAutoCommit();
     connection.setAutoCommit(false);
     return connection;
@@ -110,7 +104,9 @@ final class SqlSession implements AutoCloseable {
         used.rollback();
         used.setAutoCommit(true);
       }
-      used.setNetworkTimeout(Runnable::run, poolTimeoutMillis);
+      if (ownsTimeout) {
+        NetworkTimeout.clear(used);
+      }
     } catch (SQLException e) {
       throw new QueryException(e);
     } finally {

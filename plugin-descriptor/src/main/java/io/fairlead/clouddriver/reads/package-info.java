@@ -8,8 +8,9 @@
  *       the database, or the same hashes and links for all rows of that result. Revisions are read before their rows
  *       and in the same transaction, so a result is never older than the tables, even on a read replica.
  *   <li>Nothing is reused for an account whose writer updates no revisions, such as a built-in account.
- *   <li>A failed query throws, so that it is never kept as an empty result. Clouddriver's code then serves the request.
+ *   <li>A failed query throws, so that it is never kept as an empty result.
  *   <li>A thread holds at most one connection, so that requests cannot deadlock on the pool.
+ *   <li>No query runs under a lock, and each has a timeout, so a stalled connection costs one request.
  * </ul>
  */
 package io.fairlead.clouddriver.reads;

@@ -1,0 +1,152 @@
+package fastreads
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/integration/internal/matrix"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/seed"
+	"github.com/fairlead/fairlead/testenv"
+)
+
+const (
+	applicationsPath = "/applications?restricted=false"
+	// stallTimeout is well above the plugin's network timeout.
+	stallTimeout = 2 * time.Minute
+)
+
+type faultFixture struct {
+	fixture
+
+	proxy *queryProxy
+}
+
+func TestFastReads_IsolateDatabaseFaults(t *testing.T) {
+	for _, version := range matrix.Select(t, testenv.Versions()) {
+		for _, database := range []string{testenv.MariaDBDatabase, testenv.PostgresDatabase} {
+			t.Run(version+"/"+database, func(t *testing.T) {
+				f := startBehindProxy(t, version, database)
+				t.Run("failed queries", f.checkFailedQueries)
+				t.Run("stalled query", f.checkStalledQuery)
+				if hasAccountStorage(version) {
+					t.Run("stalled account load", f.checkStalledAccountLoad)
+				}
+			})
+		}
+	}
+}
+
+func hasAccountStorage(version string) bool {
+	return version != "1.26" && version != "1.27"
+}
+
+// pollStoredAccounts makes Clouddriver load its stored accounts each second, with the settings of the default pool.
+func pollStoredAccounts(config map[string]any) {
+	pools := section(config, "sql", "connectionPools")
+	pool := maps.Clone(section(pools, "default"))
+	delete(pool, "default")
+	pools["accounts"] = pool
+
+	section(config, "account", "storage")["enabled"] = true
+	section(config, "account", "storage", "kubernetes")["enabled"] = true
+	section(config, "credentials", "poller")["enabled"] = true
+	section(config, "credentials", "poller", "types", "kubernetes")["reloadFrequencyMs"] = 1000
+}
+
+func startBehindProxy(t *testing.T, version, database string) *faultFixture {
+	t.Helper()
+	f := &faultFixture{proxy: startQueryProxy(t)}
+	f.Env = testenv.UpForTest(t, testenv.Options{
+		Cluster: testenv.EmbeddedCluster, Clouddriver: version, Database: database, WithoutKubectl: true,
+		Configure: func(config map[string]any) {
+			if err := f.proxy.intercept(section(config, "sql", "connectionPools", "default")); err != nil {
+				t.Error(err)
+			}
+			pollStoredAccounts(config)
+		},
+	})
+	f.awaitReadPath(t, "ok")
+	newChurn(t, f.Env, seed.Rand(t))
+	f.awaitViews(t)
+	f.checkNoFallback(t)
+	return f
+}
+
+// clusterPaths returns views that read the table of clusters. Clouddriver's own code serves the last one.
+func (f *faultFixture) clusterPaths() []string {
+	return []string{applicationsPath, "/applications/shop", "/applications/shop/serverGroups",
+		"/applications/shop/clusters/" + f.Clusters[0].Account}
+}
+
+// readViews returns an error unless each view shows the workload of the application "shop".
+func (f *faultFixture) readViews(ctx context.Context) error {
+	for _, path := range f.clusterPaths() {
+		view, err := f.read(ctx, fast, testenv.AdminUser, path)
+		if err != nil {
+			return err
+		}
+		if !strings.Contains(view, "deployment w0") {
+			return fmt.Errorf("%s lacks the workload: %.500s", path, view)
+		}
+	}
+	return nil
+}
+
+func (f *faultFixture) awaitViews(t *testing.T) {
+	t.Helper()
+	must.NoError(t, testenv.Wait(must.Context(t, 3*time.Minute), f.readViews))
+}
+
+func isServerError(err error) bool {
+	status, ok := errors.AsType[*testenv.StatusError](err)
+	return ok && status.Code >= http.StatusInternalServerError
+}
+
+func (f *faultFixture) checkFailedQueries(t *testing.T) {
+	f.proxy.failAll("cats_v1_clusters")
+	for _, path := range append(f.clusterPaths(), "/search?type=clusters&q=shop") {
+		view, err := f.read(must.Context(t, stallTimeout), fast, testenv.AdminUser, path)
+		if !isServerError(err) {
+			t.Errorf("%s = %.200q, %v; want a server error", path, view, err)
+		}
+	}
+
+	f.proxy.failAll("")
+	f.awaitViews(t)
+}
+
+func (f *faultFixture) checkStalledQuery(t *testing.T) {
+	ctx := must.Context(t, stallTimeout)
+	query := f.proxy.stallNext("slot = 1025")
+	stalledResult := make(chan error, 1)
+	go func() {
+		_, err := f.read(ctx, fast, testenv.AdminUser, applicationsPath)
+		stalledResult <- err
+	}()
+	must.Receive(t, stallTimeout, "the query", query.started)
+
+	must.NoError(t, f.readViews(ctx))
+	if len(query.abandoned) > 0 {
+		t.Error("other requests waited for the stalled query")
+	}
+
+	must.Receive(t, stallTimeout, "the end of the stalled connection", query.abandoned)
+	if err := <-stalledResult; !isServerError(err) {
+		t.Errorf("the stalled request returned %v, want a server error", err)
+	}
+	must.NoError(t, f.readViews(ctx))
+}
+
+func (f *faultFixture) checkStalledAccountLoad(t *testing.T) {
+	query := f.proxy.stallNext("from accounts")
+	must.Receive(t, stallTimeout, "a load of the stored accounts", query.started)
+	must.Receive(t, stallTimeout, "the end of the stalled connection", query.abandoned)
+	must.NoError(t, f.readViews(must.Context(t, stallTimeout)))
+}

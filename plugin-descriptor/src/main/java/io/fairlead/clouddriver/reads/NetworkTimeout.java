@@ -1,0 +1,24 @@
+package io.fairlead.clouddriver.reads;
+
+import java.sql.Connection;
+import java.sql.SQLException;
+
+/** Limits how long the database may be silent. Unlike a query timeout, that also ends the wait on a dead connection. */
+public final class NetworkTimeout {
+  private static final int TIMEOUT_MILLIS = 30_000;
+
+  private NetworkTimeout() {}
+
+  /** Sets the timeout, unless the user has configured one. Reports whether the caller must clear the timeout. */
+  public static boolean setIfAbsent(Connection connection) throws SQLException {
+    if (connection.getNetworkTimeout() != 0) {
+      return false;
+    }
+    connection.setNetworkTimeout(Runnable::run, TIMEOUT_MILLIS);
+    return true;
+  }
+
+  public static void clear(Connection connection) throws SQLException {
+    connection.setNetworkTimeout(Runnable::run, 0);
+  }
+}
