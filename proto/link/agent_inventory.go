@@ -74,11 +74,13 @@ func (a *Agent) NextInventory() *linkv1.InventoryUp {
 // nothing to send.
 func (acc *agentAccount) nextFrame(a *Agent) *linkv1.InventoryUp {
 	frame := &linkv1.InventoryUp{Account: acc.name, Epoch: acc.epoch, Seq: acc.lastSentSeq + 1}
+	hadChanges := acc.outbox.unsentChangeCount > 0
 	switch {
 	case acc.fillDigestFrame(a, frame):
 	case acc.fillPageFrame(a, frame):
 	case acc.fillBatchFrame(a, frame):
 	case acc.fillPageFrame(a, frame): // The first call may have yielded to a batch, but no batch was ready.
+	case hadChanges && acc.fillDigestFrame(a, frame): // The changes that delayed a digest may have been oversized.
 	default:
 		return nil
 	}

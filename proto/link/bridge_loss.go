@@ -12,6 +12,8 @@ import (
 // quietPeriod is the time without writes after which an audit is unlikely to meet a change in flight.
 const quietPeriod = time.Second
 
+const maxStoredCount = 1<<31 - 1
+
 // GroupSize is the approximate size of a row group in the database.
 type GroupSize struct {
 	Type, RelType string
@@ -82,7 +84,7 @@ func (acc *bridgeAccount) recordCounts(stored []*linkv1.Digest) {
 }
 
 func (c *groupComparison) recordCount(count uint64) {
-	c.storedCount = uint32(clampInt(count))
+	c.storedCount = uint32(min(count, maxStoredCount))
 	c.isCounted = true
 }
 

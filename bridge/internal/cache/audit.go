@@ -71,6 +71,22 @@ func (w *Writer) GroupDigests(ctx context.Context, groups map[string][]*linkv1.G
 	return byAccount, nil
 }
 
+// TypesWithoutLinkTable returns those of the types that have only a row table. It modifies the slice in place.
+func (w *Writer) TypesWithoutLinkTable(ctx context.Context, types []cats.Type) ([]cats.Type, error) {
+	exists, err := w.lowercaseTableNames(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(types, func(t cats.Type) bool {
+		return !exists[strings.ToLower(w.rowTable(t))] || exists[strings.ToLower(w.linkTable(t))]
+	}), nil
+}
+
+// CreateLinkTable creates the link table of a type, unless it exists.
+func (w *Writer) CreateLinkTable(ctx context.Context, t cats.Type) error {
+	return w.opts.Store.EnsureTables(ctx, w.linkTable(t))
+}
+
 // lowercaseTableNames returns the set of cache tables. A server may list them in lowercase (lower_case_table_names).
 func (w *Writer) lowercaseTableNames(ctx context.Context) (map[string]bool, error) {
 	rows, links, err := w.opts.Store.CacheTables(ctx)

@@ -40,6 +40,14 @@ func (Discard) GroupDigests(context.Context, map[string][]*linkv1.Group) (map[st
 	return map[string][]*linkv1.Digest{}, nil
 }
 
+// TypesWithoutLinkTable returns no types.
+func (Discard) TypesWithoutLinkTable(context.Context, []cats.Type) ([]cats.Type, error) {
+	return nil, nil
+}
+
+// CreateLinkTable creates nothing.
+func (Discard) CreateLinkTable(context.Context, cats.Type) error { return nil }
+
 // PopulatedGroups returns no row groups.
 func (Discard) PopulatedGroups(context.Context) (map[cats.Group]bool, error) {
 	return map[cats.Group]bool{}, nil

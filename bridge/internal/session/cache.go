@@ -16,6 +16,8 @@ type Cache interface {
 	Digests(ctx context.Context, accounts []string, t cats.Type) (map[string]store.Digest, error)
 	AuditDigests(ctx context.Context, groups map[string][]*linkv1.Group) (map[string][]*linkv1.Digest, error)
 	GroupDigests(ctx context.Context, groups map[string][]*linkv1.Group) (map[string][]*linkv1.Digest, error)
+	TypesWithoutLinkTable(ctx context.Context, types []cats.Type) ([]cats.Type, error)
+	CreateLinkTable(ctx context.Context, t cats.Type) error
 	PopulatedGroups(ctx context.Context) (map[cats.Group]bool, error)
 	TakeRelocatedTypes() map[cats.Type]bool
 	FindEditedGroups(ctx context.Context, account string) ([]*linkv1.Group, error)

@@ -29,9 +29,12 @@ type lossChecker struct {
 	// samples is the choice of the previous check, so that an account with a rare kind need not be found again.
 	samples      map[cats.Group]groupSample
 	failingSince time.Time
+	// typesWithoutLinkTable is the result of the previous check.
+	typesWithoutLinkTable []cats.Type
 	// recentLosses holds the time of each account's loss, for recentLossPeriod.
-	recentLosses  map[string]time.Time
-	fleetMarkedAt time.Time
+	recentLosses     map[string]time.Time
+	fleetMarkedAt    time.Time
+	needsFleetRepair bool
 }
 
 // runLossChecks looks for lost rows and records the losses until ctx is canceled.
@@ -92,6 +95,33 @@ func (c *lossChecker) audit(ctx context.Context) error {
 			sess.updateStateMachine(func(now time.Time) { sess.stateMachine.AuditForLoss(now, account, stored) })
 		}
 	}
+	return c.restoreLinkTables(ctx)
+}
+
+// restoreLinkTables recreates dropped link tables. No digest reveals that an empty one is gone, but Clouddriver queries
+// it along with the rows. Two checks must miss the table, because a type's tables are created one after the other.
+func (c *lossChecker) restoreLinkTables(ctx context.Context) error {
+	var types []cats.Type
+	for group := range c.samples {
+		if group.RelType == "" {
+			types = append(types, group.Type)
+		}
+	}
+	missing, err := c.service.cfg.Cache.TypesWithoutLinkTable(ctx, types)
+	if err != nil {
+		return err
+	}
+
+	for _, t := range missing {
+		if !slices.Contains(c.typesWithoutLinkTable, t) {
+			continue
+		}
+		if err := c.service.cfg.Cache.CreateLinkTable(ctx, t); err != nil {
+			return err
+		}
+		c.needsFleetRepair = true // Fast reads may have kept incomplete models.
+	}
+	c.typesWithoutLinkTable = missing
 	return nil
 }
 

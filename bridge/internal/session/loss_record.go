@@ -53,14 +53,18 @@ func (c *lossChecker) recordLosses(ctx context.Context) error {
 		}
 	}
 
-	if len(c.recentLosses) < minFleetLossAccounts || time.Since(c.fleetMarkedAt) < fleetRepairInterval {
+	if len(c.recentLosses) >= minFleetLossAccounts && time.Since(c.fleetMarkedAt) >= fleetRepairInterval {
+		c.needsFleetRepair = true
+	}
+	if !c.needsFleetRepair {
 		return nil
 	}
 	if err := s.cfg.Fences.MarkAllRowsLost(ctx); err != nil {
 		return err
 	}
-	s.cfg.Log.Warn("many accounts have lost cached rows, so all accounts will be repaired")
+	s.cfg.Log.Warn("the cache has lost a table or the rows of many accounts, so all accounts will be repaired")
 	c.fleetMarkedAt = time.Now()
+	c.needsFleetRepair = false
 	return c.requestRecordedRepairs(ctx)
 }
 

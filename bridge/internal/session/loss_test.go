@@ -80,7 +80,7 @@ func TestLoss_RepairsSmallFleet(t *testing.T) {
 
 	for _, statement := range []string{
 		"TRUNCATE cats_v1_replicaSet_rel",
-		"DROP TABLE cats_v1_pod_rel",
+		"DROP TABLE cats_v1_pod_rel", // This table is empty.
 		"DROP TABLE " + strings.Join(append(rowTables, linkTables...), ", "),
 	} {
 		f.expectRepair(statement, func() { d.Exec(t, statement) }, f.agents...)
@@ -128,7 +128,7 @@ func TestLoss_IgnoresChurnRejectionsAndEvictions(t *testing.T) {
 	oversized["spec"] = map[string]any{"nodeName": strings.Repeat("x", 2<<20)}
 	agent.put(oversized)
 	for range 2 {
-		_, err := f.service.Resync(t.Context(), agent.account, "")
+		_, err := f.service.Resync(must.Context(t, waitTimeout), agent.account, "")
 		must.NoError(t, err)
 		f.sleepThroughChecks()
 	}

@@ -16,7 +16,7 @@ import (
 // routineWrites lists the methods whose writes are no decisions, by the reason why a failover may lose them.
 var routineWrites = map[string]string{
 	"the cache repair restores it": `Attach AttachUnlessHeld CompleteRepair DeleteRevisions EnsureTables IndexRows
-		ReleaseFences RetainRows ShareRevisions WriteCache`,
+		MarkAllRowsLost MarkRowsLost ReleaseFences RetainRows ShareRevisions WriteCache`,
 	"a bridge stores it again from its sessions": `AddClaims DeleteRejections DeleteSessionAccounts PauseForArmory
 		PutAccount PutAgents PutAssignmentResults PutClusterInfo PutRejections RepairAccount ReplaceAgents
 		RestoreTokenKey UpdateDeclaration`,

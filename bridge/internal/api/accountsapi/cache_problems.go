@@ -14,6 +14,9 @@ import (
 
 // cacheFindings returns why the cache lacks resources that the account's agent has read.
 func cacheFindings(a accounts.Account) (findings []problem.Finding) {
+	if !a.IsConnected() && !a.IsReconnecting {
+		return nil // The report is outdated, and the missing agent is the problem.
+	}
 	reported := a.Facts.GetCacheProblems()
 	add := func(code reasoncode.Code, level problem.Level, subcommand, fix string) {
 		i := slices.IndexFunc(reported, func(p *linkv1.CacheProblem) bool { return p.GetReasonCode() == string(code) })
