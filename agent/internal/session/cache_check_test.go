@@ -70,8 +70,8 @@ func TestCacheCheck_ReportsOmissionUntilResourceIsDeleted(t *testing.T) {
 	must.NoError(t, a.pods.Put(t.Context(), newService("first", "shop")))
 	for want, resource := range map[string]map[string]any{
 		"shop: in MySQL, the ID collides with the ID of applications Shop": newService("second", "Shop"),
-		"pod n/xxx":     newPod(strings.Repeat("x", 250), ""),
-		"pod n/invalid": invalid,
+		cats.ErrTooLong.Error(): newPod("web-"+strings.Repeat("x", 500), ""),
+		"pod n/invalid":         invalid,
 	} {
 		must.NoError(t, a.pods.Put(t.Context(), resource))
 		a.awaitReport(want, true)

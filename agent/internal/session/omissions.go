@@ -7,12 +7,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
 // maxRenderFailures limits the failures that one account remembers.
 const maxRenderFailures = 100
+
+// maxKeyLength leaves room for the reason in a message.
+const maxKeyLength = 100
 
 // renderFailures holds the errors of the resources that cannot be converted to rows.
 type renderFailures map[cats.Key]error
@@ -48,7 +52,7 @@ func (a *accountSink) describeOmissions(status link.CacheStatus) string {
 	for _, p := range a.Inventory.Problems() {
 		// A user can rename neither an event nor a kind, and a kind with a long name loses only links.
 		if p.Key.Name != "" && p.Key.Type != "event" {
-			examples = append(examples, p.Key.String()+": "+p.Reason)
+			examples = append(examples, truncate.Text(p.Key.String(), maxKeyLength)+": "+p.Reason)
 		}
 	}
 	for _, err := range a.renderFailures {
