@@ -136,7 +136,7 @@ final class CacheProbe {
       if (probe.path("readMarkers").asBoolean()) {
         List<String> tableTypes = new ArrayList<>();
         probe.path("tableTypes").forEach(name -> tableTypes.add(name.asText()));
-        recordMarkers(number, source.readMarkers(type, tableTypes), startedAt);
+        recordMarkers(number, QueryScope.withDeadline(() -> source.readMarkers(type, tableTypes)), startedAt);
       } else {
         recordRow(number, probe.path("id").asText(), hasRow(type, probe.path("rowId").asText()));
       }
@@ -148,7 +148,7 @@ final class CacheProbe {
 
   private boolean hasRow(String type, String id) {
     try {
-      return source.hasCacheRow(type, id);
+      return QueryScope.withDeadline(() -> source.hasCacheRow(type, id));
     } catch (Exception e) {
       if (isMissingTable(rootCause(e))) {
         return false; // Tables are created for their first row.

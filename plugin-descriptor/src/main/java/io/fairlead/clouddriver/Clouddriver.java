@@ -444,7 +444,7 @@ final class Clouddriver implements CacheProbe.Source {
 
   @Override
   public Map<String, Object> readMarkers(String type, List<String> tableTypes) {
-    checkTables(tableTypes); // This comes first, because Clouddriver's own read has no deadline.
+    checkTables(tableTypes);
     Map<String, Object> markers = new HashMap<>();
     for (CacheData row : beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME).getAll(type)) {
       Object sequence = row.getAttributes().get("sequence");

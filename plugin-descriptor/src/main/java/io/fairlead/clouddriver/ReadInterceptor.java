@@ -8,13 +8,13 @@ import java.net.SocketTimeoutException;
 import java.sql.SQLTransientConnectionException;
 import java.time.Duration;
 import java.util.Arrays;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BiConsumer;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
@@ -27,8 +27,8 @@ import org.springframework.util.ReflectionUtils;
 final class ReadInterceptor implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(ReadInterceptor.class);
   static final Duration CHECK_INTERVAL = Duration.ofSeconds(5);
-  /** How long a failed read is reported. At most one failure is logged in that time. */
-  private static final Duration FAILURE_TTL = Duration.ofMinutes(1);
+  /** How often a read that keeps failing is repeated. At most one failure is logged in that time. */
+  private static final Duration REPEAT_INTERVAL = Duration.ofSeconds(30);
   private static final int MAX_CONNECTION_ATTEMPTS = 5;
 
   /** The values of the protocol's {@code ReadPath}. */
@@ -50,8 +50,19 @@ final class ReadInterceptor implements AutoCloseable {
   private volatile boolean isAvailable;
   private volatile boolean hasPostProcessors;
   private ReadPath reportedPath;
-  private String failure;
-  private long failedAtMillis;
+  private final AtomicReference<FailedRead> lastFailure = new AtomicReference<>();
+  private volatile long nextRepeatAtMillis, nextLogAtMillis;
+
+  /** A read that has not succeeded since it failed. */
+  private static final class FailedRead {
+    final String description;
+    final Supplier<Object> repeat;
+
+    FailedRead(String description, Supplier<Object> repeat) {
+      this.description = description;
+      this.repeat = repeat;
+    }
+  }
 
   ReadInterceptor(String cacheUtilsClass, Set<String> providerClasses, LongSupplier clockMillis,
       BiConsumer<ReadPath, String> reporter) {
@@ -120,6 +131,7 @@ final class ReadInterceptor implements AutoCloseable {
     if (!isAvailable) {
       return original.get();
     }
+    Supplier<Object> repeat = () -> callProvider(method, arguments, original);
     for (int attempt = 1;; attempt++) {
       try {
         return reads.callProvider(method, Arrays.asList(arguments), original);
@@ -127,13 +139,13 @@ final class ReadInterceptor implements AutoCloseable {
         throw e; // Clouddriver has already retried its own search, and a user's invalid pattern can be the cause.
       } catch (RuntimeException | LinkageError e) {
         if (isNetworkTimeout(e)) { // Clouddriver's own code would wait for the same database without a deadline.
-          recordFailure(method, e, "because the database did not respond");
+          recordFailure(method, repeat, e, "because the database did not respond");
           throw e;
         }
         if (!isPoolTimeout(e)) {
-          return fallBack(method, e, original);
+          return fallBack(method, repeat, e, original);
         }
-        recordFailure(method, e, "because Clouddriver's connection pool timed out");
+        recordFailure(method, repeat, e, "because Clouddriver's connection pool timed out");
         if (attempt == MAX_CONNECTION_ATTEMPTS) {
           throw e;
         }
@@ -141,13 +153,13 @@ final class ReadInterceptor implements AutoCloseable {
     }
   }
 
-  private Object fallBack(String method, Throwable cause, Supplier<Object> original) {
+  private Object fallBack(String method, Supplier<Object> repeat, Throwable cause, Supplier<Object> original) {
     try {
       Object result = original.get(); // After any other exception, neither fast reads nor the database are the cause.
-      recordFailure(method, cause, "so Clouddriver's own code served the request");
+      recordFailure(method, repeat, cause, "so Clouddriver's own code served the request");
       return result;
     } catch (QueryScope.FailedReadException e) {
-      recordFailure(method, cause, "and Clouddriver's own query failed too");
+      recordFailure(method, repeat, cause, "and Clouddriver's own query failed too");
       throw e;
     }
   }
@@ -164,19 +176,35 @@ final class ReadInterceptor implements AutoCloseable {
     return e instanceof SocketTimeoutException || isNetworkTimeout(e.getCause());
   }
 
-  private synchronized void recordFailure(String method, Throwable cause, String explanation) {
-    if (failure == null) {
-      failure = "a fast read failed in " + method + " (" + cause.getClass().getSimpleName() + "), " + explanation;
-      failedAtMillis = clockMillis.getAsLong();
-      log.warn("Fairlead: {}", failure, cause);
+  private void recordFailure(String method, Supplier<Object> repeat, Throwable cause, String explanation) {
+    String text = "a fast read failed in " + method + " (" + cause.getClass().getSimpleName() + "), " + explanation;
+    lastFailure.set(new FailedRead(text, repeat));
+    if (clockMillis.getAsLong() >= nextLogAtMillis) {
+      nextLogAtMillis = clockMillis.getAsLong() + REPEAT_INTERVAL.toMillis();
+      log.warn("Fairlead: {}", text, cause);
     }
   }
 
-  private synchronized String recentFailure() {
-    if (clockMillis.getAsLong() - failedAtMillis > FAILURE_TTL.toMillis()) {
-      failure = null;
+  /** Repeats the last failed read, because no user may. Returns the failure that remains, or an empty string. */
+  private String recheckFailure() {
+    FailedRead failed = lastFailure.get();
+    if (failed == null) {
+      return "";
     }
-    return failure;
+    if (clockMillis.getAsLong() < nextRepeatAtMillis) {
+      return failed.description;
+    }
+
+    try {
+      QueryScope.withDeadline(failed.repeat::get);
+    } catch (RuntimeException | Error e) { // An error would cancel all later checks.
+      log.debug("Fairlead: a repeated read failed", e);
+    }
+    if (lastFailure.compareAndSet(failed, null)) { // Another failure would have replaced this one.
+      return "";
+    }
+    nextRepeatAtMillis = clockMillis.getAsLong() + REPEAT_INTERVAL.toMillis();
+    return lastFailure.get().description;
   }
 
   /** Checks the database, and reports the active path. */
@@ -193,8 +221,8 @@ final class ReadInterceptor implements AutoCloseable {
       report(ReadPath.UNAVAILABLE, "cannot read cache revisions: " + problem.get());
       return;
     }
-    String recent = recentFailure();
-    report(recent == null ? ReadPath.FAST : ReadPath.FAILING, Objects.toString(recent, ""));
+    String failure = recheckFailure();
+    report(failure.isEmpty() ? ReadPath.FAST : ReadPath.FAILING, failure);
   }
 
   private synchronized void report(ReadPath path, String error) {
