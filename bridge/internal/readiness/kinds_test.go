@@ -46,21 +46,23 @@ func TestAssess_AppliesBuiltInRulesOnlyAfterOptIn(t *testing.T) {
 				if got := (Policy{}).Assess(object, nil); got.State != health.Healthy || got.OverridesClouddriver {
 					t.Errorf("without opting in: got %+v", got)
 				}
-				if reduced := policy.Assess(reducedCopy(t, object), nil); reduced.Status != got.Status {
-					t.Errorf("from a reduced row: got %+v, want %+v", reduced, got)
+				full := policy.Assess(cachedCopy(t, cachefields.Full, object), nil)
+				reduced := policy.Assess(cachedCopy(t, cachefields.Reduced, object), nil)
+				if reduced.Status != full.Status {
+					t.Errorf("from a reduced row: got %+v, want %+v", reduced, full)
 				}
 			})
 		}
 	}
 }
 
-func reducedCopy(t *testing.T, object map[string]any) (reduced map[string]any) {
+func cachedCopy(t *testing.T, mode cachefields.Mode, object map[string]any) (cached map[string]any) {
 	t.Helper()
 	content, err := json.Marshal(object)
 	must.NoError(t, err)
-	must.NoError(t, json.Unmarshal(content, &reduced))
-	cachefields.Reduced.Select(schema.GroupKind{Group: typeOf(object).group}).Sent.Prune(reduced)
-	return reduced
+	must.NoError(t, json.Unmarshal(content, &cached))
+	mode.Select(schema.GroupKind{Group: typeOf(object).group}).Sent.Prune(cached)
+	return cached
 }
 
 func TestNeedsWholeObject_OnlyForExpressions(t *testing.T) {
