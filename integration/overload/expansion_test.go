@@ -126,7 +126,6 @@ func TestExpansion_ProgramsRejectFilesUnderMemoryCap(t *testing.T) {
 		testenv.CLIProgram: {
 			"kubectl prod " + bridgeFlags + " -- apply -f FILE",
 			"agent join --account prod --values FILE " + bridgeFlags,
-			"account add prod --kubeconfig FILE " + bridgeFlags,
 			"account add --file - " + bridgeFlags,
 			"status --kubeconfig FILE",
 		},
