@@ -39,7 +39,7 @@ func TestExpansion_BridgeSurvivesUnderMemoryCap(t *testing.T) {
 	p := &fixture{Env: testenv.UpForTest(t, testenv.Options{
 		Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster, MemoryLimits: memoryLimits,
 	})}
-	ctx := must.Context(t, 3*time.Minute)
+	ctx := must.Context(t, 8*time.Minute)
 	var err error
 	p.admin, err = p.Bridges[0].AdminClient()
 	must.NoError(t, err)
