@@ -33,7 +33,7 @@ var routineWrites = map[string]string{
 	"it is history, which an outage can also lose": `AddAuditEntry PutOperations`,
 	"the process has no mark":                      `DropFairleadTables Migrate MigrateWithRetry`,
 	"it only probes the database": `AccountsServedByArmory ActiveArmoryTables Diagnose HasTable Inspect
-		MigrationBlocker ProbeDiskSpace`,
+		MigrationBlocker ProbeDiskSpace ProbePrivileges PutMarker`,
 }
 
 func TestWrites_AreDecisionsOrRoutine(t *testing.T) {

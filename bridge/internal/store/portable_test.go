@@ -22,7 +22,8 @@ func testEveryMethod(t *testing.T, d *storetest.DB) {
 	s := d.Open(t)
 	// Every string argument is "a", so this table stands in for both kinds of cache tables.
 	d.Exec(t, "CREATE TABLE a LIKE cats_v1_resource_template")
-	d.Exec(t, "ALTER TABLE a ADD uuid char(26), ADD rel_id varchar(9), ADD rel_agent varchar(9), ADD rel_type varchar(9)")
+	d.Exec(t, `ALTER TABLE a ADD uuid char(26) DEFAULT '', ADD rel_id varchar(9) DEFAULT '',
+ ADD rel_agent varchar(9) DEFAULT '', ADD rel_type varchar(9) DEFAULT ''`)
 	d.Exec(t, `CREATE TABLE accounts (id varchar(255), type varchar(50), body json, last_modified_at bigint,
  last_modified_by varchar(255))`)
 	d.Exec(t, `CREATE TABLE accounts_history (id varchar(255), type varchar(50), body json, last_modified_at bigint,
