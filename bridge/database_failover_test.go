@@ -50,7 +50,8 @@ func newReplicatedInstall(t *testing.T) *replicatedInstall {
 	createGroup(t, i.first, "mall", `"syncOnConnect":true`)
 	requireDeploy(t, i.first, "shop", "v1", 0)
 	requireDeploy(t, i.first, "mall", "v1", 0)
-	callAdmin(t, i.first, "CreateToken", `{"accounts":["new"],"uses":1,"ttl":"3600s"}`, &adminv1.CreateTokenResponse{})
+	callAdmin(t, i.first, "CreateToken", `{"accounts":["new"],"uses":1,"ttlSeconds":3600}`,
+		&adminv1.CreateTokenResponse{})
 	return i
 }
 

@@ -15,7 +15,15 @@ func (s *Store) ExpireConfirmation() { s.marks.awaitingSince = time.Now().Add(-c
 // already written.
 func (s *Store) SendReadsTo(replica *Store) {
 	_ = s.db.Close()
-	s.db.DB = sql.OpenDB(splitConnector{Connector: s.migrationConnector, replica: replica.migrationConnector})
+	s.db.DB = sql.OpenDB(splitConnector{Connector: s.translatingConnector(), replica: replica.translatingConnector()})
+}
+
+func (s *Store) translatingConnector() driver.Connector {
+	if connector, ok := s.migrationConnector.(postgresConnector); ok {
+		connector.isRaw = false
+		return connector
+	}
+	return s.migrationConnector
 }
 
 type splitConnector struct {
