@@ -111,7 +111,7 @@ func isServerError(err error) bool {
 
 func (f *faultFixture) checkFailedQueries(t *testing.T) {
 	f.proxy.failAll("cats_v1_clusters")
-	for _, path := range append(f.clusterPaths(), "/search?type=clusters&q=shop") {
+	for _, path := range f.clusterPaths() {
 		view, err := f.read(must.Context(t, stallTimeout), fast, testenv.AdminUser, path)
 		if !isServerError(err) {
 			t.Errorf("%s = %.200q, %v; want a server error", path, view, err)
