@@ -95,9 +95,10 @@ func (in *installation) checkShown(ctx context.Context, bridge testenv.Bridge, w
 	if !shows(status, f.GetText()) || !shows(status, f.GetFix()) {
 		return fmt.Errorf("fairlead status does not show:%s\nit shows: %s", describe(f), status)
 	}
-	// The page has its own wording for accounts and groups.
+	// The page has its own wording for accounts and groups, and a link can replace the command.
+	fix := strings.TrimSuffix(f.GetFix(), `. Run "`+f.GetCommand()+`"`)
 	for entry := range strings.SplitSeq(page, entrySeparator) {
-		if entry = pageText(entry); want.isNamedIn(entry, "") && shows(entry, f.GetFix()) {
+		if entry = pageText(entry); want.isNamedIn(entry, "") && shows(entry, fix) {
 			return nil
 		}
 	}
