@@ -1,8 +1,10 @@
 package repocheck_test
 
 import (
-	"go/scanner"
+	"go/ast"
+	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -22,21 +24,38 @@ func TestFindings_HaveNoSemicolons(t *testing.T) {
 			return err
 		}
 		source, err := os.ReadFile(path)
-		isCheck := filepath.Base(filepath.Dir(path)) == "doctor"
-		if isCheck || findingLiteralPattern.Match(source) {
+		if buildsFindings(path, source) {
 			rejectSemicolons(t, path, source)
 		}
 		return err
 	}))
 }
 
-func rejectSemicolons(t *testing.T, path string, source []byte) {
-	file := token.NewFileSet().AddFile(path, -1, len(source))
-	var s scanner.Scanner
-	s.Init(file, source, nil, 0)
-	for position, kind, text := s.Scan(); kind != token.EOF; position, kind, text = s.Scan() {
-		if kind == token.STRING && strings.Contains(text, "; ") {
-			t.Errorf("%s: write one sentence, and put the command in Finding.Command: %s", file.Position(position), text)
-		}
+func buildsFindings(path string, source []byte) bool {
+	switch filepath.Base(filepath.Dir(path)) {
+	case "doctor":
+		return true
+	case "problem": // Finding.String has a released format.
+		return false
+	case "configcmd": // Its findings are the rows of a table of settings.
+		return false
 	}
+	return findingLiteralPattern.Match(source)
+}
+
+// rejectSemicolons checks the string literals of a file, except for those of error messages.
+func rejectSemicolons(t *testing.T, path string, source []byte) {
+	files := token.NewFileSet()
+	file, err := parser.ParseFile(files, path, source, parser.SkipObjectResolution)
+	must.NoError(t, err)
+	ast.Inspect(file, func(node ast.Node) bool {
+		if call, isCall := node.(*ast.CallExpr); isCall {
+			return !strings.HasSuffix(types.ExprString(call.Fun), "Errorf")
+		}
+		if literal, isLiteral := node.(*ast.BasicLit); isLiteral && strings.Contains(literal.Value, "; ") {
+			t.Errorf("%s: write one sentence, and put the command in Finding.Command: %s",
+				files.Position(literal.Pos()), literal.Value)
+		}
+		return true
+	})
 }

@@ -29,7 +29,7 @@ func runProfileCheck(t *testing.T, check, profile string) Finding {
 
 func TestConfigFile_FailsIfReloadFailed(t *testing.T) {
 	for _, f := range Run(t.Context(), &Target{Config: &config.Config{File: "bridge.yml"}, ConfigReloadFailed: true}) {
-		if f.Check == "configuration-file" && f.Level == Fault && strings.Contains(f.Fix, "config check") {
+		if f.Check == "configuration-file" && f.Level == Fault && strings.Contains(f.Command, "config check") {
 			return
 		}
 	}
@@ -67,9 +67,9 @@ func TestProfileChecks_ApplyClouddriverDefaults(t *testing.T) {
 		text           string
 	}{
 		{"clouddriver-account-storage", "account.storage: {enabled: true, kubernetes.enabled: true}", OK, ""},
-		{"clouddriver-account-storage", "", Warning, "before 2026.3, Clouddriver disables account storage by default"},
+		{"clouddriver-account-storage", "", Warning, "disabled by default before 2026.3"},
 		{"clouddriver-account-storage", "account.storage.enabled: true", Warning,
-			"does not set account.storage.kubernetes.enabled;"},
+			"does not set account.storage.kubernetes.enabled ("},
 		{"clouddriver-account-storage", "account.storage.enabled: false", Fault, `account.storage.enabled is "false"`},
 		{"clouddriver-fiat", "services.fiat: {enabled: true, baseUrl: 'http://fiat:7003'}", Warning,
 			"users are denied access to a new account"},

@@ -15,9 +15,10 @@ func TestRollbackFix_NamesNextStep(t *testing.T) {
 	} {
 		var status rolloutstatus.Status
 		status.Group, status.ID = "eu", "r1"
+		status.State = "stopped"
 		status.Rollback = &rollback.Report{State: rollback.Incomplete, Members: []rollback.MemberResult{
 			{Name: "eu-1", State: rollback.MemberNotRestored, LacksPreviousState: lacksState}}}
-		if got := rollbackFix(status, "eu --rollout r1"); !strings.HasSuffix(got, want) {
+		if got, _ := rolloutWarning(status); !strings.HasSuffix(got.Fix, want) {
 			t.Errorf("got %q, want the suffix %q", got, want)
 		}
 	}
