@@ -209,7 +209,7 @@ func TestDoctor_DiagnosesOffline(t *testing.T) {
 		{"no SQL cache", func(t *testing.T, d *storetest.DB) string {
 			return bridgeConfigFlag(t, d.DSN) + " " + profileFlags(t, "sql.cache.enabled: false")
 		}, "clouddriver-cache", "Clouddriver does not use the SQL cache",
-			"--cache-mode polling); or, in Clouddriver, set sql.enabled"},
+			"--cache-mode polling), or in Clouddriver, set sql.enabled"},
 		{"Redis cache", func(t *testing.T, d *storetest.DB) string {
 			return bridgeConfigFlag(t, d.DSN) + " --profile " + writeTempFile(t, "clouddriver.yml",
 				strings.Replace(validProfile, "redis:", "other:", 1))
@@ -424,7 +424,7 @@ func (d *fakeDiagnoseServer) Diagnose(ctx context.Context,
 	}
 	for _, f := range doctor.Run(ctx, target) {
 		response.Findings = append(response.Findings, &adminv1.Finding{Check: f.Check, Level: string(f.Level),
-			Text: f.Text, Fix: f.Fix})
+			Text: f.Text, Fix: f.Advice()})
 	}
 	return connect.NewResponse(response), nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // helpVerbs are the words that a summary may start with. Add a verb when a new command needs it.
-var helpVerbs = strings.Fields(`Activate Add Adopt Allow Assign Block Check Collect Compare Convert Create Delete Diagnose
+var helpVerbs = strings.Fields(`Accept Activate Add Adopt Allow Assign Block Check Collect Compare Convert Create Delete Diagnose
 Encrypt Export Find Generate Inspect Install Issue Lift List Log Manage Migrate Move Open Pause Prepare Print Re-encrypt
 Remove Replace Reset Restore Resume Retire Return Revoke Rotate Run Show Stop Sync Take Uninstall Update Validate
 Upgrade Verify View Write`)

@@ -293,9 +293,9 @@ func TestGroupShow_FoldsWavesOfAllRunningRollouts(t *testing.T) {
 			t.Errorf("%s reports a rollout that is running normally", args)
 		}
 	}
-	f.db.Exec(t, `UPDATE fairlead_group_change SET seen = seen - 25 * 3600000 WHERE id = 'LOST'`)
+	f.db.Exec(t, `UPDATE fairlead_group_change SET seen = seen - 8 * 24 * 3600000 WHERE id = 'LOST'`)
 	if out := expectOutput(t, "status", 0); strings.Contains(out, "LOST") {
-		t.Error("status reports a rollout that was interrupted more than 24 hours ago")
+		t.Error("status reports a rollout that is older than the journal's retention")
 	}
 	for i := range 11 {
 		f.record(fmt.Sprint("S", i), fmt.Sprint("shop/Job job-", i), rollout.State{Outcome: rollout.Stopped})

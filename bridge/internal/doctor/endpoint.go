@@ -67,7 +67,7 @@ func checkEndpoint(ctx context.Context, env *checkInput) []Finding {
 	if len(chain) == 0 {
 		return errorFinding(reasoncode.TLSFailed,
 			fmt.Sprintf("the server at %s did not complete a TLS handshake as a bridge: %v", env.AgentEndpoint.Address, err),
-			"use the port of agents.address (9091), and TLS passthrough in any proxy unless agents.proxied and clouddriver.tls.proxied are set")
+			"use the port of agents.address (9091), not the admin or metrics port, and use TLS passthrough in any proxy unless agents.proxied and clouddriver.tls.proxied are set")
 	}
 	// Older bridges report several pins during a CA rotation.
 	if pin := env.AgentEndpoint.CAPin; proof.Pinned(chain[len(chain)-1:], pin) == "" {

@@ -15,8 +15,8 @@ func acknowledgeCommand(o *cmdutil.Options) *cobra.Command {
 		Use:   "acknowledge ACCOUNT...",
 		Short: "Accept an account's reduced permissions as intended",
 		Long: `Accept the permissions that an account has lost as intended, for example after you made the account
-read-only. The command also clears the warning about a change that the cluster rejected. Later losses
-are reported again.
+read-only. The command also clears the warning about a change that the cluster rejected.
+Later losses are reported again.
 
 ACCOUNT is a name or a pattern, in which * matches any characters.`,
 		Example: `  fairlead account acknowledge prod-eu
