@@ -1,11 +1,13 @@
 package io.fairlead.clouddriver.reads;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
 import java.util.stream.Collectors;
@@ -21,6 +23,7 @@ final class KeyIndex {
   private static final int SCAN_RATIO = 4;
   private static final AccountKeys NO_KEYS = new AccountKeys(List.of(), "", 0);
 
+  private final ScanLimiter scanLimiter = new ScanLimiter(Duration.ofSeconds(5));
   private final String type;
   private final TableCopy<Long> slotRevisions;
   /**
@@ -64,10 +67,19 @@ final class KeyIndex {
     }
   }
 
-  /** Returns the current IDs by account. It takes no lock, so a stalled query delays no other request. */
+  /** Returns the current IDs by account. One stalled query blocks no other request. */
   Map<String, AccountKeys> refresh(SqlSession session, Revisions revisions) {
     Map<String, Long> revisionsByAccount = slotRevisions.read(session);
     Map<String, Fence> fences = revisions.allFences();
+    Function<Boolean, Optional<Map<String, AccountKeys>>> attempt =
+        mayScan -> update(session, revisions, revisionsByAccount, fences, mayScan);
+    // The second attempt compares again, because another request may have scanned during the wait.
+    return attempt.apply(false).or(() -> scanLimiter.run(() -> attempt.apply(true))).orElseThrow();
+  }
+
+  /** Returns nothing if the update needs a scan and mayScan is false. */
+  private Optional<Map<String, AccountKeys>> update(SqlSession session, Revisions revisions,
+      Map<String, Long> revisionsByAccount, Map<String, Fence> fences, boolean mayScan) {
     Map<String, AccountKeys> kept = accounts;
     boolean isFirstScan = kept == null;
     Map<String, AccountKeys> previous = isFirstScan ? Map.of() : kept;
@@ -86,10 +98,13 @@ final class KeyIndex {
       }
     }
     if (changed.isEmpty() && !isFirstScan) {
-      return previous;
+      return Optional.of(previous);
     }
 
     boolean scans = isFirstScan || changed.size() * SCAN_RATIO > previous.size();
+    if (scans && !mayScan) {
+      return Optional.empty();
+    }
     Map<String, List<String>> found = readIds(session, scans ? null : changed.keySet());
     Map<String, AccountKeys> current = new HashMap<>(previous);
     changed.forEach((account, version) -> {
@@ -102,7 +117,7 @@ final class KeyIndex {
     });
     found.forEach((account, ids) -> current.computeIfAbsent(account, key -> NO_KEYS.update(ids, 0)));
     accounts = current;
-    return current;
+    return Optional.of(current);
   }
 
   /** Returns all IDs of the accounts that have an indexed row. If wanted is null, it scans the table. */
