@@ -47,7 +47,7 @@ func mayTrustRows(account accounts.Account, t cats.Type, synced, pending []strin
 func (c groupCache) IsCurrent(account string, t cats.Type) bool {
 	a, found := c.registry.Get(account)
 	return !c.polling && found && a.IsConnected() && c.registry.PauseReason(account) == "" &&
-		a.Facts.GetProblem() == "" &&
+		!a.MayHaveStaleCache() &&
 		!slices.ContainsFunc(a.Facts.GetListFailures(), func(f *linkv1.ListFailure) bool {
 			return f.GetType() == "" || t.Equal(cats.Type(f.GetType()))
 		})

@@ -20,6 +20,8 @@ const (
 	Denied      = 'D'
 	Lost        = 'L'
 	NotReviewed = '-'
+	// Unverified is stored for a permission that was once allowed, while the agent cannot review it.
+	Unverified = 'U'
 )
 
 // MaxPermissions and MaxNamespaces limit one report.
@@ -65,8 +67,11 @@ func ParseResults(report *linkv1.AccessReport) Results {
 // Merge returns the report to store. Whatever the agent could not check keeps its stored result. Either argument can
 // be nil, and neither is modified.
 func Merge(stored, reported *linkv1.AccessReport) *linkv1.AccessReport {
-	if reported == nil { // An agent without checks could never clear a stored problem.
+	if reported == nil && stored == nil {
 		return nil
+	}
+	if reported == nil {
+		return withBaseline(&linkv1.AccessReport{}, stored)
 	}
 	if reported.GetPending() {
 		return stored
@@ -83,8 +88,31 @@ func Merge(stored, reported *linkv1.AccessReport) *linkv1.AccessReport {
 		merged.Scopes = stored.GetScopes()
 		return merged
 	}
+	if len(reported.GetScopes()) == 0 { // The cluster offers no reviews.
+		return withBaseline(merged, stored)
+	}
 	merged.Scopes = markLosses(stored, reported).Scopes()
 	return merged
+}
+
+// withBaseline adds what was once allowed to the report of an agent without reviews. Such an agent could never clear a
+// loss, so the losses are suspended until the next review.
+func withBaseline(report, stored *linkv1.AccessReport) *linkv1.AccessReport {
+	replacer := strings.NewReplacer(string(Allowed), string(Unverified), string(Lost), string(Unverified))
+	results := ParseResults(stored)
+	for namespace, letters := range results {
+		results[namespace] = replacer.Replace(letters)
+	}
+	report.Permissions = stored.GetPermissions()
+	report.Scopes = results.Scopes()
+	return report
+}
+
+// IsReviewed reports whether a stored report would show a lost permission.
+func IsReviewed(report *linkv1.AccessReport) bool {
+	return len(report.GetScopes()) > 0 && !slices.ContainsFunc(report.GetScopes(), func(s *linkv1.AccessScope) bool {
+		return strings.ContainsRune(s.GetResults(), Unverified)
+	})
 }
 
 func markLosses(stored, reported *linkv1.AccessReport) Results {
@@ -99,7 +127,7 @@ func markLosses(stored, reported *linkv1.AccessReport) Results {
 		if !wasCovered || letters == "" {
 			return false
 		}
-		return letters[i] == Allowed || letters[i] == Lost
+		return letters[i] == Allowed || letters[i] == Lost || letters[i] == Unverified
 	}
 
 	results := ParseResults(reported)

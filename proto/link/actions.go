@@ -219,7 +219,8 @@ type Note struct {
 	// IsUnexpected is true if a difference suggests that another program changed the rows. Only Bridge sets it, and
 	// only if What is NoteDiffers.
 	IsUnexpected bool
-	// IsLoss is true if a difference shows that another program deleted rows. It is set like IsUnexpected.
+	// IsLoss is true if a difference shows that another program deleted rows. It is set like IsUnexpected, or
+	// with NoteAgreed if only the resync could show the loss.
 	IsLoss bool
 }
 

@@ -98,3 +98,27 @@ func (c *groupComparison) isLoss(agentCount, storedCount uint64) bool {
 	}
 	return !c.hasRejections && c.isDifferenceUnexpected(agentCount, storedCount)
 }
+
+// detectLoss is like isLoss, but leaves the decision to hasRestoredItems if the agent may be retrying items that an
+// earlier session rejected. The agent does that on request, and after any change to a group of links.
+func (c *groupComparison) detectLoss(key rowGroupKey, agentCount, storedCount uint64) bool {
+	if !c.isLoss(agentCount, storedCount) {
+		return false
+	}
+	mayBeRetry := c.comparisonRequested || key.relType != ""
+	if c.lastComparedDigest != nil || !mayBeRetry {
+		return true
+	}
+	resync := c.ensureResync()
+	resync.isLossSuspected = true
+	resync.countBeforeResync = storedCount
+	return false
+}
+
+// hasRestoredItems reports whether a finished resync confirms a suspected loss.
+func (c *groupComparison) hasRestoredItems(storedCount uint64) bool {
+	if c.resync == nil || !c.resync.isLossSuspected {
+		return false
+	}
+	return !c.hasRejections && storedCount > c.resync.countBeforeResync
+}

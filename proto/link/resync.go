@@ -58,6 +58,9 @@ type resyncProgress struct {
 	// of them in a row had the values in lastMismatchedDigests.
 	identicalFailureCount, totalFailureCount uint8
 	lastMismatchedDigests                    [4]uint64
+	// isLossSuspected is true if the resync decides whether items were lost. countBeforeResync is valid then.
+	isLossSuspected   bool
+	countBeforeResync uint64
 }
 
 // ensureResync returns c.resync, and creates it if necessary.
@@ -103,6 +106,7 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 			note.What = 0
 		} else {
 			note.What = NoteAgreed
+			note.IsLoss = c.hasRestoredItems(r.Count)
 		}
 		*c = groupComparison{inSync: true, comparisonRequested: c.comparisonRequested, hasRejections: c.hasRejections,
 			needsVerification: c.needsVerification, lastComparedDigest: &Rows{r.Count, r.Xor}}
@@ -117,7 +121,7 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 		verdict.GiveUp, note.What = true, NoteGaveUp
 	default:
 		note.IsUnexpected = c.isDifferenceUnexpected(d.GetCount(), r.Count)
-		note.IsLoss = c.isLoss(d.GetCount(), r.Count)
+		note.IsLoss = c.detectLoss(key, d.GetCount(), r.Count)
 		note.What, c.inSync = NoteDiffers, false
 		b.emit(note)
 		c.resync.digestSeq = r.Seq

@@ -104,9 +104,13 @@ func (a *accessChecker) check(ctx context.Context) (*linkv1.AccessReport, error)
 		a.reviewer = &accessReviewer{cluster: a.cluster, client: a.client, permissions: *needed}
 	}
 
+	// Permissions without scopes tell the bridge that reviews are unavailable.
+	for _, p := range *needed {
+		report.Permissions = append(report.Permissions, p.String())
+	}
 	results, err := a.reviewAndConfirm(ctx)
 	if errors.Is(err, errReviewsUnavailable) {
-		if a.report == nil || len(a.report.GetPermissions()) > 0 {
+		if a.report == nil || len(a.report.GetScopes()) > 0 {
 			a.cluster.log.Warn("cannot check the account's permissions", "error", err)
 		}
 		return report, nil
@@ -118,9 +122,6 @@ func (a *accessChecker) check(ctx context.Context) (*linkv1.AccessReport, error)
 	a.reviewer.published = results
 	a.reviewer.checkCount++
 	report.Scopes = results.Scopes()
-	for _, p := range *needed {
-		report.Permissions = append(report.Permissions, p.String())
-	}
 	return report, nil
 }
 

@@ -21,6 +21,8 @@ const (
 	ticksPerCacheCheck = 5
 	// maxStalledChecks is how many checks in a row may find work but no progress.
 	maxStalledChecks = 7
+	// minRecoveryChecks is how many checks in a row must find progress to clear a reported lag while work remains.
+	minRecoveryChecks = 6
 	// checksPerMessageUpdate limits the reports in which only a message changes, because the bridge stores each report.
 	checksPerMessageUpdate = 12
 	maxListedKinds         = 5
@@ -28,9 +30,10 @@ const (
 
 // cacheCheck is the state of one account's check.
 type cacheCheck struct {
-	status        link.CacheStatus
-	isCaching     bool
-	stalledChecks int
+	status          link.CacheStatus
+	isCaching       bool
+	stalledChecks   int
+	advancingChecks int
 	// found has the problems of the last check, and reported has those in the cluster info.
 	found, reported   []*linkv1.CacheProblem
 	checksSinceReport int
@@ -63,7 +66,11 @@ func (c *cacheCheck) observe(status link.CacheStatus, isCaching bool) (isResyncA
 	isComparisonStalled := status.IsComparing && !hasProgress
 	if isWriteStalled || isComparisonStalled {
 		c.stalledChecks++
+		c.advancingChecks = 0
 	} else {
+		c.advancingChecks++
+	}
+	if c.hasRecovered(status) {
 		c.stalledChecks = 0
 	}
 
@@ -71,6 +78,19 @@ func (c *cacheCheck) observe(status link.CacheStatus, isCaching bool) (isResyncA
 	c.status = status
 	c.isCaching = isCaching
 	return isResyncAdvancing
+}
+
+// hasRecovered reports whether a stall has ended. One acknowledgment in a backlog does not clear a reported lag,
+// because each change of the report is a write to a database that is already slow.
+func (c *cacheCheck) hasRecovered(status link.CacheStatus) bool {
+	isReported := slices.ContainsFunc(c.reported, func(p *linkv1.CacheProblem) bool {
+		return p.GetReasonCode() == string(reasoncode.CacheLagging)
+	})
+	hasWork := status.HasChanges || status.IsComparing
+	if isReported && hasWork {
+		return c.advancingChecks >= minRecoveryChecks
+	}
+	return c.advancingChecks > 0
 }
 
 func (c *cacheCheck) isStalled() bool { return c.stalledChecks > maxStalledChecks }

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 // cachingAgent is an agent whose account is attached at a fake bridge.
@@ -97,4 +98,19 @@ func TestCacheCheck_ReportsStalledAndRejectedWrite(t *testing.T) {
 
 	must.NoError(t, a.pods.Put(t.Context(), newPod("web", "third")))
 	a.awaitReport("", true)
+}
+
+func TestCacheCheck_ClearsLagOnlyAfterSustainedProgress(t *testing.T) {
+	c := cacheCheck{stalledChecks: maxStalledChecks + 1, reported: []*linkv1.CacheProblem{{ReasonCode: "CacheLagging"}}}
+	status := link.CacheStatus{HasChanges: true}
+	for i := range minRecoveryChecks {
+		if !c.isStalled() {
+			t.Fatalf("the lag cleared after %d checks", i)
+		}
+		status.Commits++
+		c.observe(status, true)
+	}
+	if c.isStalled() {
+		t.Error("the lag outlasts sustained progress")
+	}
 }

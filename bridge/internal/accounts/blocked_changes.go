@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/accessreport"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -43,6 +44,9 @@ func (r *Registry) ObserveOutcome(name string, isMutation bool, outcome *linkv1.
 		if change == nil {
 			continue
 		}
+		if !isMutation && change.GetReasonCode() == string(reasoncode.Forbidden) {
+			continue // The account may be read-only on purpose, and then no mutation would clear the record.
+		}
 		if account, _ := r.Get(name); !account.isBlockedBy(change) {
 			continue
 		}
@@ -78,7 +82,7 @@ func (a Account) isBlockedBy(change *linkv1.BlockedChange) bool {
 	access := a.Facts.GetAccess()
 	switch reasoncode.Code(change.GetReasonCode()) {
 	case reasoncode.Forbidden:
-		return len(access.GetPermissions()) == 0
+		return !accessreport.IsReviewed(access)
 	case reasoncode.Missing:
 		return !access.GetNamespacesChecked() && slices.Contains(a.Declaration.GetNamespaces(), change.GetNamespace())
 	}

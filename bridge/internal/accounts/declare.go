@@ -62,15 +62,7 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 		if reason == "" {
 			seen[store.FoldAccountName(d.GetName())] = d.GetName()
 			var err error
-			for range maxDeclareAttempts {
-				err = r.writeWithRepair(ctx, d.GetName(), func() (err error) {
-					reason, err = r.storeDeclaration(ctx, agent, scope, dynamicAccounts, d)
-					return err
-				})
-				if !errors.Is(err, store.ErrAccountChanged) {
-					break
-				}
-			}
+			reason, err = r.applyDeclaration(ctx, agent, scope, dynamicAccounts, d)
 			if err != nil {
 				dbErr = err
 				continue
@@ -84,6 +76,29 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 		verdicts = append(verdicts, verdict)
 	}
 	return verdicts, dbErr
+}
+
+// applyDeclaration retries storeDeclaration after concurrent changes, and resets the access report after a takeover.
+func (r *Registry) applyDeclaration(ctx context.Context, agent *linkv1.Agent, scope Scope,
+	dynamicAccounts DynamicAccounts, d *linkv1.Account) (reason string, err error) {
+	previous, _ := r.Get(d.GetName())
+	for range maxDeclareAttempts {
+		err = r.writeWithRepair(ctx, d.GetName(), func() (err error) {
+			reason, err = r.storeDeclaration(ctx, agent, scope, dynamicAccounts, d)
+			return err
+		})
+		if !errors.Is(err, store.ErrAccountChanged) {
+			break
+		}
+	}
+
+	isTakeover := previous.Declaration.GetDynamic() != 0 && d.GetDynamic() == 0
+	if err != nil || reason != "" || !isTakeover {
+		return reason, err
+	}
+	// The account's own agent has not lost the permissions of the kubeconfig that it replaces.
+	_, err = r.editFacts(ctx, d.GetName(), func(facts *linkv1.Facts) { facts.Access = nil })
+	return "", err
 }
 
 // withAgentZone returns d with the agent's zone, so that groups can select the account by zone while its agent is

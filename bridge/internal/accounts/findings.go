@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/internal/truncate"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // maxNamedItems and maxQuotedLength limit what a finding quotes from an agent's report.
@@ -28,7 +29,18 @@ func (a Account) Findings(now time.Time) []problem.Finding {
 
 // HasProblem reports whether the agent's report or a failed check degrades the account.
 func (a Account) HasProblem(now time.Time) bool {
-	return a.Facts.GetProblem() != "" || slices.ContainsFunc(a.failedChecks(now), accounthealth.IsDegrading)
+	return a.MayHaveStaleCache() || slices.ContainsFunc(a.failedChecks(now), accounthealth.IsDegrading)
+}
+
+// MayHaveStaleCache reports whether the agent has reported a fault in reading the cluster or in updating the cache.
+func (a Account) MayHaveStaleCache() bool {
+	if a.Facts.GetProblem() != "" || a.Facts.GetAccess().GetFailure() != "" {
+		return true
+	}
+	return slices.ContainsFunc(a.Facts.GetCacheProblems(), func(p *linkv1.CacheProblem) bool {
+		code := reasoncode.Code(p.GetReasonCode())
+		return code == reasoncode.CacheLagging || code == reasoncode.CacheMismatch
+	})
 }
 
 func (a Account) failedChecks(now time.Time) []problem.Finding {

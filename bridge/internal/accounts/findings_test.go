@@ -69,8 +69,11 @@ func testLostAccess(t *testing.T, d *storetest.DB) {
 		{"read-only", accessIn("shop", "DA"), ""},
 		{"pods lost", accessIn("shop", "DD"), "AccessLost"},
 		{"agent starts", &linkv1.AccessReport{Pending: true}, "AccessLost"},
-		{"reviews unavailable", &linkv1.AccessReport{}, "AccessLost"},
+		{"discovery unfinished", &linkv1.AccessReport{}, "AccessLost"},
 		{"API server hangs", &linkv1.AccessReport{Failure: "x", FailureCode: "Timeout"}, "TimeoutAccessLost"},
+		{"older replica", nil, ""},
+		{"newer replica", accessIn("shop", "DD"), "AccessLost"},
+		{"reviews unavailable", &linkv1.AccessReport{Permissions: []string{"list pods"}}, ""},
 		{"still denied", accessIn("shop", "DD"), "AccessLost"},
 		{"restored", accessIn("shop", "DA"), ""},
 		{"namespace deleted", deleted, "NamespaceMissing"},
@@ -120,9 +123,16 @@ func testBlockedChange(t *testing.T, d *storetest.DB) {
 		b.expect("")
 	}
 
+	b.first.ObserveOutcome("prod", false, &linkv1.Outcome{Failures: []*linkv1.Failure{{Message: denial}}})
+	b.expect("")
+
 	b.report(b.first, accessIn("shop", "DA"))
 	fail(denial)
 	b.expect("")
+
+	b.report(b.first, nil)
+	fail(denial)
+	b.expect("Forbidden")
 }
 
 func testCrashLoop(t *testing.T, d *storetest.DB) {
@@ -146,4 +156,34 @@ func testCrashLoop(t *testing.T, d *storetest.DB) {
 	b.expect("AgentUnstable")
 	b.first.ObserveRecoveries(time.Now().Add(time.Minute))
 	b.expect("")
+}
+
+func TestFindings_TakeoverResetsAccessBaseline(t *testing.T) {
+	b := startTwoBridges(t, storetest.Migrated(t))
+	_, err := b.first.Declare(t.Context(), testAgent, prefixScope{""}, nil,
+		[]*linkv1.Account{{Name: "prod", Dynamic: 1}})
+	must.NoError(t, err)
+	b.report(b.first, accessIn("shop", "AA"))
+
+	declare(t, b.first, prefixScope{""}, "prod")
+	b.report(b.first, accessIn("shop", "DA"))
+	b.expect("")
+
+	declare(t, b.first, prefixScope{""}, "prod")
+	b.report(b.first, accessIn("shop", "DD"))
+	b.expect("AccessLost")
+}
+
+func TestFindings_CacheFaultsAreProblems(t *testing.T) {
+	for facts, want := range map[*linkv1.Facts]bool{
+		{CacheProblems: []*linkv1.CacheProblem{{ReasonCode: "CacheLagging"}}}:     true,
+		{CacheProblems: []*linkv1.CacheProblem{{ReasonCode: "CacheMismatch"}}}:    true,
+		{CacheProblems: []*linkv1.CacheProblem{{ReasonCode: "ResourcesOmitted"}}}: false,
+		{Access: &linkv1.AccessReport{Failure: "timeout"}}:                        true,
+	} {
+		a := accounts.Account{Facts: facts}
+		if a.MayHaveStaleCache() != want || a.HasProblem(time.Now()) != want {
+			t.Errorf("%v: want a problem and a stale cache to be %t", facts, want)
+		}
+	}
 }

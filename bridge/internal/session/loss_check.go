@@ -31,8 +31,10 @@ type lossChecker struct {
 	failingSince time.Time
 	// typesWithoutLinkTable is the result of the previous check.
 	typesWithoutLinkTable []cats.Type
-	// recentLosses holds the time of each account's loss, for recentLossPeriod.
-	recentLosses     map[string]time.Time
+	// recentLosses holds each account's loss, for recentLossPeriod.
+	recentLosses map[string]recentLoss
+	// agentMarkedAt holds when all accounts of an agent process were marked, for fleetRepairInterval.
+	agentMarkedAt    map[string]time.Time
 	fleetMarkedAt    time.Time
 	needsFleetRepair bool
 }
@@ -42,7 +44,7 @@ func (s *Service) runLossChecks(ctx context.Context) {
 	if !s.repairsCache() {
 		return
 	}
-	c := &lossChecker{service: s, recentLosses: map[string]time.Time{}}
+	c := &lossChecker{service: s, recentLosses: map[string]recentLoss{}, agentMarkedAt: map[string]time.Time{}}
 	checks := time.NewTicker(s.cfg.ApplicationCheckInterval)
 	defer checks.Stop()
 	for range wake.Every(ctx, repairInterval) {

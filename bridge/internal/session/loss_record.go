@@ -16,14 +16,19 @@ import (
 // reconnects and restarts.
 
 const (
-	// The whole fleet is repaired if minFleetLossAccounts accounts of one bridge lose rows within recentLossPeriod.
-	minFleetLossAccounts = 10
+	// The whole fleet is repaired if minFleetLossAgents agents of one bridge lose rows within recentLossPeriod.
+	// One agent causes at most the repair of its own accounts, if minAgentLossAccounts of them lose rows.
+	minFleetLossAgents   = 10
+	minAgentLossAccounts = 10
 	recentLossPeriod     = time.Minute
 	// fleetRepairInterval limits the cost of constant damage.
 	fleetRepairInterval = 5 * time.Minute
-	// lastPollPeriod is how long a built-in account's last poll may delete rows after an agent has replaced it.
-	lastPollPeriod = 2 * time.Minute
 )
+
+type recentLoss struct {
+	processID string
+	at        time.Time
+}
 
 // queueLoss handles a comparison that found lost rows. Clouddriver routinely evicts the applications of other accounts,
 // so such a loss only makes the next check read the account.
@@ -43,7 +48,8 @@ func (c *lossChecker) recordLosses(ctx context.Context) error {
 	s := c.service
 	ctx, cancel := context.WithTimeout(ctx, lossCheckTimeout)
 	defer cancel()
-	maps.DeleteFunc(c.recentLosses, func(_ string, at time.Time) bool { return time.Since(at) > recentLossPeriod })
+	maps.DeleteFunc(c.recentLosses, func(_ string, l recentLoss) bool { return time.Since(l.at) > recentLossPeriod })
+	s.handovers.expire(time.Now())
 
 	accounts := s.pending.losses.Take()
 	for i, account := range accounts {
@@ -53,8 +59,10 @@ func (c *lossChecker) recordLosses(ctx context.Context) error {
 		}
 	}
 
-	if len(c.recentLosses) >= minFleetLossAccounts && time.Since(c.fleetMarkedAt) >= fleetRepairInterval {
-		c.needsFleetRepair = true
+	for _, account := range c.escalateLosses() {
+		if sess := s.cachingSession(account); sess != nil {
+			s.pending.losses.Add(sess.accountsWithRepairState()...)
+		}
 	}
 	if !c.needsFleetRepair {
 		return nil
@@ -66,6 +74,42 @@ func (c *lossChecker) recordLosses(ctx context.Context) error {
 	c.fleetMarkedAt = time.Now()
 	c.needsFleetRepair = false
 	return c.requestRecordedRepairs(ctx)
+}
+
+// escalateLosses decides whether the fleet needs a repair. If not, it returns one account of each agent process whose
+// accounts all need a repair.
+func (c *lossChecker) escalateLosses() (representatives []string) {
+	maps.DeleteFunc(c.agentMarkedAt, func(_ string, at time.Time) bool { return time.Since(at) > fleetRepairInterval })
+	if time.Since(c.fleetMarkedAt) < fleetRepairInterval {
+		return nil
+	}
+	byProcess := map[string][]string{}
+	for account, loss := range c.recentLosses {
+		byProcess[loss.processID] = append(byProcess[loss.processID], account)
+	}
+	if len(byProcess) >= minFleetLossAgents {
+		c.needsFleetRepair = true
+		return nil
+	}
+
+	for processID, accounts := range byProcess {
+		if len(accounts) >= minAgentLossAccounts && c.agentMarkedAt[processID].IsZero() {
+			c.agentMarkedAt[processID] = time.Now()
+			representatives = append(representatives, accounts[0])
+		}
+	}
+	return representatives
+}
+
+func (sess *session) accountsWithRepairState() (accounts []string) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	for account, state := range sess.accounts {
+		if state.repair != nil {
+			accounts = append(accounts, account)
+		}
+	}
+	return accounts
 }
 
 func (c *lossChecker) recordLoss(ctx context.Context, account string) error {
@@ -80,7 +124,7 @@ func (c *lossChecker) recordLoss(ctx context.Context, account string) error {
 	}
 
 	sess.log.Warn("the account has lost cached rows and will be repaired", "account", account)
-	c.recentLosses[account] = time.Now()
+	c.recentLosses[account] = recentLoss{processID: sess.processID(), at: time.Now()}
 	sess.requestRepair(account)
 	return nil
 }
@@ -109,7 +153,6 @@ func (sess *session) requestRepair(account string) {
 // comparison that found them still restores them.
 func (sess *session) expectsMissingRows(account string) bool {
 	registry := sess.service.cfg.Accounts
-	mayBePolled := registry.BuiltIn().MayReplace(account)
 	customResources := registry.Declaration(account).GetCustomResources()
 
 	sess.mu.Lock()
@@ -118,7 +161,7 @@ func (sess *session) expectsMissingRows(account string) bool {
 	if r == nil || r.isPending || r.hasLostRows {
 		return true
 	}
-	if mayBePolled && time.Since(r.attachedAt) < lastPollPeriod {
+	if sess.service.handovers.contains(account) {
 		return true
 	}
 	return !slices.EqualFunc(r.customResources, customResources, func(a, b *linkv1.CustomResource) bool {

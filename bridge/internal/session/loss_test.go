@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // fakeMarks describes a database that was never restored.
@@ -182,4 +183,18 @@ func TestLoss_ReportsFailingCheckUntilItSucceeds(t *testing.T) {
 	if got := f.service.AuditFindings(); len(got) != 0 {
 		t.Errorf("findings after the fix = %v", got)
 	}
+}
+
+func TestLoss_RepairEndsDespiteUnlistableKind(t *testing.T) {
+	t.Parallel()
+	d := storetest.Migrated(t)
+	f := joinAccounts(startLossBridge(t, d, "b", 0, cache.Options{}), "a", 1)
+	agent := f.agents[0]
+	agent.step(func(time.Time) {
+		agent.machine.NotLive(agent.account, "service")
+		agent.machine.SetFacts(&linkv1.Facts{Account: agent.account,
+			ListFailures: []*linkv1.ListFailure{{Type: "service"}}})
+	})
+
+	f.expectRepair("a loss in the fleet", func() { must.NoError(t, f.store.MarkAllRowsLost(t.Context())) }, agent)
 }

@@ -40,9 +40,7 @@ type cacheRepair struct {
 	isPending bool
 	// hasLostRows is true if the fence has recorded a loss since the attach.
 	hasLostRows bool
-	// attachedAt and customResources let expectsMissingRows recognize a handover and moved rows. attachedAt is zero for
-	// a resumed attach and for a repair.
-	attachedAt      time.Time
+	// customResources lets expectsMissingRows recognize moved rows.
 	customResources []*linkv1.CustomResource
 	// hasOnlyOwnRows is true if the attach found no rows and no built-in account, and no row group has differed since.
 	hasOnlyOwnRows bool
@@ -63,8 +61,8 @@ func (sess *session) beginRepair(account string, result store.AttachResult) {
 	}
 	r := &cacheRepair{epoch: epoch, restore: result.LastRestore, isPending: result.NeedsRepair,
 		customResources: sess.service.cfg.Accounts.Declaration(account).GetCustomResources()}
-	if !result.Resumed && !result.NeedsRepair {
-		r.attachedAt = time.Now()
+	if sess.service.repairsCache() && sess.service.cfg.Accounts.BuiltIn().MayReplace(account) {
+		sess.service.handovers.recordAttach(account, result)
 	}
 	sess.accounts.ensure(account).repair = r
 	if sess.service.repairsCache() {
@@ -152,14 +150,14 @@ func (sess *session) advanceRepairs(restore int64, startedAt map[string]time.Tim
 // holds the session lock.
 func (sess *session) confirmRepair(now time.Time, account string, r *cacheRepair) bool {
 	state := sess.accounts.get(account)
-	if r.confirmingGroup != (cats.Group{}) || !r.isInSync(state.rowGroups, state.hasListFailures()) {
+	if r.confirmingGroup != (cats.Group{}) || !r.isInSync(state) {
 		return false
 	}
 	if r.confirmations >= repairConfirmations {
 		return true
 	}
 	for key := range state.rowGroups {
-		if group := key.Value(); group.RelType == "" { // The rows of any type serve.
+		if group := key.Value(); group.RelType == "" && state.canCompare(group) {
 			r.confirmingGroup = group
 			sess.stateMachine.RequestComparison(now, account, &linkv1.Group{Type: string(group.Type)})
 			break
@@ -170,21 +168,33 @@ func (sess *session) confirmRepair(now time.Time, account string, r *cacheRepair
 
 // isInSync reports whether every row group that the database or the agent has named matches the cluster. Applications
 // are compared only after every kind was listed. An agent with list failures cannot compare all derived rows and links,
-// so then only the stored kinds are required.
-func (r *cacheRepair) isInSync(groups rowGroupStates, hasListFailures bool) bool {
-	for _, matches := range groups {
-		if !matches {
+// so then only the kinds that it can list are required. The failures are reported on their own.
+func (r *cacheRepair) isInSync(state accountState) bool {
+	groups := state.rowGroups
+	for key, matches := range groups {
+		if !matches && state.canCompare(key.Value()) {
 			return false
 		}
 	}
 	for _, stored := range r.storedGroups {
 		group := catslink.GroupFromProto(stored)
-		isDerived := group.RelType != "" || group.Type == cats.Applications || group.Type == cats.Clusters
-		if !groups.isInSync(group) && (!hasListFailures || !isDerived) {
+		if !groups.isInSync(group) && state.canCompare(group) {
 			return false
 		}
 	}
-	return r.hasStoredGroups && (hasListFailures || groups.isInSync(cats.Group{Type: cats.Applications}))
+	return r.hasStoredGroups && (state.hasListFailures() || groups.isInSync(cats.Group{Type: cats.Applications}))
+}
+
+// canCompare reports whether a repair can expect a comparison of a row group despite the account's list failures. A
+// failure of every kind excuses no kind, because it is usually an outage.
+func (a accountState) canCompare(group cats.Group) bool {
+	if !a.hasListFailures() {
+		return true
+	}
+	isDerived := group.RelType != "" || group.Type == cats.Applications || group.Type == cats.Clusters
+	return !isDerived && !slices.ContainsFunc(a.health.listFailures, func(f *linkv1.ListFailure) bool {
+		return group.Type.Equal(cats.Type(f.GetType()))
+	})
 }
 
 func (sess *session) completeRepair(ctx context.Context, account string, r *cacheRepair) error {
@@ -227,6 +237,8 @@ func (sess *session) updateRepair(n link.Note) {
 	case r == nil:
 	case n.What == link.NoteDetached, n.What == link.NoteWithdrawn:
 		sess.accounts.ensure(n.Account).repair = nil
+	case n.What == link.NoteAgreed && n.IsLoss && !r.isPending:
+		sess.service.queueLoss(n)
 	case n.What == link.NoteDiffers:
 		if n.IsLoss && !r.isPending {
 			sess.service.queueLoss(n)

@@ -140,6 +140,7 @@ type Service struct {
 	auditEvidence auditEvidence
 	// lossCheckErr is set while the check for lost rows keeps failing.
 	lossCheckErr atomic.Pointer[error]
+	handovers    recentHandovers
 
 	// openSessionCount is the number of admitted sessions.
 	openSessionCount atomic.Int64

@@ -95,8 +95,7 @@ func (w *adoptRun) findProblems(accounts []string) (problems []accountProblem, e
 	}
 	for _, name := range slices.Sorted(slices.Values(accounts)) {
 		if reason := notReadyReason(listed[name]); reason != "" {
-			isPending := listed[name].GetState() == "connected" && !hasBlockingProblem(listed[name])
-			problems = append(problems, accountProblem{name, reason, isPending})
+			problems = append(problems, accountProblem{name, reason, needsOnlyTime(listed[name])})
 		}
 	}
 	return problems, nil
@@ -118,6 +117,15 @@ func (w *adoptRun) findUnconfirmed(accounts []string) (problems []accountProblem
 // missing for the built-in provider too.
 func hasBlockingProblem(a *adminv1.Account) bool {
 	return a.GetProblem() != "" && reasoncode.Code(a.GetProblemCode()) != reasoncode.NamespaceMissing
+}
+
+// needsOnlyTime reports whether an account that is not ready can become ready by itself.
+func needsOnlyTime(a *adminv1.Account) bool {
+	if a.GetState() != "connected" {
+		return false
+	}
+	code := reasoncode.Code(a.GetProblemCode())
+	return !hasBlockingProblem(a) || code == reasoncode.CacheLagging || code == reasoncode.CacheRepairPending
 }
 
 // notReadyReason returns why an account is not ready, as a phrase to print after the account's name. It returns "" if
@@ -162,7 +170,7 @@ func (w *adoptRun) monitorWave(accounts []string, start time.Time) error {
 		case slices.ContainsFunc(problems, func(p accountProblem) bool { return !p.isPending }):
 			return w.migrationStoppedError("accounts became unhealthy after the migration", problems)
 		case len(problems) > 0:
-			// Another agent has taken over the caching, as the account's own agent does from an earlier adoption.
+			// The cache is catching up, or another agent has taken over the caching.
 			if err := w.waitUntilUsable(accounts); err != nil {
 				return err
 			}
