@@ -35,7 +35,7 @@ func TestDoctor_ReportsAccountsThatNeverConnected(t *testing.T) {
 	})
 	_, findings := f.Post(service+"Diagnose", "{}")
 	expectText(t, findings, "no agent is connected for unassigned,")
-	expectText(t, findings, "the bridge rejected an agent's declaration of rejected;")
+	expectText(t, findings, "the bridge rejected an agent's declaration of rejected,")
 }
 
 func TestDoctor_ReportsFailingPollsOnce(t *testing.T) {
