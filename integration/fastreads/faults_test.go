@@ -80,8 +80,9 @@ func startBehindProxy(t *testing.T, version, database string) *faultFixture {
 }
 
 // clusterPaths returns views that read the table of clusters. Clouddriver's own code serves the last one.
+// It omits /search and /applications/NAME, whose controllers hide each failure in some releases.
 func (f *faultFixture) clusterPaths() []string {
-	return []string{applicationsPath, "/applications/shop", "/applications/shop/serverGroups",
+	return []string{applicationsPath, "/applications/shop/serverGroups",
 		"/applications/shop/clusters/" + f.Clusters[0].Account}
 }
 
