@@ -28,12 +28,13 @@ If ~plugin-self-check~ reports an error, the plugin withholds all agent accounts
 
 A bridge reports a full disk or a missing privilege when one of its writes fails; ~doctor~ also tests a scratch table.
 ~groups-readable~ scans the stored manifests less often as they grow; ~doctor~ scans them immediately.
-~accounts-writable~ reports a blocked change for ten minutes, or until a change through the same bridge succeeds.
+~accounts-writable~ reports a blocked change until a change succeeds, or you run ~fairlead account acknowledge~.
 ~accounts-permissions~ cannot find a role that has no members.
 
-For ~database-shared~, each bridge [changes a marker row](../design/cache-probe.md) every 10 seconds, and each Clouddriver reads it.
-The check fails within a minute if those reads fail, hang or lag by more than 20 to 30 seconds, and until a read is current.
-For example, it fails if Clouddriver's database user is locked. ~plugin-loaded~ reports a hung or stopped Clouddriver.
+For ~database-shared~, each bridge [changes a marker row](../design/cache-probe.md) every 10 seconds, and each
+Clouddriver reads it. The check fails within a minute if those reads fail, hang or lag by more than 20 to 30 seconds,
+and until a read is current. For example, it fails if Clouddriver's database user is locked.
+~plugin-loaded~ reports a hung or stopped Clouddriver.
 `
 
 func TestReference_ListsEveryCheck(t *testing.T) {
