@@ -119,11 +119,14 @@ func TestFastReads_MatchClouddriver(t *testing.T) {
 			must.NoError(t, f.Start(t.Context(), "agent", eastCluster))
 		})
 		t.Run("rows of an older bridge", func(t *testing.T) {
+			// With an agent, the bridge would repair the account during the comparison.
+			must.NoError(t, f.Stop(t.Context(), "agent", eastCluster, true))
 			f.exec(t, "UPDATE fairlead_fence SET tracked_epoch = 0 WHERE account = 'east'")
 			f.exec(t, "UPDATE cats_v1_clusters SET application = NULL WHERE id LIKE '%:east-1:%'")
 			f.exec(t, "DELETE FROM cats_v1_pod WHERE id LIKE '%:east:%'")
 			f.exec(t, "DELETE FROM cats_v1_clusters WHERE id LIKE '%:east:shop:%'")
 			f.compareAll(t)
+			must.NoError(t, f.Start(t.Context(), "agent", eastCluster))
 		})
 		t.Run("changes while the agent is down", func(t *testing.T) {
 			must.NoError(t, f.Stop(t.Context(), "agent", 1, true))

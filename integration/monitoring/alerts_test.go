@@ -43,6 +43,7 @@ func TestMonitoring_DetectsRealFaults(t *testing.T) {
 	var timings []alertTiming
 	for _, f := range s.transientFaults() {
 		timings = append(timings, s.expectAlert(p, f))
+		s.awaitSideEffectsEnded(p, f)
 	}
 	s.awaitNoAlerts(p)
 	s.checkAgentLogs()
@@ -153,6 +154,24 @@ func (s *fixture) expectAlert(p *prometheus, f fault) alertTiming {
 		f.repair(ctx)
 	}
 	return r
+}
+
+// awaitSideEffectsEnded waits for the other alerts of a fault that resolve only in real time, such as after a minute
+// with a stable session. On the simulated clock, they would fire during the next fault.
+func (s *fixture) awaitSideEffectsEnded(p *prometheus, f fault) {
+	s.t.Helper()
+	for _, alert := range []string{"FairleadAccountsUnwell", "FairleadProblem"} {
+		if !slices.Contains(f.otherAlerts, alert) {
+			continue
+		}
+		must.NoError(s.t, testenv.Wait(must.Context(s.t, waitTimeout), func(context.Context) error {
+			p.scrape()
+			if _, isActive := p.alerts[alert]; isActive {
+				return fmt.Errorf("%s outlasts its fault: %s", alert, f.description)
+			}
+			return nil
+		}))
+	}
 }
 
 // awaitNoAlerts waits until the alerts of the repaired faults have resolved.

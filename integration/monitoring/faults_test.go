@@ -60,7 +60,8 @@ func (s *fixture) transientFaults() []fault {
 			},
 			repair: func(context.Context) { s.issueCertificate(90 * 24 * time.Hour) }},
 		{description: "rows are stored other than they were written, by a trigger in the database",
-			alert: "FairleadCacheDiffers", inject: s.startCorruptingRows, repair: s.stopCorruptingRows},
+			alert: "FairleadCacheDiffers", inject: s.startCorruptingRows, repair: s.stopCorruptingRows,
+			otherAlerts: []string{"FairleadProblem", "FairleadAccountsUnwell"}},
 		{description: "an agent's file is changed and is not YAML", alert: "FairleadAgentConfigRefused",
 			inject: func(context.Context) { s.toggleInvalidConfig() },
 			repair: func(context.Context) { s.toggleInvalidConfig() }},
@@ -74,7 +75,7 @@ func (s *fixture) transientFaults() []fault {
 		{description: "somebody connects with a revoked token (the test plays the agent)", alert: "FairleadAgentsRefused",
 			inject: s.connectWithRevokedToken},
 		{description: "the network resets the agents' connections again and again", alert: "FairleadAgentsFlapping",
-			inject: s.resetConnections},
+			inject: s.resetConnections, otherAlerts: []string{"FairleadAccountsUnwell"}},
 		{description: "an account's rights to watch pods are taken away, and its agent restarts",
 			alert: "FairleadAgentWatchesDown", otherAlerts: []string{"FairleadAccountsUnwell"},
 			inject: func(ctx context.Context) { s.setPodAccess(ctx, false) },
@@ -92,7 +93,9 @@ func (s *fixture) transientFaults() []fault {
 		{description: "the last change failed in most accounts, by rows of the history that the test writes",
 			alert: "FairleadGroupsBraked", inject: s.insertFailedOperations, repair: s.resetCircuitBreaker},
 		{description: "another session holds the pods' table locked", alert: "FairleadCacheBehind", inject: s.lockPodTable,
-			repair: s.unlockPodTable},
+			repair: s.unlockPodTable,
+			// The lock also blocks Clouddriver's reads and the agents' updates.
+			otherAlerts: []string{"FairleadProblem", "FairleadAccountsUnwell"}},
 		// This fault must be last. The bridge recounts an account at its limit only every 30 seconds, so it would
 		// reject an application that a later fault creates before the next count.
 		{description: "an account has more applications than `cache.maximumApplications`", alert: "FairleadItemsRejected",
@@ -184,6 +187,15 @@ func (s *fixture) stopCorruptingRows(ctx context.Context) {
 		_, err := s.database().ExecContext(ctx, "DROP TRIGGER falsify_"+when)
 		must.NoError(s.t, err)
 	}
+
+	// Until the rows are correct, the agent can still report the mismatch.
+	const query = "SELECT COUNT(*) FROM cats_v1_service WHERE body_hash = REPEAT('0', 64)"
+	db := s.database()
+	must.Eventually(s.t, waitTimeout, "the rows are repaired", func() bool {
+		var corrupted int
+		must.NoError(s.t, db.QueryRowContext(s.t.Context(), query).Scan(&corrupted))
+		return corrupted == 0
+	})
 }
 
 func (s *fixture) createExcessApplications(ctx context.Context) {

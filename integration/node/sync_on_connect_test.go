@@ -33,7 +33,7 @@ func TestSyncOnConnect_UpdatesReturningMember(t *testing.T) {
 	must.NoError(t, err)
 	c.deployWithConfigMap("edge", "two")
 	must.NoError(t, s.env.Restart(c.ctx, "bridge", 0, true))
-	c.awaitOutput(`2 clusters behind.*when the agent reconnects`, "status")
+	c.awaitOutput(`2 clusters behind.*\nfix .*when the agent reconnects`, "status")
 	c.awaitOutput(`edge.*2 clusters behind`, "group", "list")
 	release := c.awaitOutput(`ROLLOUT +(\w+)`, "group", "show", "edge")[1]
 

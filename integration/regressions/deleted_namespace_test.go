@@ -28,6 +28,11 @@ func TestDeletedNamespace_DelaysNoOtherAndRecovers(t *testing.T) {
 	f.kubectl("", "delete", "clusterrolebinding", "fairlead-agent")
 	f.restartAgent()
 	f.deploy("preview", "first")
+	// The agent started as an administrator, so the smaller role is a loss until it is acknowledged.
+	f.awaitMatch(func() string {
+		f.awaitOutput(0, "account acknowledge ACCOUNT", "Accepted")
+		return f.awaitOutput(0, "account show ACCOUNT", `KINDS FAILING +networkPolicy\n`)
+	}, `HEALTH +Healthy`)
 	expectOnlyOmittedKind := func() {
 		t.Helper()
 		for n := range f.env.Bridges {
