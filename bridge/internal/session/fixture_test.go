@@ -90,7 +90,8 @@ func newFixtureWith(t *testing.T, d *storetest.DB, name string, cacheOpts cache.
 	w.cache = writer
 	w.directory = directory.New(directory.Options{Store: s, BridgeName: name, Version: "1", Log: log})
 	w.registry = accounts.New(accounts.Options{Store: s, Directory: w.directory, Cache: writer,
-		ApplicationsTable: "cats_v1_applications", ClustersTable: "cats_v1_clusters", Log: log})
+		ApplicationsTable: "cats_v1_applications", ClustersTable: "cats_v1_clusters", Log: log,
+		LoadGroups: loadProdGroup})
 	w.tokens = identity.NewTokenManager(s, log)
 	history := operations.NewHistory(s, name, time.Hour, log)
 	var err error

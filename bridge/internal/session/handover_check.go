@@ -2,12 +2,14 @@ package session
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
@@ -43,7 +45,7 @@ func (s *Service) checkHandoverLocally(ctx context.Context, sessionID string,
 	if sess == nil {
 		return nil, errHandoverSessionEnded
 	}
-	if err := sess.admitHandoverCheck(check); err != nil {
+	if err := sess.admitHandoverCheck(ctx, check); err != nil {
 		return nil, err
 	}
 
@@ -67,7 +69,7 @@ func (s *Service) findSession(id string) *session {
 }
 
 // admitHandoverCheck returns an error if the session's agent must not receive the check, or cannot run it.
-func (sess *session) admitHandoverCheck(check *linkv1.HandoverCheck) error {
+func (sess *session) admitHandoverCheck(ctx context.Context, check *linkv1.HandoverCheck) error {
 	if reason := sess.identity.DenialReason(check.GetAccount()); reason != "" {
 		return errors.New(reason)
 	}
@@ -85,7 +87,38 @@ func (sess *session) admitHandoverCheck(check *linkv1.HandoverCheck) error {
 	if sess.identity.ActsForTeam() {
 		return errors.New("a team issued the agent's token, so the agent must not receive the account's kubeconfig")
 	}
-	return nil
+	return sess.checkForeignGroups(ctx, assign)
+}
+
+// checkForeignGroups returns an error if a manager's agent would receive the kubeconfig of a foreign group's member.
+func (sess *session) checkForeignGroups(ctx context.Context, assign *linkv1.Assign) error {
+	if !sess.identity.ActsForManager() {
+		return nil
+	}
+	labels, err := sess.service.labelsAfterHandover(assign)
+	if err != nil {
+		return fmt.Errorf("cannot read the account's labels: %w", err)
+	}
+
+	candidate := accounts.Candidate{Name: assign.GetAccount(), Zone: sess.agentInfo().GetZone(), Labels: labels}
+	reason, err := sess.service.cfg.Accounts.CheckAssignment(ctx, sess.identity, candidate)
+	if reason != "" {
+		return errors.New(reason)
+	}
+	return err
+}
+
+// labelsAfterHandover returns the labels of a checked definition. A definition without labels keeps the stored ones.
+func (s *Service) labelsAfterHandover(assign *linkv1.Assign) (map[string]string, error) {
+	var definition struct{ Labels map[string]string }
+	if err := json.Unmarshal(assign.GetDefinition(), &definition); err != nil {
+		return nil, err
+	}
+	if definition.Labels != nil || s.cfg.DynamicAccounts == nil {
+		return definition.Labels, nil
+	}
+	stored, err := s.cfg.DynamicAccounts.Describe(assign.GetAccount())
+	return stored.Labels, err
 }
 
 func (sess *session) runHandoverCheck(ctx context.Context,

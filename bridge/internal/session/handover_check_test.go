@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
@@ -14,6 +15,10 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
+
+func loadProdGroup(context.Context) ([]groupspec.Spec, error) {
+	return []groupspec.Spec{{Name: "fleet", Accounts: []string{"*"}, Labels: map[string]string{"env": "prod"}}}, nil
+}
 
 // connectWaitingAgent opens a session that serves no account.
 func (w *fixture) connectWaitingAgent(token identity.TokenSpec, capability link.Capability) (*fakeAgent, store.Agent) {
@@ -55,6 +60,7 @@ func TestCheckHandover_ReachesAgentOfAnyBridge(t *testing.T) {
 	ctx := t.Context()
 	token := identity.TokenSpec{Patterns: []string{"prod"}}
 	teamToken := identity.TokenSpec{Patterns: []string{"prod"}, IssuerPatterns: []string{"prod"}}
+	managerToken := identity.TokenSpec{Patterns: []string{"prod"}, ManagerPatterns: []string{"prod"}}
 	prod := &linkv1.HandoverCheck{Account: "prod"}
 	expectError := func(done <-chan error, want string) {
 		t.Helper()
@@ -90,6 +96,15 @@ func TestCheckHandover_ReachesAgentOfAnyBridge(t *testing.T) {
 		_, agent = p.home.connectWaitingAgent(teamToken, link.Current)
 		withKubeconfig := &linkv1.HandoverCheck{Account: "prod", Assign: &linkv1.Assign{Account: "prod"}}
 		expectError(caller.startHandoverCheck(ctx, agent, withKubeconfig), "a team issued")
+
+		a, agent = p.home.connectWaitingAgent(managerToken, link.Current)
+		withKubeconfig.Assign.Definition = []byte(`{"labels":{"env":"prod"}}`)
+		expectError(caller.startHandoverCheck(ctx, agent, withKubeconfig), "a manager role issued")
+
+		withKubeconfig.Assign.Definition = []byte(`{}`)
+		outsideGroup := caller.startHandoverCheck(ctx, agent, withKubeconfig)
+		a.sendHandoverResult(a.awaitHandoverCheck())
+		must.NoError(t, must.Receive(t, waitTimeout, "the result", outsideGroup))
 	}
 
 	expectError(p.relay.startHandoverCheck(ctx, store.Agent{BridgeName: "gone"}, prod), "bridge gone is not running")

@@ -3,6 +3,7 @@ package handover
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"hash/crc32"
 	"slices"
 
@@ -114,8 +115,11 @@ func merge(list []*Comparison) *Comparison {
 // compareFirst compares the first agent that can load a dynamic account. Like an assignment, it sends the kubeconfig to
 // the next placement only after the previous one has failed.
 func (p *comparer) compareFirst(ctx context.Context, d dynamic.Definition, agents []store.Agent) *Comparison {
-	assign := &linkv1.Assign{Account: d.Name, Revision: 1, Definition: []byte(d.AgentConfigJSON),
-		Kubeconfig: d.Kubeconfig}
+	definition, err := encodeWithLabels(d)
+	if err != nil {
+		return NotCompared("cannot encode the account's definition: "+err.Error(), "correct the definition")
+	}
+	assign := &linkv1.Assign{Account: d.Name, Revision: 1, Definition: definition, Kubeconfig: d.Kubeconfig}
 	// The start depends on the name, which spreads the accounts over the placements.
 	start := crc32.ChecksumIEEE([]byte(d.Name)) % uint32(len(agents))
 
@@ -128,4 +132,17 @@ func (p *comparer) compareFirst(ctx context.Context, d dynamic.Definition, agent
 		failed = cmp.Or(failed, c)
 	}
 	return failed
+}
+
+// encodeWithLabels returns an account's agent configuration with its labels. The agent's bridge needs the labels to
+// decide whether the agent may receive the kubeconfig.
+func encodeWithLabels(d dynamic.Definition) ([]byte, error) {
+	if d.Labels == nil {
+		return []byte(d.AgentConfigJSON), nil
+	}
+	settings := map[string]any{"labels": d.Labels}
+	if err := json.Unmarshal([]byte(d.AgentConfigJSON), &settings); err != nil {
+		return nil, err
+	}
+	return json.Marshal(settings)
 }
