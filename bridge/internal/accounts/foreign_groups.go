@@ -130,7 +130,7 @@ func (r *Registry) checkForeignGroups(ctx context.Context, scope Scope, dynamicA
 	}
 
 	before := dynamic.candidate(existing.Declaration)
-	isUnchanged := maps.Equal(before.Labels, after.Labels) && isSameMember(existing.Declaration, d)
+	isUnchanged := maps.Equal(before.Labels, after.Labels) && isSameMember(existing.Declaration, d, dynamic)
 	if isUnchanged && !r.isNewToManagers(scope, existing) {
 		return "", nil
 	}
@@ -145,10 +145,11 @@ func (r *Registry) rejectIfSelected(ctx context.Context, manager []string, candi
 		"or ask an operator for a token", candidates[0].Name, ForeignGroupReason), nil
 }
 
-// isSameMember reports whether a declaration keeps the settings that affect a group, and has the same cluster or an
-// approved one.
-func isSameMember(before, after *linkv1.Account) bool {
-	if !proto.Equal(groupSettings(before), groupSettings(after)) {
+// isSameMember reports whether a declaration has the same cluster or an approved one, and changes the settings that
+// affect a group only as the account's dynamic definition does.
+func isSameMember(before, after *linkv1.Account, dynamic DynamicAccountInfo) bool {
+	keepsSettings := proto.Equal(groupSettings(before), groupSettings(after))
+	if !keepsSettings && !dynamic.definesChange(before, after) {
 		return false
 	}
 	return clusterid.IsSame(before.GetCluster(), after.GetCluster()) || isMoveApproved(before, after)

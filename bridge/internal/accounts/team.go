@@ -105,4 +105,6 @@ type DynamicAccountInfo struct {
 	// IsTeamOwned is true if a team supplied the account's kubeconfig.
 	IsTeamOwned bool
 	Labels      map[string]string
+	// Definition has the stored settings as JSON, in the format of the agent configuration.
+	Definition string
 }

@@ -41,7 +41,8 @@ func (s *Service) Describe(name string) (accounts.DynamicAccountInfo, error) {
 		return accounts.DynamicAccountInfo{}, ErrNotLoaded
 	}
 	row, exists := s.rows[name]
-	return accounts.DynamicAccountInfo{Exists: exists, IsTeamOwned: isTeamOwned(row), Labels: row.Labels}, nil
+	return accounts.DynamicAccountInfo{Exists: exists, IsTeamOwned: isTeamOwned(row), Labels: row.Labels,
+		Definition: row.Definition}, nil
 }
 
 func teamDenial(name, reason string) error {
