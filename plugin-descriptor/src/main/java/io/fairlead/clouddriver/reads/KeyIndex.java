@@ -23,7 +23,7 @@ final class KeyIndex {
   private static final int SCAN_RATIO = 4;
   private static final AccountKeys NO_KEYS = new AccountKeys(List.of(), "", 0);
 
-  private final ScanLimiter scanLimiter = new ScanLimiter(Duration.ofSeconds(5));
+  private final ScanLimiter scanLimiter = new ScanLimiter(Duration.ofMillis(NetworkTimeout.TIMEOUT_MILLIS));
   private final String type;
   private final TableCopy<Long> slotRevisions;
   /**

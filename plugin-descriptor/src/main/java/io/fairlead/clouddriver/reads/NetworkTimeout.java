@@ -5,7 +5,7 @@ import java.sql.SQLException;
 
 /** Limits how long the database may be silent. Unlike a query timeout, that also ends the wait on a dead connection. */
 public final class NetworkTimeout {
-  private static final int TIMEOUT_MILLIS = 30_000;
+  static final int TIMEOUT_MILLIS = 30_000;
 
   private NetworkTimeout() {}
 

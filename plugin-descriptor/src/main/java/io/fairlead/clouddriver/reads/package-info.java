@@ -10,7 +10,8 @@
  *   <li>Nothing is reused for an account whose writer updates no revisions, such as a built-in account.
  *   <li>A failed query throws, so that it is never kept as an empty result.
  *   <li>A thread holds at most one connection, so that requests cannot deadlock on the pool.
- *   <li>No query runs under a lock, and each has a timeout, so a stalled connection costs one request.
+ *   <li>No query runs under a lock, so a stalled connection costs one request.
+ *   <li>This package's own queries have a timeout. Those that it leaves to Clouddriver have none, as they can be slow.
  * </ul>
  */
 package io.fairlead.clouddriver.reads;
