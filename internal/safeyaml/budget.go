@@ -27,6 +27,8 @@ type budget struct {
 	openAnchors map[*yaml.Node]bool
 	// checksKeys is true if yaml.Node.Decode may read the mappings.
 	checksKeys bool
+	// hasAliases is true once an alias has been measured.
+	hasAliases bool
 }
 
 func newBudget(content []byte, maxValues int) *budget {
@@ -37,10 +39,10 @@ func (b *budget) add(values, bytes int) error {
 	b.values += values
 	b.bytes += bytes
 	if b.values > b.maxValues {
-		return reject("more than %d values after expanding aliases; split the input", b.maxValues)
+		return b.tooManyValuesError()
 	}
 	if b.bytes > b.maxBytes {
-		return errExpansion
+		return b.expansionError()
 	}
 	return nil
 }
@@ -57,6 +59,7 @@ func (b *budget) addDocument(document *yaml.Node) error {
 
 func (b *budget) addNode(n *yaml.Node, depth int) error {
 	if n.Kind == yaml.AliasNode {
+		b.hasAliases = true
 		n = n.Alias
 	}
 	if n.Anchor != "" {

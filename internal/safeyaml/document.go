@@ -81,8 +81,8 @@ func (b *budget) addYAML(text []byte) error {
 		return b.add(valuesPerDocument+nodes, escapeBytes*len(text))
 	}
 	if syntaxErr == nil {
-		return reject("a YAML document has both aliases and a byte-order mark (U+FEFF); remove or escape the mark")
+		return reject("a YAML document has a byte-order mark (U+FEFF) and may have aliases; remove or escape the mark")
 	}
-	return reject("%sinvalid YAML in a document with aliases; correct its syntax and the names of its aliases",
+	return reject("%sinvalid YAML in a document that may have aliases; correct its syntax and any alias names",
 		errorLinePattern.FindString(syntaxErr.Error()))
 }

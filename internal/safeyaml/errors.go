@@ -21,9 +21,23 @@ func IsRejection(err error) bool {
 }
 
 var (
-	errExpansion = reject("aliases, escapes or nesting expand the input by more than %d MiB; "+
-		"repeat large values less often, or split the input", limits.ExpansionBytes>>20)
 	errTagDirectives = reject("%%TAG directives expand the input by more than %d MiB; remove the directives",
 		limits.ExpansionBytes>>20)
 	errTooDense = reject("the YAML has separators for more than %d values; split the input", maxEstimatedNodes)
 )
+
+func (b *budget) tooManyValuesError() error {
+	if b.hasAliases {
+		return reject("more than %d values after expanding aliases; split the input", b.maxValues)
+	}
+	return reject("more than %d values; split the input", b.maxValues)
+}
+
+func (b *budget) expansionError() error {
+	const maxMiB = limits.ExpansionBytes >> 20
+	if b.hasAliases {
+		return reject("aliases, escapes or nesting expand the input by more than %d MiB; "+
+			"repeat large values less often, or split the input", maxMiB)
+	}
+	return reject("escapes or nesting may expand the input by more than %d MiB; split the input", maxMiB)
+}

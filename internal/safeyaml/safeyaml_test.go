@@ -66,7 +66,7 @@ func TestVisitManifests_RejectsStreamBeforeFirstVisit(t *testing.T) {
 		"YAML after JSON":    {"{}" + largeyaml.Aliases(5000), "more than 16 MiB"},
 		"after syntax error": {"a: [\n---\n" + largeyaml.Aliases(5000), "more than 16 MiB"},
 		"empty documents":    {strings.Repeat("{}", 1e5), "more than 500000 values"},
-		"unknown size":       {"a: &s3cret 1\nb: *s3cret\nc: [", "invalid YAML in a document with aliases"},
+		"unknown size":       {"a: &s3cret 1\nb: *s3cret\nc: [", "invalid YAML in a document that may have aliases"},
 		"byte-order mark":    {"a: &a '\uFEFF'\nb: *a", "byte-order mark"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -76,6 +76,16 @@ func TestVisitManifests_RejectsStreamBeforeFirstVisit(t *testing.T) {
 				t.Errorf("visited %d documents", len(documents))
 			}
 		})
+	}
+}
+
+func TestCheckManifests_DoesNotMentionAbsentAliases(t *testing.T) {
+	for _, text := range []string{strings.Repeat("{}", 1e5), `{"a":"` + strings.Repeat("<", 4e6) + `"}`} {
+		err := CheckManifests([]byte(text))
+		requireRejection(t, err, "split the input")
+		if strings.Contains(err.Error(), "alias") {
+			t.Errorf("got %q for input without aliases", err)
+		}
 	}
 }
 
