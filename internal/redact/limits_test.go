@@ -21,3 +21,19 @@ func TestText_OmitsMessageIfEmbeddedManifestsAreTooLarge(t *testing.T) {
 		}
 	}
 }
+
+func TestValueFilter_OmitsMessageIfValuesExceedLimits(t *testing.T) {
+	for name, c := range map[string]struct{ value, want string }{
+		"ordinary": {"line", "unexpected"},
+		"lines":    {strings.Repeat("line\n", maxManifestValueLines), "too large"},
+		"bytes":    {strings.Repeat("x", maxManifestValueBytes), "too large"},
+	} {
+		manifest := fmt.Appendf(nil, `{"kind":"ConfigMap","data":{"a":%q,"b":"hunter22"}}`, c.value)
+		op := &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: manifest}}}
+
+		got := NewValueFilter(op)("unexpected hunter22")
+		if strings.Contains(got, "hunter22") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q and no value", name, got, c.want)
+		}
+	}
+}

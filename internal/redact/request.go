@@ -35,6 +35,8 @@ type secretRequest struct {
 	problems []string
 	// embeddedBytes is the expanded size of the manifests that were found in strings.
 	embeddedBytes int
+	// manifestLines and manifestBytes measure the values that NewValueFilter has found.
+	manifestLines, manifestBytes int
 	// isIncomplete is true if a limit has stopped the search, so that values may be missing.
 	isIncomplete bool
 }
