@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 )
@@ -68,7 +69,7 @@ func (c *accountCauses) findings() (findings []Finding) {
 		end := strings.Index(f.Text, "}") + 1
 		f.Text = strings.NewReplacer(namesPlaceholder, names, accountsPlaceholder, noun+names).Replace(f.Text[:end]) +
 			f.Text[end:]
-		f.Accounts = cause.names
+		f.Accounts = problem.NewAccountList(cause.names...)
 		findings = append(findings, f)
 	}
 	return findings

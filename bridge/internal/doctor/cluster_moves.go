@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/internal/clusterid"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -23,7 +24,7 @@ func checkClusterMoves(_ context.Context, env *checkInput) (findings []Finding) 
 			continue
 		}
 		findings = append(findings, Finding{Level: Warning, Code: reasoncode.ClusterMoved,
-			Accounts: []string{d.GetName()},
+			Accounts: problem.NewAccountList(d.GetName()),
 			Text: fmt.Sprintf("account %s moved to another cluster without approval, from %s to %s", d.GetName(),
 				clusterid.Format(d.GetMovedFrom()), clusterid.Format(d.GetCluster())),
 			Fix: fmt.Sprintf(`restore the account's credentials, or confirm the move with "%s" `+

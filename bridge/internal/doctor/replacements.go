@@ -6,7 +6,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/handover"
-	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -40,16 +39,16 @@ func replacementChecks() []check {
 }
 
 func checkReplacements(_ context.Context, env *checkInput) (findings []Finding) {
-	names := map[problem.Key][]string{}
+	names := map[Finding][]string{}
 	for _, r := range env.Replacements.List {
 		f := classifyReplacement(r)
-		if names[f.Key()] == nil {
+		if names[f] == nil {
 			findings = append(findings, f)
 		}
-		names[f.Key()] = append(names[f.Key()], r.Name)
+		names[f] = append(names[f], r.Name)
 	}
 	for i, f := range findings {
-		findings[i].Text += ": " + joinNames(names[f.Key()])
+		findings[i].Text += ": " + joinNames(names[f])
 	}
 	return append(findings, findDifferences(env.Replacements)...)
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -19,7 +20,7 @@ func checkReturns(_ context.Context, env *checkInput) (findings []Finding) {
 	for _, phase := range slices.Sorted(maps.Keys(env.DelayedReturns)) {
 		names := env.DelayedReturns[phase]
 		subject := "the return of " + summarizeNames(names) + " to the built-in provider"
-		f := Finding{Level: Warning, Code: reasoncode.Stalled, Accounts: names,
+		f := Finding{Level: Warning, Code: reasoncode.Stalled, Accounts: problem.NewAccountList(names...),
 			Text: subject + " is still " + string(phase),
 			Fix:  `check the database, and search the bridge's log for "the return of an account is delayed"`}
 		if phase == store.PhaseSwitching {

@@ -26,7 +26,7 @@ const searchLogFix = `search Clouddriver's log for "Fairlead"`
 func (s *Server) Problems() (findings []problem.Finding) {
 	for _, report := range s.listReports() {
 		for _, f := range report.findings {
-			if !slices.ContainsFunc(findings, f.Equal) {
+			if !slices.Contains(findings, f) {
 				findings = append(findings, f)
 			}
 		}
@@ -70,7 +70,7 @@ func describeUnloadedAccount(a *clouddriverv1.SelfCheck_UnloadedAccount) problem
 		Text:     fmt.Sprintf("Clouddriver has not loaded %s %q: %s", kind, name, a.GetCause()),
 		Fix:      searchLogFix + ", and correct the settings of the " + kind,
 		Command:  "fairlead " + kind + " show " + shell.Quote(name),
-		Accounts: []string{name}}
+		Accounts: problem.NewAccountList(name)}
 }
 
 func fiatFindings(c *clouddriverv1.SelfCheck) []problem.Finding {

@@ -7,7 +7,6 @@ package problem
 
 import (
 	"cmp"
-	"reflect"
 	"strings"
 
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -38,7 +37,7 @@ type Finding struct {
 	Command string
 	// Accounts has all accounts that the finding is about. It is empty for a finding about the installation.
 	// Text, Fix and Command must name no other account.
-	Accounts []string
+	Accounts AccountList
 	// Summary is the condition without names or quoted messages, for a team that may not see Text. It is optional. If
 	// it is set, Fix must name no account.
 	Summary string
@@ -54,23 +53,6 @@ type Finding struct {
 
 // IsProblem reports whether the finding belongs in the list of problems.
 func (f Finding) IsProblem() bool { return (f.Level == Fault || f.Level == Warning) && !f.IsNote }
-
-// Equal reports whether two findings are the same in every field.
-func (f Finding) Equal(other Finding) bool { return reflect.DeepEqual(f, other) }
-
-// Key is the comparable form of a finding, without its accounts.
-type Key struct {
-	check, text, fix, command string
-	level                     Level
-	code, problemCode         reasoncode.Code
-	isNote                    bool
-}
-
-// Key returns a map key for the finding.
-func (f Finding) Key() Key {
-	return Key{check: f.Check, text: f.Text, fix: f.Fix, command: f.Command, level: f.Level, code: f.Code,
-		problemCode: f.ProblemCode, isNote: f.IsNote}
-}
 
 // String returns the text, the fix and the command on one line, in the format of the released API.
 func (f Finding) String() string {
@@ -105,13 +87,13 @@ func (f Finding) WithAdvice(advice, command string) Finding {
 func (f Finding) ToProto() *adminv1.Finding {
 	defaults := map[Level]reasoncode.Code{OK: reasoncode.Succeeded, Skipped: reasoncode.Skipped}
 	return &adminv1.Finding{Check: f.Check, Level: string(f.Level), Text: f.Text, Fix: f.Advice(), Command: f.Command,
-		Accounts: f.Accounts, Summary: f.Summary,
+		Accounts: f.Accounts.Names(), Summary: f.Summary,
 		ReasonCode: string(cmp.Or(f.Code, defaults[f.Level], reasoncode.Unknown))}
 }
 
 // FromProto returns the finding in an API message.
 func FromProto(m *adminv1.Finding) Finding {
-	f := Finding{Check: m.GetCheck(), Level: Level(m.GetLevel()), Text: m.GetText(), Accounts: m.GetAccounts(),
-		Summary: m.GetSummary(), Code: reasoncode.Parse(m.GetReasonCode())}
+	f := Finding{Check: m.GetCheck(), Level: Level(m.GetLevel()), Text: m.GetText(), Summary: m.GetSummary(),
+		Accounts: NewAccountList(m.GetAccounts()...), Code: reasoncode.Parse(m.GetReasonCode())}
 	return f.WithAdvice(m.GetFix(), m.GetCommand())
 }

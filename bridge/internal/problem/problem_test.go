@@ -13,7 +13,7 @@ func TestToProto_KeepsCommandInFixForOlderClients(t *testing.T) {
 		if !strings.Contains(message.GetFix(), f.Command) || !strings.Contains(f.String(), f.Command) {
 			t.Errorf("%q or %q lacks the command", message.GetFix(), f)
 		}
-		if got := FromProto(message); !got.Equal(f) {
+		if got := FromProto(message); got != f {
 			t.Errorf("got %#v, want %#v", got, f)
 		}
 	}
@@ -32,14 +32,14 @@ func TestLines_SplitsOnlyChains(t *testing.T) {
 }
 
 func TestForTeam_NamesOnlyOwnAccounts(t *testing.T) {
-	mine := []string{"mine"}
-	both := []string{"other", "mine"}
+	mine := NewAccountList("mine")
+	both := NewAccountList("other", "mine")
 	for name, c := range map[string]struct {
 		finding Finding
 		want    string
 	}{
 		"own":          {Finding{Accounts: mine, Text: "details"}, "details"},
-		"foreign":      {Finding{Accounts: []string{"other"}}, ""},
+		"foreign":      {Finding{Accounts: NewAccountList("other")}, ""},
 		"shared":       {Finding{Accounts: both, Text: "other", Fix: "other", Command: "other"}, "account mine: "},
 		"summarized":   {Finding{Accounts: both, Text: "other", Summary: "cause"}, "account mine: cause"},
 		"agent":        {Finding{Check: "agents-configuration", Accounts: mine, Text: "other"}, "account mine: "},

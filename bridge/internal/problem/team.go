@@ -20,7 +20,7 @@ const (
 func ForTeam(list []Finding, isVisible func(account string) bool) (visible []Finding) {
 	for _, f := range list {
 		shown, isShown := f.forTeam(isVisible)
-		if isShown && !slices.ContainsFunc(visible, shown.Equal) {
+		if isShown && !slices.Contains(visible, shown) {
 			visible = append(visible, shown)
 		}
 	}
@@ -31,20 +31,21 @@ func (f Finding) forTeam(isVisible func(account string) bool) (_ Finding, isShow
 	if !f.IsProblem() {
 		return Finding{}, false
 	}
+	accounts := f.Accounts.Names()
 	isAboutAgents := strings.HasPrefix(f.Check, "agents-")
 	// An older bridge sends no accounts, so the name of the check also counts.
-	isAboutAccounts := len(f.Accounts) > 0 || strings.HasPrefix(f.Check, "accounts-")
+	isAboutAccounts := len(accounts) > 0 || strings.HasPrefix(f.Check, "accounts-")
 	if !isAboutAgents && !isAboutAccounts {
 		return Finding{Check: f.Check, Level: f.Level, Code: reasoncode.Degraded, Fix: askOperatorFix,
 			Text: "the installation has a problem that can affect your accounts"}, true
 	}
 
-	own := slices.DeleteFunc(slices.Clone(f.Accounts), func(name string) bool { return !isVisible(name) })
+	own := slices.DeleteFunc(slices.Clone(accounts), func(name string) bool { return !isVisible(name) })
 	if len(own) == 0 {
 		return Finding{}, false
 	}
 	// An agent's message can quote its configuration, which may have accounts that the agent does not serve.
-	if len(own) == len(f.Accounts) && !isAboutAgents {
+	if len(own) == len(accounts) && !isAboutAgents {
 		return f, true
 	}
 	return f.summarizeFor(own), true
@@ -58,7 +59,7 @@ func (f Finding) summarizeFor(accounts []string) Finding {
 	}
 	condition := cmp.Or(f.Summary, "the check reports "+string(f.Code))
 
-	f.Accounts = accounts
+	f.Accounts = NewAccountList(accounts...)
 	f.Text = noun + english.List(accounts, maxNamedAccounts) + ": " + condition
 	f.Command = "fairlead account show " + shell.Quote(accounts[0])
 	if f.Summary == "" {

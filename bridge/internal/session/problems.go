@@ -57,7 +57,8 @@ func (s *Service) Problems() (list []problem.Finding) {
 		}
 		f.Level = problem.Warning
 		f.Code = reasoncode.Code(first.GetReasonCode())
-		f.Accounts = slices.Compact(slices.Sorted(slices.Values(accounts[problemType])))
+		names := slices.Compact(slices.Sorted(slices.Values(accounts[problemType])))
+		f.Accounts = problem.NewAccountList(names...)
 		list = append(list, f)
 	}
 	return list

@@ -50,7 +50,7 @@ func (m *Monitor) pluginStatus() *doctor.PluginStatus {
 		p.LastCallAt = activity.IdleSince
 	}
 	for _, findings := range m.opts.Peers.RemoteProblems() {
-		if slices.ContainsFunc(findings, pluginIsConnected().Equal) {
+		if slices.Contains(findings, pluginIsConnected()) {
 			m.remotePluginSeenAt.Store(time.Now().UnixNano())
 		}
 	}

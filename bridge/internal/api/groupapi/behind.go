@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -67,7 +68,7 @@ func BehindWarnings(ctx context.Context, groups *group.Groups) (warnings []docto
 }
 
 func behindWarning(b *adminv1.BehindMembers) doctor.Finding {
-	f := doctor.Finding{Code: behindCode(b), Accounts: b.GetAccounts(),
+	f := doctor.Finding{Code: behindCode(b), Accounts: problem.NewAccountList(b.GetAccounts()...),
 		Text:    fmt.Sprintf("group %q: %s", b.GetGroup(), rolloutview.DescribeBehind(b)),
 		Command: "fairlead group sync " + shell.Quote(b.GetGroup())}
 	needsOnlySync := b.GetFix() == f.Advice()

@@ -146,14 +146,14 @@ func mergeFindings(findings []doctor.Finding) (merged []doctor.Finding) {
 			skipReasons[f.Check] = f
 		}
 	}
-	seen := map[problem.Key]bool{}
+	seen := map[problem.Finding]bool{}
 	for _, f := range findings {
 		key := f
 		key.Code = "" // Older bridges send no code.
-		if f.Level == doctor.Skipped && (ran[f.Check] || f.Text != skipReasons[f.Check].Text) || seen[key.Key()] {
+		if f.Level == doctor.Skipped && (ran[f.Check] || f.Text != skipReasons[f.Check].Text) || seen[key] {
 			continue
 		}
-		seen[key.Key()] = true
+		seen[key] = true
 		merged = append(merged, f)
 	}
 	doctor.SortBySeverity(merged)

@@ -51,8 +51,8 @@ func nextCommand(f problem.Finding, isTeam bool) string {
 	if f.Command != "" {
 		return f.Command
 	}
-	if len(f.Accounts) > 0 {
-		return "fairlead account show " + shell.Quote(f.Accounts[0])
+	if accounts := f.Accounts.Names(); len(accounts) > 0 {
+		return "fairlead account show " + shell.Quote(accounts[0])
 	}
 	if isTeam {
 		return "" // A team cannot run the doctor.

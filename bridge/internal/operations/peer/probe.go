@@ -35,11 +35,12 @@ func (s *Server) Probe(context.Context, *peerv1.ProbeRequest) (*peerv1.ProbeResp
 	response := &peerv1.ProbeResponse{}
 	remaining := maxProbeAccounts
 	for _, finding := range s.problems() {
-		if len(finding.Accounts) > remaining {
-			finding.Accounts = nil // With a partial list, a team could see a text that names other accounts.
+		message := finding.ToProto()
+		if len(message.GetAccounts()) > remaining {
+			message.Accounts = nil // With a partial list, a team could see a text that names other accounts.
 		}
-		remaining -= len(finding.Accounts)
-		response.Problems = append(response.Problems, finding.ToProto())
+		remaining -= len(message.GetAccounts())
+		response.Problems = append(response.Problems, message)
 	}
 	return response, nil
 }
