@@ -81,7 +81,7 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 // applyDeclaration retries storeDeclaration after concurrent changes, and resets the access report after a takeover.
 func (r *Registry) applyDeclaration(ctx context.Context, agent *linkv1.Agent, scope Scope,
 	dynamicAccounts DynamicAccounts, d *linkv1.Account) (reason string, err error) {
-	previous, _ := r.Get(d.GetName())
+	previous := r.Declaration(d.GetName())
 	for range maxDeclareAttempts {
 		err = r.writeWithRepair(ctx, d.GetName(), func() (err error) {
 			reason, err = r.storeDeclaration(ctx, agent, scope, dynamicAccounts, d)
@@ -92,7 +92,7 @@ func (r *Registry) applyDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 		}
 	}
 
-	isTakeover := previous.Declaration.GetDynamic() != 0 && d.GetDynamic() == 0
+	isTakeover := previous.GetDynamic() != 0 && d.GetDynamic() == 0
 	if err != nil || reason != "" || !isTakeover {
 		return reason, err
 	}
