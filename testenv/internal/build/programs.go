@@ -59,7 +59,8 @@ func Testenv() Program {
 	return Program{
 		Name:    "testenv",
 		Package: "./testenv/cmd/testenv",
-		Sources: []string{"testenv", "internal/release", "proto/gen", "plugin-descriptor/deck", "go.mod", "go.sum"},
+		Sources: []string{"testenv", "internal/release", "proto/gen", "plugin-descriptor/deck",
+			"internal/testing/must", "go.mod", "go.sum"},
 	}
 }
 
@@ -69,7 +70,7 @@ func Demo() Program {
 		Name:    "demo",
 		Package: "./integration/demo",
 		Sources: []string{"integration/demo", "internal/testing/scenario", "testenv", "internal/release",
-			"proto/gen", "internal/shell", "plugin-descriptor/deck", "go.mod", "go.sum"},
+			"proto/gen", "internal/shell", "internal/testing/must", "plugin-descriptor/deck", "go.mod", "go.sum"},
 	}
 }
 
