@@ -1,5 +1,5 @@
-// Package cachereads breaks the cache reads of a real Clouddriver. The bridge must list each fault without a request
-// from a user, and until the repair.
+// Package cachereads breaks the cache reads, the task repository and the web server of a real Clouddriver. The bridge
+// must list each fault without a request from a user, and until the repair.
 //
 //	FAIRLEAD_TEST_SETUP=1 go test -v -timeout 30m ./integration/cachereads
 package cachereads
@@ -32,6 +32,8 @@ const stepTimeout = 3 * time.Minute
 type fixture struct {
 	env *testenv.Env
 	db  *sql.DB
+	// stalledRequests occupy Clouddriver's worker threads.
+	stalledRequests []net.Conn
 }
 
 type step func(*testing.T)
@@ -43,7 +45,7 @@ type fault struct {
 	text string
 }
 
-func (f fixture) faults() []fault {
+func (f *fixture) faults() []fault {
 	const alterUser = "ALTER USER " + testdb.ClouddriverUser + "@'127.0.0.1' "
 	return []fault{
 		{"locked user", f.script(alterUser+"ACCOUNT LOCK", "KILL USER "+testdb.ClouddriverUser),
@@ -54,6 +56,12 @@ func (f fixture) faults() []fault {
 		{"unreadable table", f.script("ALTER TABLE cats_v1_pod_rel RENAME COLUMN rel_id TO hidden"),
 			f.script("ALTER TABLE cats_v1_pod_rel RENAME COLUMN hidden TO rel_id"), "incomplete: Unknown column"},
 		{"locked table", f.script("LOCK TABLES cats_v1_pod WRITE"), f.script("UNLOCK TABLES"), "cannot read the cache"},
+		{"missing task table", f.script("RENAME TABLE task_states TO hidden"),
+			f.script("RENAME TABLE hidden TO task_states"), "cannot store tasks, so deployments fail: Table"},
+		{"locked task table", f.script("LOCK TABLES tasks READ"), f.script("UNLOCK TABLES"), "cannot store tasks"},
+		{"read-only tasks", f.script("SET GLOBAL read_only = 1"), f.script("SET GLOBAL read_only = 0"),
+			"cannot store tasks"},
+		{"stuck web server", f.occupyWebServer, f.releaseWebServer, "does not serve requests"},
 		{"hung Clouddriver", func(t *testing.T) { must.NoError(t, f.env.Pause("clouddriver", 0)) },
 			func(t *testing.T) { must.NoError(t, f.env.Resume("clouddriver", 0)) }, "has stopped reporting"},
 		{"another namespace", f.setTableNamespace("green"), f.setTableNamespace(""), `in the table namespace ""`},
@@ -66,12 +74,13 @@ func TestCacheReads_FailUntilRepaired(t *testing.T) {
 			f := start(t, version)
 			for _, fault := range f.faults() {
 				t.Run(fault.name, func(t *testing.T) {
-					defer f.awaitWorkingReads(t)
+					defer f.awaitPassedChecks(t)
 					defer fault.repair(t)
 					fault.inject(t)
 					f.awaitProblem(t, fault.text)
 				})
 			}
+			f.checkNoTasks(t)
 		})
 	}
 }
@@ -79,9 +88,9 @@ func TestCacheReads_FailUntilRepaired(t *testing.T) {
 func TestPolledCacheReads_FailUntilRepaired(t *testing.T) {
 	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
-			f := fixture{env: testenv.UpForTest(t, testenv.Options{Clouddriver: version, Cache: testenv.RedisCache,
+			f := &fixture{env: testenv.UpForTest(t, testenv.Options{Clouddriver: version, Cache: testenv.RedisCache,
 				WithoutKubectl: true, Cluster: testenv.EmbeddedCluster})}
-			f.awaitWorkingReads(t)
+			f.awaitPassedChecks(t)
 			redis, err := net.Dial("tcp", f.env.CacheRedis)
 			must.NoError(t, err)
 			defer redis.Close()
@@ -89,27 +98,33 @@ func TestPolledCacheReads_FailUntilRepaired(t *testing.T) {
 			fmt.Fprint(redis, "ACL SETUSER default -@read\r\n")
 			f.awaitProblem(t, "NOPERM")
 			fmt.Fprint(redis, "ACL SETUSER default +@all\r\n")
-			f.awaitWorkingReads(t)
+			f.awaitPassedChecks(t)
+
+			// The server now rejects writes, as a replica does.
+			fmt.Fprint(redis, "CONFIG SET min-replicas-to-write 1\r\n")
+			f.awaitProblem(t, "cannot store tasks, so deployments fail: NOREPLICAS")
+			fmt.Fprint(redis, "CONFIG SET min-replicas-to-write 0\r\n")
+			f.awaitPassedChecks(t)
 		})
 	}
 }
 
-func start(t *testing.T, version string) fixture {
+func start(t *testing.T, version string) *fixture {
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: version, Database: testenv.MariaDBDatabase,
-		WithoutKubectl: true, Cluster: testenv.EmbeddedCluster})
+		WithoutKubectl: true, Cluster: testenv.EmbeddedCluster, Configure: limitWebServer})
 	db, err := testenv.OpenDatabase(env.MySQL.DSN)
 	must.NoError(t, err)
 	db.SetMaxOpenConns(1) // A table lock belongs to its connection.
 	t.Cleanup(func() { _ = db.Close() })
 
-	f := fixture{env: env, db: db}
+	f := &fixture{env: env, db: db}
 	f.script("CREATE TABLE IF NOT EXISTS cats_v1_pod LIKE cats_v1_resource_template",
 		"CREATE TABLE IF NOT EXISTS cats_v1_pod_rel LIKE cats_v1_rel_template")(t)
-	f.awaitWorkingReads(t)
+	f.awaitPassedChecks(t)
 	return f
 }
 
-func (f fixture) script(statements ...string) step {
+func (f *fixture) script(statements ...string) step {
 	return func(t *testing.T) {
 		for _, statement := range statements {
 			_, err := f.db.ExecContext(must.Context(t, stepTimeout), statement)
@@ -118,8 +133,18 @@ func (f fixture) script(statements ...string) step {
 	}
 }
 
+// checkNoTasks verifies that the probes have left no rows.
+func (f *fixture) checkNoTasks(t *testing.T) {
+	var rows int
+	must.NoError(t, f.db.QueryRowContext(must.Context(t, stepTimeout),
+		"SELECT (SELECT COUNT(*) FROM tasks) + (SELECT COUNT(*) FROM task_states)").Scan(&rows))
+	if rows != 0 {
+		t.Errorf("the task tables have %d rows", rows)
+	}
+}
+
 // setTableNamespace restarts the bridge with another namespace. Clouddriver still finds all earlier rows.
-func (f fixture) setTableNamespace(namespace string) step {
+func (f *fixture) setTableNamespace(namespace string) step {
 	return func(t *testing.T) {
 		file := filepath.Join(filepath.Dir(f.env.Bridges[0].AdminTokenFile), "fairlead-bridge.yml")
 		content, err := os.ReadFile(file)
@@ -135,14 +160,16 @@ func (f fixture) setTableNamespace(namespace string) step {
 	}
 }
 
-func (f fixture) awaitWorkingReads(t *testing.T) {
+func (f *fixture) awaitPassedChecks(t *testing.T) {
 	startedAt := time.Now()
-	_, err := scenario.AwaitFinding(must.Context(t, stepTimeout), f.env, "database-shared", "ok")
-	must.NoError(t, err)
+	for _, check := range []string{"database-shared", "clouddriver-tasks", "clouddriver-requests"} {
+		_, err := scenario.AwaitFinding(must.Context(t, stepTimeout), f.env, check, "ok")
+		must.NoError(t, err)
+	}
 	t.Logf("passed after %.0f s", time.Since(startedAt).Seconds())
 }
 
-func (f fixture) awaitProblem(t *testing.T, text string) {
+func (f *fixture) awaitProblem(t *testing.T, text string) {
 	startedAt := time.Now()
 	admin, err := f.env.Bridges[0].AdminClient()
 	must.NoError(t, err)

@@ -4,6 +4,8 @@
 // periodically. The plugin reads the markers of all bridges through Clouddriver's cache, so any bridge can evaluate
 // any report. A failure ends only with a read of a current marker, and no result counts as a success. In polling mode,
 // the bridge writes nothing, and Clouddriver's cache only has to respond.
+//
+// The same reports cover Clouddriver's task repository and web server, which need no marker.
 package cacheprobe
 
 import (

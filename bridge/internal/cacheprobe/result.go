@@ -154,7 +154,7 @@ func (p *Prober) describeFailure(previous Result, state State, reads *clouddrive
 			TableNamespace: truncate.Bytes(reads.GetTableNamespace(), maxDetailBytes)}
 	}
 	return Result{State: state, newestRead: previous.newestRead,
-		Error:             truncate.Bytes(strings.Join(strings.Fields(reads.GetError()), " "), maxDetailBytes),
+		Error:             limitError(reads.GetError()),
 		FailingIndicators: truncate.Bytes(strings.Join(reads.GetFailingIndicators(), ", "), maxDetailBytes)}
 }
 

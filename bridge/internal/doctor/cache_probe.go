@@ -16,6 +16,8 @@ import (
 // clouddriverStartTimeout is how long Clouddriver may take from loading the plugin to its first read.
 const clouddriverStartTimeout = 5 * time.Minute
 
+const noProbeResult = "no current result, because a Clouddriver is starting or not reporting, or its plugin is outdated"
+
 const tableNamespaceFix = "set cache.tableNamespace to the value of Clouddriver's sql.table-namespace"
 
 // cacheProbeChecks returns the check that each Clouddriver reads what the bridge writes, and the released name of one
@@ -64,8 +66,7 @@ func checkCacheReads(_ context.Context, env *checkInput) []Finding {
 		}
 	}
 	if !env.Plugin.hasOnlyWorkingReads() {
-		return []Finding{{Level: Skipped,
-			Text: "no current result, because a Clouddriver is starting or not reporting, or its plugin is outdated"}}
+		return []Finding{{Level: Skipped, Text: noProbeResult}}
 	}
 	return nil
 }

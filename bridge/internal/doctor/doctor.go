@@ -207,7 +207,7 @@ func SortBySeverity(list []Finding) {
 func continuousChecks() []check {
 	return slices.Concat(databaseChecks(), certificateChecks(), configChecks(), pluginChecks(), reportedChecks(),
 		agentChecks(), accountChecks(), selfChecks(), cacheModeChecks(), cacheProbeChecks(), fastReadChecks(),
-		dialectChecks(), groupChecks(), headerChecks(), tokenChecks(), returnChecks())
+		serviceProbeChecks(), dialectChecks(), groupChecks(), headerChecks(), tokenChecks(), returnChecks())
 }
 
 func allChecks() []check {

@@ -49,6 +49,8 @@ type PluginStatus struct {
 	SelfCheck *clouddriverv1.SelfCheck
 	// CacheReads is whether each Clouddriver reads what the bridge writes, by name.
 	CacheReads map[string]cacheprobe.Result
+	// TaskRepositories and WebServers are whether each Clouddriver can store tasks and serves requests, by name.
+	TaskRepositories, WebServers map[string]cacheprobe.ServiceResult
 	// MarkerError is why the bridge cannot write the marker for those reads, or nil.
 	MarkerError error
 	// SilentClouddrivers names the Clouddrivers that are connected, but have stopped reporting.

@@ -35,6 +35,10 @@ For ~database-shared~, each bridge [changes a marker row](../design/cache-probe.
 Clouddriver reads it. The check fails within a minute if those reads fail, hang or lag by more than 20 to 30 seconds,
 and until a read is current. For example, it fails if Clouddriver's database user is locked.
 ~plugin-loaded~ reports a hung or stopped Clouddriver.
+
+~clouddriver-tasks~ and ~clouddriver-requests~ also fail within a minute, and until an attempt succeeds. The plugin
+[tests the task repository and Clouddriver's own port](../design/cache-probe.md#tasks-and-requests) every 8 seconds,
+and stores nothing. For example, ~clouddriver-tasks~ fails if Clouddriver's Redis server has become a read-only replica.
 `
 
 func TestReference_ListsEveryCheck(t *testing.T) {

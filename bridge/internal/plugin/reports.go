@@ -31,6 +31,8 @@ type clouddriverReport struct {
 	selfCheck  *clouddriverv1.SelfCheck
 	findings   []problem.Finding
 	cacheReads cacheprobe.Result
+	tasks      cacheprobe.ServiceResult
+	webServer  cacheprobe.ServiceResult
 }
 
 func (r clouddriverReport) isCurrent() bool { return time.Since(r.receivedAt) < statusReportTTL }
@@ -64,6 +66,8 @@ func (s *Server) recordReport(request *clouddriverv1.GetStatusRequest) {
 	if s.opts.CacheProber != nil {
 		report.cacheReads = s.opts.CacheProber.Evaluate(previous.cacheReads, request)
 	}
+	report.tasks = previous.tasks.Evaluate(request.GetTaskRepository())
+	report.webServer = previous.webServer.Evaluate(request.GetWebServer())
 	if t.reports == nil {
 		t.reports = map[string]clouddriverReport{}
 	}
@@ -103,6 +107,30 @@ func (s *Server) CacheReads() map[string]cacheprobe.Result {
 			continue
 		}
 		result := r.cacheReads
+		if !r.isCurrent() {
+			result = result.WithoutSuccess()
+		}
+		results[r.name] = result
+	}
+	return results
+}
+
+// TaskRepositories returns whether each Clouddriver can store tasks, by name.
+func (s *Server) TaskRepositories() map[string]cacheprobe.ServiceResult {
+	return s.serviceResults(func(r clouddriverReport) cacheprobe.ServiceResult { return r.tasks })
+}
+
+// WebServers returns whether each Clouddriver serves requests, by name.
+func (s *Server) WebServers() map[string]cacheprobe.ServiceResult {
+	return s.serviceResults(func(r clouddriverReport) cacheprobe.ServiceResult { return r.webServer })
+}
+
+func (s *Server) serviceResults(
+	resultOf func(clouddriverReport) cacheprobe.ServiceResult,
+) map[string]cacheprobe.ServiceResult {
+	results := map[string]cacheprobe.ServiceResult{}
+	for _, r := range s.listReports() {
+		result := resultOf(r)
 		if !r.isCurrent() {
 			result = result.WithoutSuccess()
 		}

@@ -96,3 +96,24 @@ func TestSilentClouddrivers_AreConnectedAndReportToNoBridge(t *testing.T) {
 		}
 	})
 }
+
+func TestServiceResults_SilenceEndsASuccessButNoFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newReportServer(nil)
+		s.recordReport(&clouddriverv1.GetStatusRequest{Clouddriver: "a", SelfCheck: &clouddriverv1.SelfCheck{},
+			TaskRepository: &clouddriverv1.ProbeReport{UnansweredAttempts: 10, Error: "read\nonly"},
+			WebServer:      &clouddriverv1.ProbeReport{Answer: clouddriverv1.ProbeAnswer_PROBE_ANSWER_SUCCEEDED}})
+		if got := s.WebServers()["a"]; got.State != cacheprobe.ServiceWorking {
+			t.Errorf("got the web server %+v", got)
+		}
+
+		time.Sleep(time.Hour)
+		if got := s.WebServers()["a"]; got.State != cacheprobe.ServiceUnknown {
+			t.Errorf("got the silent web server %+v", got)
+		}
+		want := cacheprobe.ServiceResult{State: cacheprobe.ServiceFailing, Error: "read only"}
+		if got := s.TaskRepositories()["a"]; got != want {
+			t.Errorf("got the task repository %+v, want %+v", got, want)
+		}
+	})
+}

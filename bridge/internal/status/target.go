@@ -43,6 +43,8 @@ func (m *Monitor) pluginStatus() *doctor.PluginStatus {
 		IsRemote:           m.opts.Config.Plugin.MutualTLS,
 		SelfCheck:          m.opts.Plugin().SelfCheck(),
 		CacheReads:         m.opts.Plugin().CacheReads(),
+		TaskRepositories:   m.opts.Plugin().TaskRepositories(),
+		WebServers:         m.opts.Plugin().WebServers(),
 		MarkerError:        m.opts.CacheProber.WriteError(),
 		SilentClouddrivers: m.silentClouddrivers(),
 	}

@@ -32,6 +32,62 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// ProbeAnswer is the outcome of an attempt that did not fail.
+type ProbeAnswer int32
+
+const (
+	// There is no such attempt yet, or Clouddriver is starting or stopping.
+	ProbeAnswer_PROBE_ANSWER_UNSPECIFIED ProbeAnswer = 0
+	ProbeAnswer_PROBE_ANSWER_SUCCEEDED   ProbeAnswer = 1
+	// The web server responds, but not to the plugin, for example because it requires another client certificate.
+	ProbeAnswer_PROBE_ANSWER_REJECTED ProbeAnswer = 2
+	// This Clouddriver does not need the part. For example, a read-only service creates no tasks.
+	ProbeAnswer_PROBE_ANSWER_UNUSED ProbeAnswer = 3
+)
+
+// Enum value maps for ProbeAnswer.
+var (
+	ProbeAnswer_name = map[int32]string{
+		0: "PROBE_ANSWER_UNSPECIFIED",
+		1: "PROBE_ANSWER_SUCCEEDED",
+		2: "PROBE_ANSWER_REJECTED",
+		3: "PROBE_ANSWER_UNUSED",
+	}
+	ProbeAnswer_value = map[string]int32{
+		"PROBE_ANSWER_UNSPECIFIED": 0,
+		"PROBE_ANSWER_SUCCEEDED":   1,
+		"PROBE_ANSWER_REJECTED":    2,
+		"PROBE_ANSWER_UNUSED":      3,
+	}
+)
+
+func (x ProbeAnswer) Enum() *ProbeAnswer {
+	p := new(ProbeAnswer)
+	*p = x
+	return p
+}
+
+func (x ProbeAnswer) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ProbeAnswer) Descriptor() protoreflect.EnumDescriptor {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[0].Descriptor()
+}
+
+func (ProbeAnswer) Type() protoreflect.EnumType {
+	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[0]
+}
+
+func (x ProbeAnswer) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ProbeAnswer.Descriptor instead.
+func (ProbeAnswer) EnumDescriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{0}
+}
+
 // ReadPath is the code with which a Clouddriver reads cached views. All values but FAST mean Clouddriver's own code.
 type ReadPath int32
 
@@ -80,11 +136,11 @@ func (x ReadPath) String() string {
 }
 
 func (ReadPath) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[0].Descriptor()
+	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[1].Descriptor()
 }
 
 func (ReadPath) Type() protoreflect.EnumType {
-	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[0]
+	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[1]
 }
 
 func (x ReadPath) Number() protoreflect.EnumNumber {
@@ -93,7 +149,7 @@ func (x ReadPath) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReadPath.Descriptor instead.
 func (ReadPath) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{1}
 }
 
 type UserAccess_Source int32
@@ -133,11 +189,11 @@ func (x UserAccess_Source) String() string {
 }
 
 func (UserAccess_Source) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[1].Descriptor()
+	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[2].Descriptor()
 }
 
 func (UserAccess_Source) Type() protoreflect.EnumType {
-	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[1]
+	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[2]
 }
 
 func (x UserAccess_Source) Number() protoreflect.EnumNumber {
@@ -185,11 +241,11 @@ func (x Health_State) String() string {
 }
 
 func (Health_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[2].Descriptor()
+	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[3].Descriptor()
 }
 
 func (Health_State) Type() protoreflect.EnumType {
-	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[2]
+	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[3]
 }
 
 func (x Health_State) Number() protoreflect.EnumNumber {
@@ -235,11 +291,11 @@ func (x BuiltInAccount_Owner) String() string {
 }
 
 func (BuiltInAccount_Owner) Descriptor() protoreflect.EnumDescriptor {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[3].Descriptor()
+	return file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[4].Descriptor()
 }
 
 func (BuiltInAccount_Owner) Type() protoreflect.EnumType {
-	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[3]
+	return &file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes[4]
 }
 
 func (x BuiltInAccount_Owner) Number() protoreflect.EnumNumber {
@@ -3945,7 +4001,11 @@ type GetStatusRequest struct {
 	// Unset for plugins of 0.5.0 and earlier.
 	CacheReads *CacheReads `protobuf:"bytes,3,opt,name=cache_reads,json=cacheReads,proto3" json:"cache_reads,omitempty"`
 	// The name of the Clouddriver replica, which survives a restart of its container. Empty for the same plugins.
-	Clouddriver   string `protobuf:"bytes,4,opt,name=clouddriver,proto3" json:"clouddriver,omitempty"`
+	Clouddriver string `protobuf:"bytes,4,opt,name=clouddriver,proto3" json:"clouddriver,omitempty"`
+	// Reads of Clouddriver's task repository, each with a write that changes nothing. Unset for the same plugins.
+	TaskRepository *ProbeReport `protobuf:"bytes,5,opt,name=task_repository,json=taskRepository,proto3" json:"task_repository,omitempty"`
+	// Requests to Clouddriver's own port. Unset for the same plugins.
+	WebServer     *ProbeReport `protobuf:"bytes,6,opt,name=web_server,json=webServer,proto3" json:"web_server,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4008,6 +4068,84 @@ func (x *GetStatusRequest) GetClouddriver() string {
 	return ""
 }
 
+func (x *GetStatusRequest) GetTaskRepository() *ProbeReport {
+	if x != nil {
+		return x.TaskRepository
+	}
+	return nil
+}
+
+func (x *GetStatusRequest) GetWebServer() *ProbeReport {
+	if x != nil {
+		return x.WebServer
+	}
+	return nil
+}
+
+// ProbeReport is the outcome of a plugin's attempts to use one part of its Clouddriver. Attempts start about 8 s apart.
+type ProbeReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The last attempt that did not fail.
+	Answer ProbeAnswer `protobuf:"varint,1,opt,name=answer,proto3,enum=fairlead.clouddriver.v1.ProbeAnswer" json:"answer,omitempty"`
+	// The number of later attempts. They have failed, are running, or could not start.
+	UnansweredAttempts int64 `protobuf:"varint,2,opt,name=unanswered_attempts,json=unansweredAttempts,proto3" json:"unanswered_attempts,omitempty"`
+	// The last error of those attempts, if any.
+	Error         string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProbeReport) Reset() {
+	*x = ProbeReport{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProbeReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProbeReport) ProtoMessage() {}
+
+func (x *ProbeReport) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProbeReport.ProtoReflect.Descriptor instead.
+func (*ProbeReport) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *ProbeReport) GetAnswer() ProbeAnswer {
+	if x != nil {
+		return x.Answer
+	}
+	return ProbeAnswer_PROBE_ANSWER_UNSPECIFIED
+}
+
+func (x *ProbeReport) GetUnansweredAttempts() int64 {
+	if x != nil {
+		return x.UnansweredAttempts
+	}
+	return 0
+}
+
+func (x *ProbeReport) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // CacheProbe asks the plugin to look up a row of the bridge's database in Clouddriver's cache.
 type CacheProbe struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4026,7 +4164,7 @@ type CacheProbe struct {
 
 func (x *CacheProbe) Reset() {
 	*x = CacheProbe{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4038,7 +4176,7 @@ func (x *CacheProbe) String() string {
 func (*CacheProbe) ProtoMessage() {}
 
 func (x *CacheProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4051,7 +4189,7 @@ func (x *CacheProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbe.ProtoReflect.Descriptor instead.
 func (*CacheProbe) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CacheProbe) GetId() string {
@@ -4112,7 +4250,7 @@ type CacheReads struct {
 
 func (x *CacheReads) Reset() {
 	*x = CacheReads{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4124,7 +4262,7 @@ func (x *CacheReads) String() string {
 func (*CacheReads) ProtoMessage() {}
 
 func (x *CacheReads) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4137,7 +4275,7 @@ func (x *CacheReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheReads.ProtoReflect.Descriptor instead.
 func (*CacheReads) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CacheReads) GetStarting() bool {
@@ -4207,7 +4345,7 @@ type CacheProbeResult struct {
 
 func (x *CacheProbeResult) Reset() {
 	*x = CacheProbeResult{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4219,7 +4357,7 @@ func (x *CacheProbeResult) String() string {
 func (*CacheProbeResult) ProtoMessage() {}
 
 func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4232,7 +4370,7 @@ func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbeResult.ProtoReflect.Descriptor instead.
 func (*CacheProbeResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CacheProbeResult) GetProbeId() string {
@@ -4289,7 +4427,7 @@ type SelfCheck struct {
 
 func (x *SelfCheck) Reset() {
 	*x = SelfCheck{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4301,7 +4439,7 @@ func (x *SelfCheck) String() string {
 func (*SelfCheck) ProtoMessage() {}
 
 func (x *SelfCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4314,7 +4452,7 @@ func (x *SelfCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck.ProtoReflect.Descriptor instead.
 func (*SelfCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SelfCheck) GetCommandsVerified() bool {
@@ -4445,7 +4583,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4457,7 +4595,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4470,7 +4608,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GetStatusResponse) GetVersion() string {
@@ -4527,7 +4665,7 @@ type Health_Notice struct {
 
 func (x *Health_Notice) Reset() {
 	*x = Health_Notice{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4539,7 +4677,7 @@ func (x *Health_Notice) String() string {
 func (*Health_Notice) ProtoMessage() {}
 
 func (x *Health_Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4579,7 +4717,7 @@ type Health_CacheRow struct {
 
 func (x *Health_CacheRow) Reset() {
 	*x = Health_CacheRow{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4591,7 +4729,7 @@ func (x *Health_CacheRow) String() string {
 func (*Health_CacheRow) ProtoMessage() {}
 
 func (x *Health_CacheRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4632,7 +4770,7 @@ type RolloutRequest_Command struct {
 
 func (x *RolloutRequest_Command) Reset() {
 	*x = RolloutRequest_Command{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4644,7 +4782,7 @@ func (x *RolloutRequest_Command) String() string {
 func (*RolloutRequest_Command) ProtoMessage() {}
 
 func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4692,7 +4830,7 @@ type RolloutRequest_Plan struct {
 
 func (x *RolloutRequest_Plan) Reset() {
 	*x = RolloutRequest_Plan{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4704,7 +4842,7 @@ func (x *RolloutRequest_Plan) String() string {
 func (*RolloutRequest_Plan) ProtoMessage() {}
 
 func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4767,7 +4905,7 @@ type RolloutResponse_PlanRequest struct {
 
 func (x *RolloutResponse_PlanRequest) Reset() {
 	*x = RolloutResponse_PlanRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4779,7 +4917,7 @@ func (x *RolloutResponse_PlanRequest) String() string {
 func (*RolloutResponse_PlanRequest) ProtoMessage() {}
 
 func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4830,7 +4968,7 @@ type RolloutResponse_Result struct {
 
 func (x *RolloutResponse_Result) Reset() {
 	*x = RolloutResponse_Result{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4842,7 +4980,7 @@ func (x *RolloutResponse_Result) String() string {
 func (*RolloutResponse_Result) ProtoMessage() {}
 
 func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4912,7 +5050,7 @@ type RolloutResponse_Section struct {
 
 func (x *RolloutResponse_Section) Reset() {
 	*x = RolloutResponse_Section{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4924,7 +5062,7 @@ func (x *RolloutResponse_Section) String() string {
 func (*RolloutResponse_Section) ProtoMessage() {}
 
 func (x *RolloutResponse_Section) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4966,7 +5104,7 @@ type RolloutResponse_Output struct {
 
 func (x *RolloutResponse_Output) Reset() {
 	*x = RolloutResponse_Output{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4978,7 +5116,7 @@ func (x *RolloutResponse_Output) String() string {
 func (*RolloutResponse_Output) ProtoMessage() {}
 
 func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5032,7 +5170,7 @@ type SyncTasksResponse_Claim struct {
 
 func (x *SyncTasksResponse_Claim) Reset() {
 	*x = SyncTasksResponse_Claim{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5044,7 +5182,7 @@ func (x *SyncTasksResponse_Claim) String() string {
 func (*SyncTasksResponse_Claim) ProtoMessage() {}
 
 func (x *SyncTasksResponse_Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5118,7 +5256,7 @@ type ListOverdueStagesResponse_Stage struct {
 
 func (x *ListOverdueStagesResponse_Stage) Reset() {
 	*x = ListOverdueStagesResponse_Stage{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5130,7 +5268,7 @@ func (x *ListOverdueStagesResponse_Stage) String() string {
 func (*ListOverdueStagesResponse_Stage) ProtoMessage() {}
 
 func (x *ListOverdueStagesResponse_Stage) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5194,7 +5332,7 @@ type InspectionResult_Pod struct {
 
 func (x *InspectionResult_Pod) Reset() {
 	*x = InspectionResult_Pod{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5206,7 +5344,7 @@ func (x *InspectionResult_Pod) String() string {
 func (*InspectionResult_Pod) ProtoMessage() {}
 
 func (x *InspectionResult_Pod) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5254,7 +5392,7 @@ type SelfCheck_UnloadedAccount struct {
 
 func (x *SelfCheck_UnloadedAccount) Reset() {
 	*x = SelfCheck_UnloadedAccount{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[77]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5266,7 +5404,7 @@ func (x *SelfCheck_UnloadedAccount) String() string {
 func (*SelfCheck_UnloadedAccount) ProtoMessage() {}
 
 func (x *SelfCheck_UnloadedAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[77]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5279,7 +5417,7 @@ func (x *SelfCheck_UnloadedAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck_UnloadedAccount.ProtoReflect.Descriptor instead.
 func (*SelfCheck_UnloadedAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{60, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{61, 0}
 }
 
 func (x *SelfCheck_UnloadedAccount) GetName() string {
@@ -5647,14 +5785,21 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
 	"namespaces\x18\x02 \x03(\tR\n" +
-	"namespaces\"\x96\x02\n" +
+	"namespaces\"\xaa\x03\n" +
 	"\x10GetStatusRequest\x12A\n" +
 	"\n" +
 	"self_check\x18\x01 \x01(\v2\".fairlead.clouddriver.v1.SelfCheckR\tselfCheck\x12W\n" +
 	"\x12cache_probe_result\x18\x02 \x01(\v2).fairlead.clouddriver.v1.CacheProbeResultR\x10cacheProbeResult\x12D\n" +
 	"\vcache_reads\x18\x03 \x01(\v2#.fairlead.clouddriver.v1.CacheReadsR\n" +
 	"cacheReads\x12 \n" +
-	"\vclouddriver\x18\x04 \x01(\tR\vclouddriver\"\x8b\x01\n" +
+	"\vclouddriver\x18\x04 \x01(\tR\vclouddriver\x12M\n" +
+	"\x0ftask_repository\x18\x05 \x01(\v2$.fairlead.clouddriver.v1.ProbeReportR\x0etaskRepository\x12C\n" +
+	"\n" +
+	"web_server\x18\x06 \x01(\v2$.fairlead.clouddriver.v1.ProbeReportR\twebServer\"\x92\x01\n" +
+	"\vProbeReport\x12<\n" +
+	"\x06answer\x18\x01 \x01(\x0e2$.fairlead.clouddriver.v1.ProbeAnswerR\x06answer\x12/\n" +
+	"\x13unanswered_attempts\x18\x02 \x01(\x03R\x12unansweredAttempts\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\"\x8b\x01\n" +
 	"\n" +
 	"CacheProbe\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -5715,7 +5860,12 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x12accounts_connected\x18\x04 \x01(\rR\x11accountsConnected\x12\x1a\n" +
 	"\bproblems\x18\x05 \x03(\tR\bproblems\x12D\n" +
 	"\vcache_probe\x18\x06 \x01(\v2#.fairlead.clouddriver.v1.CacheProbeR\n" +
-	"cacheProbe*\x9e\x01\n" +
+	"cacheProbe*{\n" +
+	"\vProbeAnswer\x12\x1c\n" +
+	"\x18PROBE_ANSWER_UNSPECIFIED\x10\x00\x12\x1a\n" +
+	"\x16PROBE_ANSWER_SUCCEEDED\x10\x01\x12\x19\n" +
+	"\x15PROBE_ANSWER_REJECTED\x10\x02\x12\x17\n" +
+	"\x13PROBE_ANSWER_UNUSED\x10\x03*\x9e\x01\n" +
 	"\bReadPath\x12\x19\n" +
 	"\x15READ_PATH_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eREAD_PATH_FAST\x10\x01\x12\x16\n" +
@@ -5759,194 +5909,199 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescData
 }
 
-var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
+var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
-	(ReadPath)(0),                           // 0: fairlead.clouddriver.v1.ReadPath
-	(UserAccess_Source)(0),                  // 1: fairlead.clouddriver.v1.UserAccess.Source
-	(Health_State)(0),                       // 2: fairlead.clouddriver.v1.Health.State
-	(BuiltInAccount_Owner)(0),               // 3: fairlead.clouddriver.v1.BuiltInAccount.Owner
-	(*ExecuteRequest)(nil),                  // 4: fairlead.clouddriver.v1.ExecuteRequest
-	(*DeployHint)(nil),                      // 5: fairlead.clouddriver.v1.DeployHint
-	(*UserAccess)(nil),                      // 6: fairlead.clouddriver.v1.UserAccess
-	(*HealthCheck)(nil),                     // 7: fairlead.clouddriver.v1.HealthCheck
-	(*Health)(nil),                          // 8: fairlead.clouddriver.v1.Health
-	(*RolloutLink)(nil),                     // 9: fairlead.clouddriver.v1.RolloutLink
-	(*ValidateManifestsRequest)(nil),        // 10: fairlead.clouddriver.v1.ValidateManifestsRequest
-	(*ValidateManifestsResponse)(nil),       // 11: fairlead.clouddriver.v1.ValidateManifestsResponse
-	(*Planning)(nil),                        // 12: fairlead.clouddriver.v1.Planning
-	(*ExecuteResponse)(nil),                 // 13: fairlead.clouddriver.v1.ExecuteResponse
-	(*Exit)(nil),                            // 14: fairlead.clouddriver.v1.Exit
-	(*RolloutRequest)(nil),                  // 15: fairlead.clouddriver.v1.RolloutRequest
-	(*RolloutResponse)(nil),                 // 16: fairlead.clouddriver.v1.RolloutResponse
-	(*SaveTaskRequest)(nil),                 // 17: fairlead.clouddriver.v1.SaveTaskRequest
-	(*SaveTaskResponse)(nil),                // 18: fairlead.clouddriver.v1.SaveTaskResponse
-	(*SyncTasksRequest)(nil),                // 19: fairlead.clouddriver.v1.SyncTasksRequest
-	(*SyncTasksResponse)(nil),               // 20: fairlead.clouddriver.v1.SyncTasksResponse
-	(*AbandonRolloutRequest)(nil),           // 21: fairlead.clouddriver.v1.AbandonRolloutRequest
-	(*AbandonRolloutResponse)(nil),          // 22: fairlead.clouddriver.v1.AbandonRolloutResponse
-	(*ReportTaskPollsRequest)(nil),          // 23: fairlead.clouddriver.v1.ReportTaskPollsRequest
-	(*ReportTaskPollsResponse)(nil),         // 24: fairlead.clouddriver.v1.ReportTaskPollsResponse
-	(*ListOverdueStagesRequest)(nil),        // 25: fairlead.clouddriver.v1.ListOverdueStagesRequest
-	(*ListOverdueStagesResponse)(nil),       // 26: fairlead.clouddriver.v1.ListOverdueStagesResponse
-	(*ReportStageRequest)(nil),              // 27: fairlead.clouddriver.v1.ReportStageRequest
-	(*ReportStageResponse)(nil),             // 28: fairlead.clouddriver.v1.ReportStageResponse
-	(*ClaimRoleSyncRequest)(nil),            // 29: fairlead.clouddriver.v1.ClaimRoleSyncRequest
-	(*ClaimRoleSyncResponse)(nil),           // 30: fairlead.clouddriver.v1.ClaimRoleSyncResponse
-	(*ReportRoleSyncRequest)(nil),           // 31: fairlead.clouddriver.v1.ReportRoleSyncRequest
-	(*ReportRoleSyncResponse)(nil),          // 32: fairlead.clouddriver.v1.ReportRoleSyncResponse
-	(*GetDeckViewRequest)(nil),              // 33: fairlead.clouddriver.v1.GetDeckViewRequest
-	(*WatchAccountsRequest)(nil),            // 34: fairlead.clouddriver.v1.WatchAccountsRequest
-	(*WatchAccountsResponse)(nil),           // 35: fairlead.clouddriver.v1.WatchAccountsResponse
-	(*CustomKindSet)(nil),                   // 36: fairlead.clouddriver.v1.CustomKindSet
-	(*Capture)(nil),                         // 37: fairlead.clouddriver.v1.Capture
-	(*NoticeAccountRequest)(nil),            // 38: fairlead.clouddriver.v1.NoticeAccountRequest
-	(*NoticeAccountResponse)(nil),           // 39: fairlead.clouddriver.v1.NoticeAccountResponse
-	(*ReportAccountsRequest)(nil),           // 40: fairlead.clouddriver.v1.ReportAccountsRequest
-	(*Credentials)(nil),                     // 41: fairlead.clouddriver.v1.Credentials
-	(*ReportAccountsResponse)(nil),          // 42: fairlead.clouddriver.v1.ReportAccountsResponse
-	(*MissingFiles)(nil),                    // 43: fairlead.clouddriver.v1.MissingFiles
-	(*ReportBuiltInAccountsRequest)(nil),    // 44: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	(*BuiltInAccount)(nil),                  // 45: fairlead.clouddriver.v1.BuiltInAccount
-	(*ReportBuiltInAccountsResponse)(nil),   // 46: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	(*RenewBuiltInReportRequest)(nil),       // 47: fairlead.clouddriver.v1.RenewBuiltInReportRequest
-	(*RenewBuiltInReportResponse)(nil),      // 48: fairlead.clouddriver.v1.RenewBuiltInReportResponse
-	(*ClaimInspectionRequest)(nil),          // 49: fairlead.clouddriver.v1.ClaimInspectionRequest
-	(*ClaimInspectionResponse)(nil),         // 50: fairlead.clouddriver.v1.ClaimInspectionResponse
-	(*Inspection)(nil),                      // 51: fairlead.clouddriver.v1.Inspection
-	(*InspectionResult)(nil),                // 52: fairlead.clouddriver.v1.InspectionResult
-	(*ReportInspectionResponse)(nil),        // 53: fairlead.clouddriver.v1.ReportInspectionResponse
-	(*HoldNewAccountsRequest)(nil),          // 54: fairlead.clouddriver.v1.HoldNewAccountsRequest
-	(*HoldNewAccountsResponse)(nil),         // 55: fairlead.clouddriver.v1.HoldNewAccountsResponse
-	(*Account)(nil),                         // 56: fairlead.clouddriver.v1.Account
-	(*ListNamespacesRequest)(nil),           // 57: fairlead.clouddriver.v1.ListNamespacesRequest
-	(*ListNamespacesResponse)(nil),          // 58: fairlead.clouddriver.v1.ListNamespacesResponse
-	(*AccountNamespaces)(nil),               // 59: fairlead.clouddriver.v1.AccountNamespaces
-	(*GetStatusRequest)(nil),                // 60: fairlead.clouddriver.v1.GetStatusRequest
-	(*CacheProbe)(nil),                      // 61: fairlead.clouddriver.v1.CacheProbe
-	(*CacheReads)(nil),                      // 62: fairlead.clouddriver.v1.CacheReads
-	(*CacheProbeResult)(nil),                // 63: fairlead.clouddriver.v1.CacheProbeResult
-	(*SelfCheck)(nil),                       // 64: fairlead.clouddriver.v1.SelfCheck
-	(*GetStatusResponse)(nil),               // 65: fairlead.clouddriver.v1.GetStatusResponse
-	(*Health_Notice)(nil),                   // 66: fairlead.clouddriver.v1.Health.Notice
-	(*Health_CacheRow)(nil),                 // 67: fairlead.clouddriver.v1.Health.CacheRow
-	(*RolloutRequest_Command)(nil),          // 68: fairlead.clouddriver.v1.RolloutRequest.Command
-	(*RolloutRequest_Plan)(nil),             // 69: fairlead.clouddriver.v1.RolloutRequest.Plan
-	(*RolloutResponse_PlanRequest)(nil),     // 70: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	(*RolloutResponse_Result)(nil),          // 71: fairlead.clouddriver.v1.RolloutResponse.Result
-	(*RolloutResponse_Section)(nil),         // 72: fairlead.clouddriver.v1.RolloutResponse.Section
-	(*RolloutResponse_Output)(nil),          // 73: fairlead.clouddriver.v1.RolloutResponse.Output
-	(*SyncTasksResponse_Claim)(nil),         // 74: fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	(*ListOverdueStagesResponse_Stage)(nil), // 75: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	nil,                                     // 76: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	nil,                                     // 77: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	nil,                                     // 78: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*InspectionResult_Pod)(nil),            // 79: fairlead.clouddriver.v1.InspectionResult.Pod
-	nil,                                     // 80: fairlead.clouddriver.v1.CacheReads.MarkersEntry
-	(*SelfCheck_UnloadedAccount)(nil),       // 81: fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
-	(*structpb.Struct)(nil),                 // 82: google.protobuf.Struct
-	(*GetDeckViewResponse)(nil),             // 83: fairlead.clouddriver.v1.GetDeckViewResponse
+	(ProbeAnswer)(0),                        // 0: fairlead.clouddriver.v1.ProbeAnswer
+	(ReadPath)(0),                           // 1: fairlead.clouddriver.v1.ReadPath
+	(UserAccess_Source)(0),                  // 2: fairlead.clouddriver.v1.UserAccess.Source
+	(Health_State)(0),                       // 3: fairlead.clouddriver.v1.Health.State
+	(BuiltInAccount_Owner)(0),               // 4: fairlead.clouddriver.v1.BuiltInAccount.Owner
+	(*ExecuteRequest)(nil),                  // 5: fairlead.clouddriver.v1.ExecuteRequest
+	(*DeployHint)(nil),                      // 6: fairlead.clouddriver.v1.DeployHint
+	(*UserAccess)(nil),                      // 7: fairlead.clouddriver.v1.UserAccess
+	(*HealthCheck)(nil),                     // 8: fairlead.clouddriver.v1.HealthCheck
+	(*Health)(nil),                          // 9: fairlead.clouddriver.v1.Health
+	(*RolloutLink)(nil),                     // 10: fairlead.clouddriver.v1.RolloutLink
+	(*ValidateManifestsRequest)(nil),        // 11: fairlead.clouddriver.v1.ValidateManifestsRequest
+	(*ValidateManifestsResponse)(nil),       // 12: fairlead.clouddriver.v1.ValidateManifestsResponse
+	(*Planning)(nil),                        // 13: fairlead.clouddriver.v1.Planning
+	(*ExecuteResponse)(nil),                 // 14: fairlead.clouddriver.v1.ExecuteResponse
+	(*Exit)(nil),                            // 15: fairlead.clouddriver.v1.Exit
+	(*RolloutRequest)(nil),                  // 16: fairlead.clouddriver.v1.RolloutRequest
+	(*RolloutResponse)(nil),                 // 17: fairlead.clouddriver.v1.RolloutResponse
+	(*SaveTaskRequest)(nil),                 // 18: fairlead.clouddriver.v1.SaveTaskRequest
+	(*SaveTaskResponse)(nil),                // 19: fairlead.clouddriver.v1.SaveTaskResponse
+	(*SyncTasksRequest)(nil),                // 20: fairlead.clouddriver.v1.SyncTasksRequest
+	(*SyncTasksResponse)(nil),               // 21: fairlead.clouddriver.v1.SyncTasksResponse
+	(*AbandonRolloutRequest)(nil),           // 22: fairlead.clouddriver.v1.AbandonRolloutRequest
+	(*AbandonRolloutResponse)(nil),          // 23: fairlead.clouddriver.v1.AbandonRolloutResponse
+	(*ReportTaskPollsRequest)(nil),          // 24: fairlead.clouddriver.v1.ReportTaskPollsRequest
+	(*ReportTaskPollsResponse)(nil),         // 25: fairlead.clouddriver.v1.ReportTaskPollsResponse
+	(*ListOverdueStagesRequest)(nil),        // 26: fairlead.clouddriver.v1.ListOverdueStagesRequest
+	(*ListOverdueStagesResponse)(nil),       // 27: fairlead.clouddriver.v1.ListOverdueStagesResponse
+	(*ReportStageRequest)(nil),              // 28: fairlead.clouddriver.v1.ReportStageRequest
+	(*ReportStageResponse)(nil),             // 29: fairlead.clouddriver.v1.ReportStageResponse
+	(*ClaimRoleSyncRequest)(nil),            // 30: fairlead.clouddriver.v1.ClaimRoleSyncRequest
+	(*ClaimRoleSyncResponse)(nil),           // 31: fairlead.clouddriver.v1.ClaimRoleSyncResponse
+	(*ReportRoleSyncRequest)(nil),           // 32: fairlead.clouddriver.v1.ReportRoleSyncRequest
+	(*ReportRoleSyncResponse)(nil),          // 33: fairlead.clouddriver.v1.ReportRoleSyncResponse
+	(*GetDeckViewRequest)(nil),              // 34: fairlead.clouddriver.v1.GetDeckViewRequest
+	(*WatchAccountsRequest)(nil),            // 35: fairlead.clouddriver.v1.WatchAccountsRequest
+	(*WatchAccountsResponse)(nil),           // 36: fairlead.clouddriver.v1.WatchAccountsResponse
+	(*CustomKindSet)(nil),                   // 37: fairlead.clouddriver.v1.CustomKindSet
+	(*Capture)(nil),                         // 38: fairlead.clouddriver.v1.Capture
+	(*NoticeAccountRequest)(nil),            // 39: fairlead.clouddriver.v1.NoticeAccountRequest
+	(*NoticeAccountResponse)(nil),           // 40: fairlead.clouddriver.v1.NoticeAccountResponse
+	(*ReportAccountsRequest)(nil),           // 41: fairlead.clouddriver.v1.ReportAccountsRequest
+	(*Credentials)(nil),                     // 42: fairlead.clouddriver.v1.Credentials
+	(*ReportAccountsResponse)(nil),          // 43: fairlead.clouddriver.v1.ReportAccountsResponse
+	(*MissingFiles)(nil),                    // 44: fairlead.clouddriver.v1.MissingFiles
+	(*ReportBuiltInAccountsRequest)(nil),    // 45: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	(*BuiltInAccount)(nil),                  // 46: fairlead.clouddriver.v1.BuiltInAccount
+	(*ReportBuiltInAccountsResponse)(nil),   // 47: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	(*RenewBuiltInReportRequest)(nil),       // 48: fairlead.clouddriver.v1.RenewBuiltInReportRequest
+	(*RenewBuiltInReportResponse)(nil),      // 49: fairlead.clouddriver.v1.RenewBuiltInReportResponse
+	(*ClaimInspectionRequest)(nil),          // 50: fairlead.clouddriver.v1.ClaimInspectionRequest
+	(*ClaimInspectionResponse)(nil),         // 51: fairlead.clouddriver.v1.ClaimInspectionResponse
+	(*Inspection)(nil),                      // 52: fairlead.clouddriver.v1.Inspection
+	(*InspectionResult)(nil),                // 53: fairlead.clouddriver.v1.InspectionResult
+	(*ReportInspectionResponse)(nil),        // 54: fairlead.clouddriver.v1.ReportInspectionResponse
+	(*HoldNewAccountsRequest)(nil),          // 55: fairlead.clouddriver.v1.HoldNewAccountsRequest
+	(*HoldNewAccountsResponse)(nil),         // 56: fairlead.clouddriver.v1.HoldNewAccountsResponse
+	(*Account)(nil),                         // 57: fairlead.clouddriver.v1.Account
+	(*ListNamespacesRequest)(nil),           // 58: fairlead.clouddriver.v1.ListNamespacesRequest
+	(*ListNamespacesResponse)(nil),          // 59: fairlead.clouddriver.v1.ListNamespacesResponse
+	(*AccountNamespaces)(nil),               // 60: fairlead.clouddriver.v1.AccountNamespaces
+	(*GetStatusRequest)(nil),                // 61: fairlead.clouddriver.v1.GetStatusRequest
+	(*ProbeReport)(nil),                     // 62: fairlead.clouddriver.v1.ProbeReport
+	(*CacheProbe)(nil),                      // 63: fairlead.clouddriver.v1.CacheProbe
+	(*CacheReads)(nil),                      // 64: fairlead.clouddriver.v1.CacheReads
+	(*CacheProbeResult)(nil),                // 65: fairlead.clouddriver.v1.CacheProbeResult
+	(*SelfCheck)(nil),                       // 66: fairlead.clouddriver.v1.SelfCheck
+	(*GetStatusResponse)(nil),               // 67: fairlead.clouddriver.v1.GetStatusResponse
+	(*Health_Notice)(nil),                   // 68: fairlead.clouddriver.v1.Health.Notice
+	(*Health_CacheRow)(nil),                 // 69: fairlead.clouddriver.v1.Health.CacheRow
+	(*RolloutRequest_Command)(nil),          // 70: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),             // 71: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil),     // 72: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Result)(nil),          // 73: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Section)(nil),         // 74: fairlead.clouddriver.v1.RolloutResponse.Section
+	(*RolloutResponse_Output)(nil),          // 75: fairlead.clouddriver.v1.RolloutResponse.Output
+	(*SyncTasksResponse_Claim)(nil),         // 76: fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	(*ListOverdueStagesResponse_Stage)(nil), // 77: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	nil,                                     // 78: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	nil,                                     // 79: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	nil,                                     // 80: fairlead.clouddriver.v1.Credentials.FilesEntry
+	(*InspectionResult_Pod)(nil),            // 81: fairlead.clouddriver.v1.InspectionResult.Pod
+	nil,                                     // 82: fairlead.clouddriver.v1.CacheReads.MarkersEntry
+	(*SelfCheck_UnloadedAccount)(nil),       // 83: fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
+	(*structpb.Struct)(nil),                 // 84: google.protobuf.Struct
+	(*GetDeckViewResponse)(nil),             // 85: fairlead.clouddriver.v1.GetDeckViewResponse
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
-	12, // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
-	7,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
-	6,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	5,  // 3: fairlead.clouddriver.v1.ExecuteRequest.deploy_hint:type_name -> fairlead.clouddriver.v1.DeployHint
-	82, // 4: fairlead.clouddriver.v1.DeployHint.manifests:type_name -> google.protobuf.Struct
-	1,  // 5: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
-	2,  // 6: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
-	66, // 7: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
-	67, // 8: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
-	9,  // 9: fairlead.clouddriver.v1.Health.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	82, // 10: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
-	14, // 11: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
-	8,  // 12: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
-	68, // 13: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
-	69, // 14: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
-	6,  // 15: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	75, // 16: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	70, // 17: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	71, // 18: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
-	74, // 19: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	75, // 20: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	6,  // 21: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	56, // 22: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	37, // 23: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	76, // 24: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	77, // 25: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	82, // 26: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
-	41, // 27: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	78, // 28: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
-	43, // 29: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
-	45, // 30: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
-	82, // 31: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
-	3,  // 32: fairlead.clouddriver.v1.BuiltInAccount.owner:type_name -> fairlead.clouddriver.v1.BuiltInAccount.Owner
-	82, // 33: fairlead.clouddriver.v1.BuiltInAccount.properties:type_name -> google.protobuf.Struct
-	51, // 34: fairlead.clouddriver.v1.ClaimInspectionResponse.inspection:type_name -> fairlead.clouddriver.v1.Inspection
-	79, // 35: fairlead.clouddriver.v1.InspectionResult.pod:type_name -> fairlead.clouddriver.v1.InspectionResult.Pod
-	56, // 36: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	82, // 37: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
-	59, // 38: fairlead.clouddriver.v1.ListNamespacesResponse.accounts:type_name -> fairlead.clouddriver.v1.AccountNamespaces
-	64, // 39: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
-	63, // 40: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
-	62, // 41: fairlead.clouddriver.v1.GetStatusRequest.cache_reads:type_name -> fairlead.clouddriver.v1.CacheReads
-	80, // 42: fairlead.clouddriver.v1.CacheReads.markers:type_name -> fairlead.clouddriver.v1.CacheReads.MarkersEntry
-	0,  // 43: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
-	81, // 44: fairlead.clouddriver.v1.SelfCheck.unloaded_accounts:type_name -> fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
-	61, // 45: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
-	73, // 46: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
-	72, // 47: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
-	9,  // 48: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	36, // 49: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
-	4,  // 50: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	15, // 51: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
-	17, // 52: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
-	19, // 53: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
-	21, // 54: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
-	10, // 55: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
-	23, // 56: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
-	25, // 57: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
-	27, // 58: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
-	29, // 59: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:input_type -> fairlead.clouddriver.v1.ClaimRoleSyncRequest
-	31, // 60: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:input_type -> fairlead.clouddriver.v1.ReportRoleSyncRequest
-	33, // 61: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
-	34, // 62: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	54, // 63: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	38, // 64: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	40, // 65: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	44, // 66: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	47, // 67: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:input_type -> fairlead.clouddriver.v1.RenewBuiltInReportRequest
-	49, // 68: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:input_type -> fairlead.clouddriver.v1.ClaimInspectionRequest
-	52, // 69: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:input_type -> fairlead.clouddriver.v1.InspectionResult
-	57, // 70: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:input_type -> fairlead.clouddriver.v1.ListNamespacesRequest
-	60, // 71: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	13, // 72: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	16, // 73: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
-	18, // 74: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
-	20, // 75: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
-	22, // 76: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
-	11, // 77: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
-	24, // 78: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
-	26, // 79: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
-	28, // 80: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
-	30, // 81: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:output_type -> fairlead.clouddriver.v1.ClaimRoleSyncResponse
-	32, // 82: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:output_type -> fairlead.clouddriver.v1.ReportRoleSyncResponse
-	83, // 83: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
-	35, // 84: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	55, // 85: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	39, // 86: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	42, // 87: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	46, // 88: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	48, // 89: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:output_type -> fairlead.clouddriver.v1.RenewBuiltInReportResponse
-	50, // 90: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:output_type -> fairlead.clouddriver.v1.ClaimInspectionResponse
-	53, // 91: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:output_type -> fairlead.clouddriver.v1.ReportInspectionResponse
-	58, // 92: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:output_type -> fairlead.clouddriver.v1.ListNamespacesResponse
-	65, // 93: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	72, // [72:94] is the sub-list for method output_type
-	50, // [50:72] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	13, // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
+	8,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
+	7,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	6,  // 3: fairlead.clouddriver.v1.ExecuteRequest.deploy_hint:type_name -> fairlead.clouddriver.v1.DeployHint
+	84, // 4: fairlead.clouddriver.v1.DeployHint.manifests:type_name -> google.protobuf.Struct
+	2,  // 5: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
+	3,  // 6: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
+	68, // 7: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
+	69, // 8: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
+	10, // 9: fairlead.clouddriver.v1.Health.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	84, // 10: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
+	15, // 11: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
+	9,  // 12: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
+	70, // 13: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	71, // 14: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	7,  // 15: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	77, // 16: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	72, // 17: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	73, // 18: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	76, // 19: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	77, // 20: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	7,  // 21: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	57, // 22: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	38, // 23: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
+	78, // 24: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	79, // 25: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	84, // 26: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	42, // 27: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
+	80, // 28: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	44, // 29: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
+	46, // 30: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
+	84, // 31: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
+	4,  // 32: fairlead.clouddriver.v1.BuiltInAccount.owner:type_name -> fairlead.clouddriver.v1.BuiltInAccount.Owner
+	84, // 33: fairlead.clouddriver.v1.BuiltInAccount.properties:type_name -> google.protobuf.Struct
+	52, // 34: fairlead.clouddriver.v1.ClaimInspectionResponse.inspection:type_name -> fairlead.clouddriver.v1.Inspection
+	81, // 35: fairlead.clouddriver.v1.InspectionResult.pod:type_name -> fairlead.clouddriver.v1.InspectionResult.Pod
+	57, // 36: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	84, // 37: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	60, // 38: fairlead.clouddriver.v1.ListNamespacesResponse.accounts:type_name -> fairlead.clouddriver.v1.AccountNamespaces
+	66, // 39: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
+	65, // 40: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
+	64, // 41: fairlead.clouddriver.v1.GetStatusRequest.cache_reads:type_name -> fairlead.clouddriver.v1.CacheReads
+	62, // 42: fairlead.clouddriver.v1.GetStatusRequest.task_repository:type_name -> fairlead.clouddriver.v1.ProbeReport
+	62, // 43: fairlead.clouddriver.v1.GetStatusRequest.web_server:type_name -> fairlead.clouddriver.v1.ProbeReport
+	0,  // 44: fairlead.clouddriver.v1.ProbeReport.answer:type_name -> fairlead.clouddriver.v1.ProbeAnswer
+	82, // 45: fairlead.clouddriver.v1.CacheReads.markers:type_name -> fairlead.clouddriver.v1.CacheReads.MarkersEntry
+	1,  // 46: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
+	83, // 47: fairlead.clouddriver.v1.SelfCheck.unloaded_accounts:type_name -> fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
+	63, // 48: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
+	75, // 49: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	74, // 50: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
+	10, // 51: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	37, // 52: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
+	5,  // 53: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	16, // 54: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	18, // 55: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
+	20, // 56: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
+	22, // 57: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
+	11, // 58: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
+	24, // 59: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	26, // 60: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
+	28, // 61: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
+	30, // 62: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:input_type -> fairlead.clouddriver.v1.ClaimRoleSyncRequest
+	32, // 63: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:input_type -> fairlead.clouddriver.v1.ReportRoleSyncRequest
+	34, // 64: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
+	35, // 65: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	55, // 66: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	39, // 67: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	41, // 68: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	45, // 69: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	48, // 70: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:input_type -> fairlead.clouddriver.v1.RenewBuiltInReportRequest
+	50, // 71: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:input_type -> fairlead.clouddriver.v1.ClaimInspectionRequest
+	53, // 72: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:input_type -> fairlead.clouddriver.v1.InspectionResult
+	58, // 73: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:input_type -> fairlead.clouddriver.v1.ListNamespacesRequest
+	61, // 74: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	14, // 75: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	17, // 76: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	19, // 77: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
+	21, // 78: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
+	23, // 79: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
+	12, // 80: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
+	25, // 81: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	27, // 82: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
+	29, // 83: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
+	31, // 84: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:output_type -> fairlead.clouddriver.v1.ClaimRoleSyncResponse
+	33, // 85: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:output_type -> fairlead.clouddriver.v1.ReportRoleSyncResponse
+	85, // 86: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
+	36, // 87: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	56, // 88: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	40, // 89: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	43, // 90: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	47, // 91: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	49, // 92: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:output_type -> fairlead.clouddriver.v1.RenewBuiltInReportResponse
+	51, // 93: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:output_type -> fairlead.clouddriver.v1.ClaimInspectionResponse
+	54, // 94: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:output_type -> fairlead.clouddriver.v1.ReportInspectionResponse
+	59, // 95: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:output_type -> fairlead.clouddriver.v1.ListNamespacesResponse
+	67, // 96: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	75, // [75:97] is the sub-list for method output_type
+	53, // [53:75] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -5965,15 +6120,15 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 		(*RolloutResponse_Plan)(nil),
 		(*RolloutResponse_Result_)(nil),
 	}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58].OneofWrappers = []any{}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   78,
+			NumEnums:      5,
+			NumMessages:   79,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

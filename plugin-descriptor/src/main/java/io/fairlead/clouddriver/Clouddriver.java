@@ -15,10 +15,14 @@ import java.lang.reflect.Constructor;
 import java.lang.reflect.Field;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
+import java.net.InetAddress;
+import java.net.URI;
+import java.net.URISyntaxException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
+import java.util.EventObject;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -81,7 +85,9 @@ import org.springframework.util.ReflectionUtils;
  *                       (setApp), Manifest.Status (unavailable), SearchController (its field searchProviders),
  *                       SearchProvider (search), SearchResultSet (its accessors), KubernetesCacheUtils (its field
  *                       cache), the Kubernetes view providers (the methods that FastReads lists),
- *                       ModelObjectViewModelPostProcessor, Task (updateOwnerId), ClouddriverHostname (ID)
+ *                       ModelObjectViewModelPostProcessor, Task (updateOwnerId), ClouddriverHostname (ID),
+ *                       SqlTaskRepository (its fields jooq and poolName), RedisTaskRepository (its field
+ *                       redisClientDelegate), DualTaskRepository (its field primary)
  *          cats         SqlProviderCache (its field backingStore), SqlCache (its fields jooq and sqlNames), SqlNames
  *                       (resourceTableName, relTableName)
  *          Fiat         FiatStatus (isEnabled, isLegacyFallbackEnabled),
@@ -92,9 +98,10 @@ import org.springframework.util.ReflectionUtils;
  *          Kubernetes   V1Job (getStatus, setStatus), V1JobStatus (setSucceeded, addConditionsItem), V1JobCondition
  *                       (setType, setStatus)
  *          kork         ConfigFileService (getLocalPath), OkHttpClientProvider (getClient), DefaultServiceEndpoint,
- *                       OkHttpClientConfigurationProperties (getReadTimeoutMs), BasicCredentialsLoader (its parser)
- *          Spring       WebServerInitializedEvent, and through it the header limit of Tomcat's connector;
- *                       HealthIndicator and Health
+ *                       OkHttpClientConfigurationProperties (getReadTimeoutMs), BasicCredentialsLoader (its parser),
+ *                       NamedDatabaseContextHolder (set), RedisClientDelegate (withCommandsClient), Jedis (rpushx)
+ *          Spring       WebServerInitializedEvent, and through it the address and header limit of Tomcat's connector;
+ *                       ContextClosedEvent, HealthIndicator and Health
  * </pre>
  */
 final class Clouddriver implements CacheProbe.Source {
@@ -117,6 +124,9 @@ final class Clouddriver implements CacheProbe.Source {
   private static final String HOSTNAME = "com.netflix.spinnaker.clouddriver.core.ClouddriverHostname";
   /** The prefix of the routes with which Orca forces the retry of a task. */
   static final String TASK_RETRY_ROUTES = "/{cloudProvider}/task/{id}";
+  /** This route needs no permission, account or database. /health can be down for one account, or on another port. */
+  private static final String PROBE_ROUTE = "/features/stages";
+  static final String POOL_SELECTOR = "com.netflix.spinnaker.kork.sql.routing.NamedDatabaseContextHolder";
   static final String UNKNOWN_AGENT_CLEANUP = "com.netflix.spinnaker.cats.sql.cache.SqlUnknownAgentCleanupAgent";
   static final String CACHING_AGENT_DISPATCHER = KUBERNETES + "caching.agent.KubernetesCachingAgentDispatcher";
   static final String BUILD_CACHING_AGENTS = "buildAllCachingAgents";
@@ -399,14 +409,41 @@ final class Clouddriver implements CacheProbe.Source {
         .startsWith(AgentJobExecutor.SCHEME);
   }
 
-  /** Returns the request header limit in bytes if the event announces the start of Clouddriver's main web server. */
-  static OptionalInt headerLimit(Object event) {
+  /** Returns Tomcat's connector if the event announces the start of Clouddriver's main web server, or else null. */
+  static Object startedConnector(Object event) {
     if (!event.getClass().getName().endsWith("WebServerInitializedEvent")
         || callGetter(callGetter(event, "getApplicationContext"), "getServerNamespace") != null) {
+      return null;
+    }
+    return callGetter(callGetter(callGetter(event, "getWebServer"), "getTomcat"), "getConnector");
+  }
+
+  /** Reports whether the event announces that an application context is closing. */
+  static boolean isShutdown(EventObject event, Object context) {
+    return event.getClass().getSimpleName().equals("ContextClosedEvent") && event.getSource() == context;
+  }
+
+  /** Returns the URL of {@link #PROBE_ROUTE} on the address on which the connector listens. */
+  static String ownUrl(Object connector, Environment env) throws URISyntaxException {
+    InetAddress address = (InetAddress) callGetter(callGetter(connector, "getProtocolHandler"), "getAddress");
+    if (address == null || address.isAnyLocalAddress()) {
+      address = InetAddress.getLoopbackAddress();
+    }
+    // The connector's scheme can be that of a proxy in front of it.
+    boolean usesTls = (Boolean) callGetter(callGetter(connector, "getProtocolHandler"), "isSSLEnabled");
+    String path = env.getProperty("server.servlet.context-path", "") + env.getProperty("spring.mvc.servlet.path", "")
+        + PROBE_ROUTE;
+    return new URI(usesTls ? "https" : "http", null, address.getHostAddress(),
+        (Integer) callGetter(connector, "getLocalPort"), path, null, null).normalize().toString();
+  }
+
+  /** Returns the request header limit in bytes if the event announces the start of Clouddriver's main web server. */
+  static OptionalInt headerLimit(Object event) {
+    Object connector = startedConnector(event);
+    if (connector == null) {
       return OptionalInt.empty();
     }
-    Object protocol = callGetter(callGetter(callGetter(callGetter(event, "getWebServer"), "getTomcat"), "getConnector"),
-        "getProtocolHandler");
+    Object protocol = callGetter(connector, "getProtocolHandler");
     // Older versions of Tomcat have one limit for requests and responses.
     String getter = "getMaxHttpRequestHeaderSize";
     return OptionalInt.of((Integer) callGetter(protocol,
@@ -483,7 +520,7 @@ final class Clouddriver implements CacheProbe.Source {
         type -> (String) ReflectionUtils.invokeMethod(linkTable, names, type));
   }
 
-  private static Object readField(Object target, String name) {
+  static Object readField(Object target, String name) {
     Field field = ReflectionUtils.findField(target.getClass(), name);
     if (field == null) {
       throw new IllegalStateException(target.getClass().getName() + " has no field " + name);

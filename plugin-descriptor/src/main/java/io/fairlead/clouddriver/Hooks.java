@@ -37,7 +37,7 @@ final class Hooks implements BeanPostProcessor {
   private final AccountKinds kinds; // Null if this Clouddriver does not support it.
   private final OperationInputs inputs = new OperationInputs(account -> accounts().isGroup(account));
   private final SelfCheck selfCheck = new SelfCheck();
-  private final CacheProbe cacheProbe = new CacheProbe();
+  private final Probes probes;
   private final ReadInterceptor reads = new ReadInterceptor(Clouddriver.CACHE_UTILS, Clouddriver.VIEW_PROVIDERS,
       System::currentTimeMillis, selfCheck::setReadPath);
   private final boolean usesFastReads;
@@ -45,6 +45,7 @@ final class Hooks implements BeanPostProcessor {
   private final UserAccess userAccess = new UserAccess(account -> accounts().isGroup(account));
   private final Set<String> missingControllers = ConcurrentHashMap.newKeySet();
   private volatile AgentJobExecutor executor;
+  private volatile OperationInterceptor operations;
   private volatile boolean protectsPolls;
 
   Hooks(DefaultListableBeanFactory beans, Clouddriver clouddriver) {
@@ -56,6 +57,7 @@ final class Hooks implements BeanPostProcessor {
     this.usesFastReads = Settings.readBoolean(environment, Settings.PREFIX + "fastReads", selfCheck::addSettingError)
         && selfCheck.usesSqlCache();
     this.bridge = new BridgeClient(settings);
+    this.probes = new Probes(environment, address -> clouddriver.httpClient("clouddriver", address));
     this.kinds = createAccountKinds();
     this.leases = new TaskLeases(bridge, SplitService.runsOperations(environment));
     this.stages =
@@ -72,7 +74,7 @@ final class Hooks implements BeanPostProcessor {
     registerBean("fairleadHeaderReport", HeaderReport.class, () -> headerReport);
     registerBean("fairleadAccounts", AccountWatcher.class,
         () -> new AccountWatcher(bridge, settings, kinds != null, headerReport::headers,
-            () -> cacheProbe.addResult(selfCheck.toMessage(userAccess.isFiatEnabled())), cacheProbe::onStatus));
+            () -> probes.addResults(selfCheck.toMessage(userAccess.isFiatEnabled())), probes::onStatus));
     registerBean("fairleadAccountSource", clouddriver.accountSourceType(),
         () -> new AccountSource(accounts(), clouddriver.managedAccount, clouddriver::configuredAccounts));
     registerBean("fairleadReloader", AccountReloader.class, this::createReloader);
@@ -96,10 +98,9 @@ final class Hooks implements BeanPostProcessor {
     missingControllers.addAll(
         List.of(Clouddriver.OPERATIONS_CONTROLLER, Clouddriver.MANIFEST_CONTROLLER, Clouddriver.JOB_CONTROLLER));
     registerBean("fairleadControllerCheck", SmartInitializingSingleton.class, () -> this::reportMissingHooks);
-    // Lookups start after Clouddriver has created all beans, so that they cannot interfere with its startup.
-    registerBean("fairleadCacheProbe", SmartInitializingSingleton.class,
-        () -> () -> cacheProbe.enable(clouddriver.hasCache() ? clouddriver : null,
-            beans.getBean(Environment.class).getProperty("sql.table-namespace", "")));
+    registerBean("fairleadProbes", Probes.class, () -> probes);
+    // Probes start after Clouddriver has created all beans, so that they cannot interfere with its startup.
+    registerBean("fairleadProbeStarter", SmartInitializingSingleton.class, () -> this::enableProbes);
     if (usesFastReads) {
       registerBean("fairleadReads", ReadInterceptor.class, () -> reads);
       registerBean("fairleadReadsStarter", SmartInitializingSingleton.class,
@@ -114,6 +115,16 @@ final class Hooks implements BeanPostProcessor {
 
   private AccountWatcher accounts() {
     return beans.getBean(AccountWatcher.class);
+  }
+
+  private void enableProbes() {
+    Environment environment = beans.getBean(Environment.class);
+    probes.cache.enable(clouddriver.hasCache() ? clouddriver : null,
+        environment.getProperty("sql.table-namespace", ""));
+    if (operations != null && operations.repository() != null) {
+      probes.tasks.enable(new TaskRepositoryCheck(operations.repository(),
+          () -> SplitService.needsTasks(environment, operations.hasReceivedOperation()), selfCheck::addWarning));
+    }
   }
 
   private AccountKinds createAccountKinds() {
@@ -168,8 +179,9 @@ final class Hooks implements BeanPostProcessor {
     return guard(bean, () -> {
       userAccess.observeBean(bean);
       if (type.equals(Clouddriver.OPERATIONS_CONTROLLER)) {
-        new OperationInterceptor(bridge, isAgentAccount, account -> accounts().isGroup(account), () -> executor,
-            new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL, stages), leases, inputs).install(bean);
+        operations = new OperationInterceptor(bridge, isAgentAccount, account -> accounts().isGroup(account),
+            () -> executor, new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL, stages), leases, inputs);
+        operations.install(bean);
       } else if (type.equals(Clouddriver.OPERATIONS_SERVICE) && !inputs.install(bean)) {
         selfCheck.addWarning("the plugin cannot extend " + type + ", so rollouts fail when Clouddriver restarts");
       } else if (type.equals(Clouddriver.MANIFEST_CONTROLLER)) {

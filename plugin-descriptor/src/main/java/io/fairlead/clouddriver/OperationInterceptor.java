@@ -51,6 +51,8 @@ final class OperationInterceptor {
   private final Executor reporter =
       new ThreadPoolExecutor(0, 1, 10, TimeUnit.SECONDS, new ArrayBlockingQueue<>(1),
           new ThreadPoolExecutor.DiscardPolicy());
+  private volatile TaskRepository repository;
+  private volatile boolean hasReceivedOperation;
 
   OperationInterceptor(BridgeClient bridge, Predicate<String> isAgentAccount, Predicate<String> isGroup,
       Supplier<AgentJobExecutor> executor, TaskHolds holds, TaskLeases leases, OperationInputs inputs) {
@@ -76,6 +78,7 @@ final class OperationInterceptor {
     ReflectionUtils.makeAccessible(tasks);
     Object originalProcessor = ReflectionUtils.getField(processor, controller);
     TaskRepository originalTasks = (TaskRepository) ReflectionUtils.getField(tasks, controller);
+    repository = originalTasks;
     leases.install(originalProcessor, (lease, claim) -> resume(originalProcessor, originalTasks, lease, claim));
     holds.install(originalProcessor);
     ReflectionUtils.setField(processor, controller,
@@ -87,7 +90,17 @@ final class OperationInterceptor {
             : method.invoke(originalTasks, arguments)));
   }
 
+  /** Returns Clouddriver's task repository, or null if the controller is unsupported. */
+  TaskRepository repository() {
+    return repository;
+  }
+
+  boolean hasReceivedOperation() {
+    return hasReceivedOperation;
+  }
+
   private Object process(Object processor, Method method, Object[] arguments) throws ReflectiveOperationException {
+    hasReceivedOperation = true;
     List<Object> operations = new ArrayList<>();
     boolean onlyAgentAccounts = true;
     TaskLease lease = leases.newLease();

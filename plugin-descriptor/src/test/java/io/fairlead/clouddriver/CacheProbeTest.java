@@ -86,11 +86,11 @@ class CacheProbeTest implements CacheProbe.Source {
   void countsHungLookupsAndLimitsTheirConnections() {
     probe.enable(this, "");
     onLookup = () -> {
-      boolean isFull = lookups == CacheProbe.MAX_RUNNING_LOOKUPS;
+      boolean isFull = lookups == Probe.MAX_RUNNING_ATTEMPTS;
       int unanswered = exchange(MARKERS).at("/cacheReads/unansweredLookups").asInt();
       assertEquals(isFull ? lookups + 1 : 1, unanswered);
     };
-    assertEquals(CacheProbe.MAX_RUNNING_LOOKUPS, exchange(MARKERS).at("/cacheReads/markers/bridge").asInt());
+    assertEquals(Probe.MAX_RUNNING_ATTEMPTS, exchange(MARKERS).at("/cacheReads/markers/bridge").asInt());
   }
 
   @Test

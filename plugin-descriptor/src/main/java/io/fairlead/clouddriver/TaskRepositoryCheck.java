@@ -1,0 +1,88 @@
+package io.fairlead.clouddriver;
+
+import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
+import io.fairlead.clouddriver.ServiceProbe.Answer;
+import java.lang.reflect.Method;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import org.jooq.DSLContext;
+import org.springframework.util.ClassUtils;
+import org.springframework.util.ReflectionUtils;
+
+/**
+ * Reads a task that does not exist, and sends writes that change nothing over the repository's own connections. A real
+ * task would remain for days, because the repository cannot delete one.
+ */
+final class TaskRepositoryCheck implements Callable<Answer> {
+  private static final String MISSING_ID = "fairlead-probe";
+  private static final List<String> TABLES = List.of("tasks", "task_states", "task_results");
+
+  private final TaskRepository repository;
+  private final BooleanSupplier isUsed;
+  private final Runnable write;
+
+  /** warn is called if the check can only read. */
+  TaskRepositoryCheck(TaskRepository repository, BooleanSupplier isUsed, Consumer<String> warn) {
+    this.repository = repository;
+    this.isUsed = isUsed;
+    this.write = findWriteOrWarn(repository, warn);
+  }
+
+  @Override
+  public Answer call() {
+    if (!isUsed.getAsBoolean()) {
+      return Answer.UNUSED;
+    }
+    return QueryScope.withDeadline(() -> {
+      repository.get(MISSING_ID);
+      write.run();
+      return Answer.SUCCEEDED;
+    });
+  }
+
+  private static Runnable findWriteOrWarn(Object repository, Consumer<String> warn) {
+    try {
+      return findWrite(repository);
+    } catch (ReflectiveOperationException | RuntimeException | LinkageError e) {
+      warn.accept("the plugin cannot verify that Clouddriver's task repository is writable (" + e + ")");
+      return () -> {};
+    }
+  }
+
+  private static Runnable findWrite(Object repository) throws ReflectiveOperationException {
+    switch (repository.getClass().getSimpleName()) {
+      case "DualTaskRepository":
+        return findWrite(Clouddriver.readField(repository, "primary"));
+      case "SqlTaskRepository":
+        return findSqlWrite(repository);
+      case "RedisTaskRepository":
+        return findRedisWrite(Clouddriver.readField(repository, "redisClientDelegate"));
+      default:
+        return () -> {}; // The tasks are in memory, or in the store of another plugin.
+    }
+  }
+
+  private static Runnable findSqlWrite(Object repository) throws ReflectiveOperationException {
+    DSLContext jooq = (DSLContext) Clouddriver.readField(repository, "jooq");
+    Object pool = Clouddriver.readField(repository, "poolName");
+    Class<?> selectorType = Class.forName(Clouddriver.POOL_SELECTOR, true, repository.getClass().getClassLoader());
+    Object selector = selectorType.getField("INSTANCE").get(null);
+    Method selectPool = selectorType.getMethod("set", String.class);
+    return () -> {
+      ReflectionUtils.invokeMethod(selectPool, selector, pool); // The selection ends with the attempt's thread.
+      TABLES.forEach(table -> jooq.execute("INSERT INTO " + table + " SELECT * FROM " + table + " WHERE 1 = 0"));
+    };
+  }
+
+  /** RPUSHX ignores a missing key. A Redis server that is read-only or out of memory rejects it nevertheless. */
+  private static Runnable findRedisWrite(Object redis) throws ReflectiveOperationException {
+    Method withClient = redis.getClass().getMethod("withCommandsClient", Function.class);
+    Function<Object, Object> push = client -> ReflectionUtils.invokeMethod(
+        ClassUtils.getMethod(client.getClass(), "rpushx", String.class, String[].class), client,
+        "taskHistory:" + MISSING_ID, new String[] {""});
+    return () -> ReflectionUtils.invokeMethod(withClient, redis, push);
+  }
+}
