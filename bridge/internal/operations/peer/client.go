@@ -51,6 +51,8 @@ type Directory interface {
 	// sessions on other bridges that last served an account.
 	OtherBridges() []store.Bridge
 	RemoteSessions(account string) []*store.Agent
+	// RegisteredBridges is like OtherBridges, but includes the bridges without a recent heartbeat.
+	RegisteredBridges() []store.Bridge
 	// SessionCounts counts the cached sessions by bridge. RefreshedAt returns when the cached data was read.
 	SessionCounts() map[string]int
 	RefreshedAt() time.Time

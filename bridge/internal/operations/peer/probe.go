@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -52,9 +53,11 @@ type probeResult struct {
 	cause string
 	// response is nil if the bridge did not report its problems.
 	response *peerv1.ProbeResponse
+	// host is set only for a silent bridge that was unreachable.
+	host hostState
 }
 
-// RunProbes probes the other live bridges until ctx is done.
+// RunProbes probes the other bridges until ctx is done.
 func (c *Client) RunProbes(ctx context.Context) error {
 	for range wake.Every(ctx, probeInterval) {
 		c.probeAll(ctx, time.Now())
@@ -62,17 +65,17 @@ func (c *Client) RunProbes(ctx context.Context) error {
 	return nil
 }
 
-// probeAll probes each live bridge once, and replaces c.peers.
+// probeAll probes each bridge once, and replaces c.peers.
 func (c *Client) probeAll(ctx context.Context, now time.Time) {
 	// Read the time first, so that a concurrent refresh can only make a heartbeat appear older.
 	refreshedAt := c.opts.Directory.RefreshedAt()
-	bridges := c.opts.Directory.OtherBridges()
+	bridges := c.listBridgesToProbe()
 	sessionCounts := c.opts.Directory.SessionCounts()
 	results := make([]probeResult, len(bridges))
 	var wg sync.WaitGroup
 	for i, b := range bridges {
 		if b.Address != "" {
-			wg.Go(func() { results[i] = c.probe(ctx, b) })
+			wg.Go(func() { results[i] = c.probeBridgeAndHost(ctx, b) })
 		} else if sessionCounts[b.Name] > 0 {
 			results[i] = probeResult{code: reasoncode.Missing, cause: "it has agents, but no peer address"}
 		}
@@ -86,10 +89,33 @@ func (c *Client) probeAll(ctx context.Context, now time.Time) {
 	peers := make(map[string]peerState, len(bridges))
 	for i, b := range bridges {
 		state := peerState{probeResult: results[i], bridge: b, hasAgents: sessionCounts[b.Name] > 0}
+		if state.isGone() {
+			continue
+		}
 		state.trackFailure(c.peers[b.Name], now, refreshedAt)
 		peers[b.Name] = state
 	}
 	c.peers = peers
+}
+
+// listBridgesToProbe returns the live bridges, and the silent ones that were not found to be gone since they were live.
+// Another pod can get the address of a bridge that is gone.
+func (c *Client) listBridgesToProbe() []store.Bridge {
+	bridges := c.opts.Directory.RegisteredBridges()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.DeleteFunc(bridges, func(b store.Bridge) bool {
+		_, isTracked := c.peers[b.Name]
+		return !b.IsAlive() && !isTracked
+	})
+}
+
+func (c *Client) probeBridgeAndHost(ctx context.Context, b store.Bridge) probeResult {
+	result := c.probe(ctx, b)
+	if !b.IsAlive() && result.code == reasoncode.Unreachable {
+		result.host = checkHost(ctx, b.Address)
+	}
+	return result
 }
 
 // probe calls a bridge on a new connection, because a NetworkPolicy can leave established connections open.

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"net"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,8 +32,8 @@ type fakeDirectory struct {
 	agents  []store.Agent
 }
 
-func (d *fakeDirectory) RefreshedAt() time.Time       { return d.now }
-func (d *fakeDirectory) OtherBridges() []store.Bridge { return d.bridges }
+func (d *fakeDirectory) RefreshedAt() time.Time            { return d.now }
+func (d *fakeDirectory) RegisteredBridges() []store.Bridge { return slices.Clone(d.bridges) }
 
 func (d *fakeDirectory) SessionCounts() map[string]int {
 	counts := map[string]int{}
@@ -124,7 +125,7 @@ func TestProbe_ReportsOnlyLastingFailuresOfLiveBridges(t *testing.T) {
 		"no address and no agents": func(p prober) { p.bridges[0].Address, p.agents = "", nil },
 	} {
 		p := newProber(ca, blocked.Address())
-		for range 6 {
+		for range 5 {
 			change(p)
 			if got := p.probe(t, 1); got != nil {
 				t.Errorf("%s: %v", name, got)
@@ -149,5 +150,56 @@ func TestProbe_ReportsOnlyLastingFailuresOfLiveBridges(t *testing.T) {
 	blocked.SetFaults(faultnet.Faults{})
 	if got := p.probe(t, 1); got != nil {
 		t.Errorf("after the fix: %v", got)
+	}
+}
+
+func TestProbe_ReportsSilentBridgeWhileItsPodExists(t *testing.T) {
+	t.Parallel()
+	ca, err := identity.LoadOrCreateAuthority(t.Context(), storetest.Migrated(t).Open(t), newKey(t))
+	must.NoError(t, err)
+	listen := func() net.Listener {
+		listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+		must.NoError(t, err)
+		t.Cleanup(func() { _ = listener.Close() })
+		return listener
+	}
+	hung := listen() // The kernel accepts connections for a stopped process.
+	exited := listen()
+	must.NoError(t, exited.Close())
+	fallSilent := func(p prober) { p.bridges[0].HeartbeatAgeMillis = store.BridgeHeartbeatTimeout.Milliseconds() }
+
+	for want, listener := range map[string]net.Listener{"has stopped responding": hung, "is not running": exited} {
+		p := newProber(ca, listener.Addr().String())
+		p.probe(t, 1)
+		fallSilent(p)
+		if got := p.probe(t, 1); len(got) != 1 || !strings.Contains(got[0].Text, want) {
+			t.Errorf("got %v, want %q", got, want)
+		}
+		p.bridges[0].StartedAt++
+		if got := p.Problems(); got != nil {
+			t.Errorf("after a restart: %v", got)
+		}
+	}
+
+	p := newProber(ca, exited.Addr().String())
+	fallSilent(p)
+	if got := p.probe(t, 1); got != nil {
+		t.Errorf("a bridge that died before this one started: %v", got)
+	}
+
+	p = newProber(ca, servePeer(t, ca.PeerServerConfig("beyond"), peerv1.UnimplementedPeerServiceServer{}))
+	p.probe(t, 1)
+	fallSilent(p)
+	if got := p.probe(t, 1); got != nil {
+		t.Errorf("another pod has the address: %v", got)
+	}
+
+	finding := problem.Finding{Check: "database-reachable", Level: problem.Fault, Code: reasoncode.Unreachable}
+	p = newProber(ca, servePeer(t, ca.PeerServerConfig("there"),
+		peer.NewServer(nil, nil, nil, nil, nil, func() []problem.Finding { return []problem.Finding{finding} })))
+	p.probe(t, 1)
+	fallSilent(p)
+	if got := p.probe(t, 1); got != nil || !slices.Contains(p.RemoteProblems()["there"], finding) {
+		t.Errorf("a bridge without its database: got %v and %v", got, p.RemoteProblems())
 	}
 }

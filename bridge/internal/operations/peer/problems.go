@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// failureGracePeriod is how long a bridge must keep writing heartbeats while its probes fail. A bridge that has stopped
-// or was killed writes none, so it is never reported, although it counts as live for a while.
+// failureGracePeriod is how long a bridge must keep writing heartbeats while its probes fail. A bridge that was killed
+// writes none, so it has time to restart until it counts as silent.
 const failureGracePeriod = 12 * time.Second
 
 // peerState is the result of the latest probes of one bridge.
@@ -39,14 +39,23 @@ func (s *peerState) trackFailure(previous peerState, now, refreshedAt time.Time)
 	}
 }
 
+// isGone reports whether nothing shows that a silent bridge or its pod still exists.
+func (s *peerState) isGone() bool {
+	if s.bridge.IsAlive() {
+		return false
+	}
+	hasResponded := s.code == "" && s.bridge.Address != ""
+	return !hasResponded && s.host == hostGone
+}
+
 // describes reports whether the state belongs to the bridge's current process.
 func (s *peerState) describes(b store.Bridge) bool {
 	return s.bridge.StartedAt == b.StartedAt && s.bridge.Address == b.Address
 }
 
-// livePeers returns the states of the probed bridges that are still live, sorted by name.
-func (c *Client) livePeers() (list []peerState) {
-	bridges := c.opts.Directory.OtherBridges()
+// currentPeers returns the states of the probed bridges that are still registered, sorted by name.
+func (c *Client) currentPeers() (list []peerState) {
+	bridges := c.opts.Directory.RegisteredBridges()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, b := range bridges {
@@ -57,11 +66,14 @@ func (c *Client) livePeers() (list []peerState) {
 	return list
 }
 
-// Problems returns a finding for each live bridge that this bridge cannot reach. The finding is a fault if that bridge
-// has agents, and otherwise a warning.
+// Problems returns a finding for each bridge that this bridge cannot reach. The finding is a fault if that bridge is
+// silent or has agents, and otherwise a warning.
 func (c *Client) Problems() (list []problem.Finding) {
-	for _, state := range c.livePeers() {
-		if state.isConfirmed {
+	for _, state := range c.currentPeers() {
+		switch {
+		case state.host != hostGone:
+			list = append(list, state.toSilentFinding())
+		case state.isConfirmed:
 			list = append(list, state.toFinding(c.opts.BridgeName))
 		}
 	}
@@ -96,11 +108,11 @@ func (s *peerState) fix() string {
 		"or correct peers.advertise on bridge %q", port, s.bridge.Name)
 }
 
-// RemoteProblems returns the problems of the other bridges, by name. It has an entry, which can be empty, for each live
+// RemoteProblems returns the problems of the other bridges, by name. It has an entry, which can be empty, for each
 // bridge that responded to its last probe. A bridge of version 0.4.0 or earlier has none: its problems are unknown.
 func (c *Client) RemoteProblems() map[string][]problem.Finding {
 	byBridge := map[string][]problem.Finding{}
-	for _, state := range c.livePeers() {
+	for _, state := range c.currentPeers() {
 		if state.response == nil {
 			continue
 		}

@@ -72,6 +72,8 @@ type Directory struct {
 	remoteSessions  map[string]*store.Agent
 	remoteCounts    map[string]int
 	remoteByAccount map[string][]*store.Agent
+	// registeredBridges is like otherBridges, but includes the bridges without a recent heartbeat.
+	registeredBridges []store.Bridge
 	// sharedAccounts holds the accounts that are in both localByAccount and remoteByAccount.
 	sharedAccounts sets.Set[string]
 	// fences holds the fences by account. See Fence.
@@ -280,6 +282,13 @@ func (d *Directory) OtherBridges() []store.Bridge {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.otherBridges)
+}
+
+// RegisteredBridges is like OtherBridges, but includes the bridges that have died without deregistering.
+func (d *Directory) RegisteredBridges() []store.Bridge {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Clone(d.registeredBridges)
 }
 
 // RefreshedAt returns when the last successful refresh started. Heartbeat ages are relative to that refresh.

@@ -65,8 +65,9 @@ func (d *Directory) refreshSessions(ctx context.Context) (disconnected []*localS
 // holds d.mu.
 func (d *Directory) setBridges(bridges []store.Bridge) {
 	previous := d.otherBridges
-	d.otherBridges = slices.DeleteFunc(bridges, func(b store.Bridge) bool {
-		return b.Name == d.opts.BridgeName || !b.IsAlive()
+	d.registeredBridges = slices.DeleteFunc(bridges, func(b store.Bridge) bool { return b.Name == d.opts.BridgeName })
+	d.otherBridges = slices.DeleteFunc(slices.Clone(d.registeredBridges), func(b store.Bridge) bool {
+		return !b.IsAlive()
 	})
 	isSame := func(a, b store.Bridge) bool { return a.Name == b.Name && a.Address == b.Address }
 	if slices.EqualFunc(previous, d.otherBridges, isSame) {
