@@ -177,6 +177,11 @@ func (b *Bridge) RecordActivity(now time.Time) {
 	b.liveness.recordFrame(b.now)
 }
 
+// HasMissedHeartbeat reports whether the agent has sent nothing for one and a half heartbeat intervals.
+func (b *Bridge) HasMissedHeartbeat(now time.Time) bool {
+	return b.agent != nil && now.Sub(b.liveness.lastReceivedAt) > b.cfg.Heartbeat*3/2
+}
+
 // Drain asks the agent to finish its work and reconnect to another bridge. The session ends when the agent disconnects
 // or the grace period expires.
 func (b *Bridge) Drain(now time.Time, addresses []string, reason string) {

@@ -30,6 +30,9 @@ func mergeFacts(stored, reported *linkv1.Facts) *linkv1.Facts {
 	merged.Access = accessreport.Merge(stored.GetAccess(), reported.GetAccess())
 	merged.ShortSessions = stored.GetShortSessions()
 	merged.BlockedChange = stored.GetBlockedChange()
+	if isExplainedByOutage(merged.GetBlockedChange(), merged) {
+		merged.BlockedChange = nil
+	}
 	if reported.GetProblem() == "" {
 		return merged
 	}

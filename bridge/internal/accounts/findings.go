@@ -118,7 +118,8 @@ func (a Account) stabilityFindings(now time.Time) []problem.Finding {
 	}
 	return []problem.Finding{{Check: accounthealth.CheckWork, Level: problem.Warning, Code: reasoncode.AgentUnstable,
 		Text: "the agent keeps restarting or losing its connection, so deployments can fail",
-		Fix:  "check the agent pod's restarts, previous log and memory limit, and the timeouts of any load balancer"}}
+		Fix: "check the agent pod's restarts, previous log and memory limit. If it does not restart, check " +
+			"the timeouts of any load balancer or proxy, and that the network passes large packets (MTU)"}}
 }
 
 func (a Account) blockedChangeFindings() []problem.Finding {

@@ -114,7 +114,7 @@ func testBlockedChange(t *testing.T, d *storetest.DB) {
 		`etcdserver: mvcc: database space exceeded`:                 "ServerError",
 		`admission webhook "policy.example.com" denied the request`: "",
 		`namespaces "typo" not found`:                               "",
-		`pods "web" is forbidden: exceeded quota`:                   "",
+		`pods "hunter2" is forbidden: exceeded quota: small`:        "CreationDenied",
 	} {
 		fail(message)
 		b.first.ObserveOutcome("prod", false, success)
@@ -186,4 +186,60 @@ func TestFindings_CacheFaultsAreProblems(t *testing.T) {
 			t.Errorf("%v: want a problem and a stale cache to be %t", facts, want)
 		}
 	}
+}
+
+func TestObserveOutcome_ReportsOnlyFaultsOfCluster(t *testing.T) {
+	t.Parallel()
+	b := startTwoBridges(t, storetest.Migrated(t))
+	failed := func(failure *linkv1.Failure) *linkv1.Outcome {
+		return &linkv1.Outcome{Failures: []*linkv1.Failure{failure}}
+	}
+	denied := func(message string, isTransient bool) *linkv1.Outcome {
+		cause := &linkv1.Cause{Type: linkv1.Cause_TYPE_CREATION_DENIED, Message: message, Transient: isTransient}
+		return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Causes: []*linkv1.Cause{cause}}
+	}
+	unavailable := failed(&linkv1.Failure{Code: 503, Message: "hunter2"})
+	for _, test := range []struct {
+		name       string
+		isMutation bool
+		outcome    *linkv1.Outcome
+		want       string
+	}{
+		{"a proxy rejects changes", true, unavailable, "RequestFailed"},
+		{"a proxy drops changes", true, failed(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNREACHABLE}), "RequestFailed"},
+		{"an aggregated API fails a read", false, unavailable, ""},
+		{"a malformed patch", true, failed(&linkv1.Failure{Code: 500}), ""},
+		{"a full pod quota", false, denied("cannot create pods: exceeded quota: small, hunter2", false), "CreationDenied"},
+		{"terminating pods hold the quota", false, denied("exceeded quota: small", true), ""},
+		{"the pod webhook is down", false, denied(`failed calling webhook "mesh"`, false), "APIUnavailable"},
+		{"a policy denies the pods", false, denied("violates PodSecurity", false), ""},
+	} {
+		t.Log(test.name)
+		b.first.ObserveOutcome("prod", test.isMutation, test.outcome)
+		b.expect(test.want)
+		_, err := b.first.Acknowledge(t.Context(), "prod")
+		must.NoError(t, err)
+	}
+
+	t.Log("an outage explains the failure, and its end clears it")
+	b.first.ObserveOutcome("prod", true, unavailable)
+	b.expect("RequestFailed")
+	b.report(b.first, &linkv1.AccessReport{Failure: "x", FailureCode: "Timeout"})
+	b.expect("Timeout")
+	b.report(b.first, accessIn("shop", "AA"))
+	b.expect("")
+}
+
+func TestObserveSessionEnd_ReportsSecondStall(t *testing.T) {
+	t.Parallel()
+	b := startTwoBridges(t, storetest.Migrated(t))
+	stall := func(age time.Duration, endedAt time.Time) {
+		b.first.ObserveSessionEnd(accounts.EndedSession{Accounts: []string{"prod"}, StartedAt: endedAt.Add(-age),
+			EndedAt: endedAt, HasStalled: true})
+	}
+
+	stall(time.Hour, time.Now().Add(-31*time.Second))
+	b.expect("")
+	stall(30*time.Second, time.Now())
+	b.expect("AgentUnstable")
 }

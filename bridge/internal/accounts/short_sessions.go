@@ -25,6 +25,9 @@ type EndedSession struct {
 	Accounts           []string
 	StartedAt, EndedAt time.Time
 	IsGraceful         bool
+	// HasStalled is true if the bridge received nothing for a long time before the end. Such a session counts as short
+	// at any age, because a connection that stalls again and again causes only two sessions in a minute.
+	HasStalled bool
 }
 
 func (s EndedSession) isShort() bool {
@@ -37,7 +40,7 @@ func (s EndedSession) isShort() bool {
 // ObserveSessionEnd counts a short session for the accounts that it leaves without an agent. Call it before the session
 // is removed from the directory.
 func (r *Registry) ObserveSessionEnd(session EndedSession) {
-	if !session.isShort() {
+	if !session.isShort() && !session.HasStalled {
 		return
 	}
 	for _, name := range session.Accounts {
@@ -45,7 +48,8 @@ func (r *Registry) ObserveSessionEnd(session EndedSession) {
 		if hasReplica := len(account.LocalSessionIDs) > 1 || len(account.OtherBridges) > 0; hasReplica {
 			continue
 		}
-		r.queueShortSession(name, session, isRestartOutage(session.StartedAt.Sub(account.LastSeen)))
+		followsOutage := session.isShort() && isRestartOutage(session.StartedAt.Sub(account.LastSeen))
+		r.queueShortSession(name, session, followsOutage)
 	}
 }
 

@@ -63,13 +63,14 @@ func (sess *session) reportEnd(served []string) {
 
 	sess.mu.Lock()
 	isGraceful := sess.agentStopping
+	hasStalled := sess.stateMachine.HasMissedHeartbeat(time.Now())
 	isRequested := sess.hangup != nil && isRequestedClose(sess.hangup.Code)
 	sess.mu.Unlock()
 	if isRequested && !isGraceful {
 		return
 	}
 	sess.service.cfg.Accounts.ObserveSessionEnd(accounts.EndedSession{Accounts: served, StartedAt: sess.startedAt,
-		EndedAt: time.Now(), IsGraceful: isGraceful})
+		EndedAt: time.Now(), IsGraceful: isGraceful, HasStalled: hasStalled})
 }
 
 func isRequestedClose(code linkv1.Close_Code) bool {

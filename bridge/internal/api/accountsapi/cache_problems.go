@@ -29,7 +29,8 @@ func cacheFindings(a accounts.Account) (findings []problem.Finding) {
 	}
 
 	add(reasoncode.CacheLagging, problem.Fault, "show",
-		"check the database for locks, and the logs of the bridge and the agent for the failing request")
+		"fix any listed problem of the database or of the agent's connection. "+
+			"Otherwise, check the logs of the bridge and the agent for the failing request")
 	add(reasoncode.CacheMismatch, problem.Fault, "resync",
 		"stop any program or trigger that changes the cats_v1 tables, check that the agent may get these kinds, and resync")
 	add(reasoncode.ResourcesOmitted, problem.Warning, "resync",

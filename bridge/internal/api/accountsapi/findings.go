@@ -22,6 +22,9 @@ import (
 const eligibleAgentFix = "connect an agent that is authorized for this account and is in the account's zone. " +
 	`Run "fairlead agent list" to see the connected agents`
 
+// removalAdviceDelay is how long an account must be disconnected before its fix mentions a removal.
+const removalAdviceDelay = time.Hour
+
 // GetAccount returns one account with its findings and its declaration.
 func (l *AccountsHandler) GetAccount(ctx context.Context,
 	r *connect.Request[adminv1.GetAccountRequest]) (*connect.Response[adminv1.GetAccountResponse], error) {
@@ -152,11 +155,7 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 		}
 		target = cmp.Or(address, target)
 		add(reasoncode.Disconnected, "agent-away", "fault",
-			cause+". Deployments fail, and Spinnaker shows the last known state",
-			fmt.Sprintf("check that the agent pod is running, that it can reach %s through any load balancer or proxy, and that its token is valid (\"fairlead token list\"). "+
-				"The agent's log and its /readyz endpoint show why it cannot connect. "+
-				"If the cluster was deleted or the account was removed from the agent, "+
-				"run \"fairlead account remove %s --yes\"", target, shell.Quote(name)))
+			cause+". Deployments fail, and Spinnaker shows the last known state", suggestReconnectFix(a, target))
 	}
 	listFaults, listWarnings := listFailureFindings(a)
 	switch problem := a.GetProblem(); {
@@ -181,6 +180,19 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 				"and check the agent's /watches endpoint for failed watches", shell.Quote(name)))
 	}
 	return list
+}
+
+// suggestReconnectFix returns the fix for an account without an agent. It suggests a removal only after a long time,
+// because a fault of a bridge or the network also disconnects accounts.
+func suggestReconnectFix(a *adminv1.Account, address string) string {
+	fix := fmt.Sprintf("check that the agent pod is running, that it can reach %s through any load balancer or proxy, "+
+		`and that its token is valid ("fairlead token list"). `+
+		"The agent's log and its /readyz endpoint show why it cannot connect", address)
+	if time.Since(a.GetSince().AsTime()) < removalAdviceDelay {
+		return fix
+	}
+	return fix + ". If the cluster was deleted or the account was removed from the agent, " +
+		`run "fairlead account remove ` + shell.Quote(a.GetName()) + ` --yes"`
 }
 
 // suggestFix returns the fix for an account's problem.
