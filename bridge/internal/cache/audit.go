@@ -183,6 +183,9 @@ func (w *Writer) PopulatedGroups(ctx context.Context) (map[cats.Group]bool, erro
 	return populated, nil
 }
 
+// minEntriesPerQuery is the least that a row group counts toward the rate, which also limits the rate of queries.
+const minEntriesPerQuery = 50
+
 // FindEditedGroups returns the account's row groups in which a row contradicts its stored hash, or a link its ID. It
 // reads every row and link, and pauses to stay within Options.VerifyEntriesPerSecond.
 func (w *Writer) FindEditedGroups(ctx context.Context, account string) (edited []*linkv1.Group, err error) {
@@ -206,7 +209,7 @@ func (w *Writer) FindEditedGroups(ctx context.Context, account string) (edited [
 		if isEdited {
 			edited = append(edited, g)
 		}
-		if err := backoff.Sleep(ctx, time.Duration(count)*delayPerEntry); err != nil {
+		if err := backoff.Sleep(ctx, time.Duration(max(count, minEntriesPerQuery))*delayPerEntry); err != nil {
 			return nil, err
 		}
 	}

@@ -64,6 +64,7 @@ func (s *Service) runAudits(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.runRounds(ctx, s.verifyAccounts) })
+	wg.Go(func() { s.verifySmallFleet(ctx) })
 	s.runRounds(ctx, (&auditor{service: s}).runRound)
 }
 
@@ -194,25 +195,4 @@ func (s *Service) groupsToAudit(target auditTarget) []*linkv1.Group {
 	return slices.DeleteFunc(groups, func(g *linkv1.Group) bool {
 		return !target.onlyGroups[catslink.GroupFromProto(g)]
 	})
-}
-
-// verifyAccounts reads the bodies of the accounts that are due, and starts the repair of edited rows.
-func (s *Service) verifyAccounts(ctx context.Context, rounds roundRange) {
-	for _, c := range s.auditCandidates() {
-		if !rounds.includes(c.account, roundsPerVerification) {
-			continue
-		}
-		edited, err := s.cfg.Cache.FindEditedGroups(ctx, c.account)
-		if err != nil && ctx.Err() == nil {
-			s.cfg.Log.Warn("failed to verify cached rows", "account", c.account, "error", err.Error())
-		}
-
-		sess := s.cachingSession(c.account)
-		if sess == nil {
-			continue
-		}
-		for _, g := range edited {
-			sess.updateStateMachine(func(now time.Time) { sess.stateMachine.RequestVerification(now, c.account, g) })
-		}
-	}
 }

@@ -193,3 +193,16 @@ func TestAudit_VerificationRepairsEditedRows(t *testing.T) {
 	f.service.VerifyAllAccounts(t.Context())
 	f.waitForRepair("after the verification")
 }
+
+func TestVerification_RepairsEditedRowsOfSmallFleet(t *testing.T) {
+	t.Parallel()
+	d := storetest.Migrated(t)
+	w := newFixtureWith(t, d, "b", cache.Options{VerifyEntriesPerSecond: 1_000_000}, func(c *session.Config) {
+		c.AuditThreshold = session.DefaultAuditThreshold // Comparisons then trust the stored hashes.
+		c.CacheCheckInterval = 5 * time.Second
+	})
+	f := joinAccounts(w, "a", 2)
+
+	d.Exec(t, "UPDATE cats_v1_pod SET body = REPLACE(body, 'node', 'mode') WHERE id LIKE '%-1-0'")
+	f.waitForRepair("after the edit")
+}

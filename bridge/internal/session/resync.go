@@ -196,7 +196,7 @@ func (sess *session) updateResync(n link.Note) {
 // digestVerifyMode returns whether a digest is computed from the rows' contents or from their stored hashes. A resync
 // that a user requested verifies the contents of every row. The first comparison of a row group trusts the stored
 // hashes, because the rows were usually just written and the bridge is busy at startup. Later comparisons verify the
-// contents at a limited rate, unless the bridge audits, which includes its own verification.
+// contents at a limited rate, unless the bridge verifies them separately.
 func (sess *session) digestVerifyMode(act link.ReadDigest) cache.VerifyMode {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -206,7 +206,7 @@ func (sess *session) digestVerifyMode(act link.ReadDigest) cache.VerifyMode {
 		return cache.VerifyAlways
 	case r != nil && r.pendingRowGroups[catslink.GroupFromProto(act.Group)] != nil:
 		return cache.VerifyAlways
-	case act.First || sess.service.isAuditing():
+	case act.First || sess.service.verifiesSeparately():
 		return cache.VerifyNever
 	default:
 		return cache.VerifyRateLimited
