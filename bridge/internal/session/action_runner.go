@@ -221,7 +221,13 @@ func (a *actionRunner) registerAccounts(ctx context.Context, act link.Declare) {
 		sess.log.Warn("failed to process the agent's accounts; retrying", "accounts", len(act.Accounts),
 			"removed", len(act.Removed), "error", err.Error())
 	}
-	sess.updateStateMachine(func(now time.Time) { sess.stateMachine.DeclareDone(now, verdicts, err) })
+	sess.updateStateMachine(func(now time.Time) {
+		sess.isDeclaring = err != nil // The state machine retries after an error.
+		sess.stateMachine.DeclareDone(now, verdicts, err)
+	})
+	for _, account := range act.Accounts {
+		sess.service.pending.settings.Add(account.GetName())
+	}
 }
 
 // saveClusterInfo writes an account's pending cluster info to the registry. It repeats while newer cluster info

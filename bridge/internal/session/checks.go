@@ -54,6 +54,7 @@ func (s *Service) Run(ctx context.Context) error {
 		case <-fences.C:
 			s.checkFences(ctx)
 			s.retryManagerRejections()
+			s.checkReplicaSettings(time.Now())
 		}
 	}
 }
@@ -149,7 +150,9 @@ func (s *Service) reevaluateStaleSessions() {
 	if !s.cfg.Accounts.IsComplete() {
 		return
 	}
-	s.pending.verdicts.Add(s.cfg.Accounts.TakeChangedNames()...)
+	changed := s.cfg.Accounts.TakeChangedNames()
+	s.pending.verdicts.Add(changed...)
+	s.pending.settings.Add(changed...)
 	s.reconsiderPending(func(d declarer) bool { return d.session.hasStaleVerdict(d.declaration) })
 }
 
@@ -246,6 +249,7 @@ func (s *Service) ReevaluateRejectedAccounts() {
 func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, released map[string]time.Time) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
+	sess.isDeclaring = true
 	sess.service.declarers.set(sess, accounts)
 	sess.declaredAccounts = make(map[string]bool, len(accounts))
 	for _, a := range accounts {

@@ -14,7 +14,7 @@ import (
 
 // pendingAccounts holds the accounts that each loop must visit.
 type pendingAccounts struct {
-	verdicts, fences, assignments, repairs dirty.Set
+	verdicts, fences, assignments, repairs, settings dirty.Set
 	// losses holds the accounts that have lost rows. lossSuspects holds those that have lost only applications.
 	losses, lossSuspects dirty.Set
 }

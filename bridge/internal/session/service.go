@@ -140,7 +140,9 @@ type Service struct {
 	auditEvidence auditEvidence
 	// lossCheckErr is set while the check for lost rows keeps failing.
 	lossCheckErr atomic.Pointer[error]
-	handovers    recentHandovers
+	// settingsConflicts is the result of the last checkReplicaSettings.
+	settingsConflicts atomic.Pointer[map[conflictKey]settingsConflict]
+	handovers         recentHandovers
 
 	// openSessionCount is the number of admitted sessions.
 	openSessionCount atomic.Int64

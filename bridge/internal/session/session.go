@@ -90,6 +90,8 @@ type session struct {
 	// when the registry last evaluated it. A released account is one that a user has handed back to Clouddriver's
 	// built-in provider, so that agents may not serve it.
 	declaredAccounts map[string]bool
+	// isDeclaring is true until the registry has processed the latest declarations.
+	isDeclaring bool
 	// resyncs holds the running resyncs that Service.Resync has started, by account.
 	resyncs map[string]*resyncRequest
 	// lastRelistID is the ID of the last linkv1.Relist frame.
