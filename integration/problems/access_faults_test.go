@@ -19,6 +19,7 @@ func accessRows() []row {
 		{"cluster pod access lost", podAccessLost, reasoncode.AccessLost, "list pods"},
 		{"account namespace mistyped", namespaceMistyped, reasoncode.NamespaceMissing, "shpo"},
 		{"account namespace deleted", namespaceDeleted, reasoncode.NamespaceMissing, "namespace"},
+		{"agent replicas disagree", replicasDisagree, reasoncode.Mismatch, `settings \(namespaces\)`},
 	}
 }
 
@@ -90,4 +91,12 @@ func namespaceDeleted(c *testCase) fault {
 			a.reload()
 		},
 	}
+}
+
+func replicasDisagree(c *testCase) fault {
+	a := c.joinedAgent()
+	return fault{repair: func() { a.newestPod().stop() }, inject: func() {
+		a.account["namespaces"] = []string{"kube-public"}
+		a.startPod()
+	}}
 }

@@ -83,6 +83,18 @@ func peerAddressWrong(c *testCase) fault {
 	return c.restartWith(func(config object) { section(config, "peers")["advertise"] = freeAddress(c.t) })
 }
 
+func bridgeHung(c *testCase) fault {
+	return fault{subject: faultyBridge, isBridgeDown: true,
+		inject: func() { must.NoError(c.t, c.env.Pause("bridge", faultyReplica)) },
+		repair: func() { must.NoError(c.t, c.env.Resume("bridge", faultyReplica)) }}
+}
+
+func bridgeKilled(c *testCase) fault {
+	return fault{subject: faultyBridge, isBridgeDown: true,
+		inject: func() { must.NoError(c.t, c.env.Stop(c.t.Context(), "bridge", faultyReplica, true)) },
+		repair: func() { c.start("bridge", faultyReplica) }}
+}
+
 // pluginSecretWrong makes the bridge generate its secret on a volume that Clouddriver does not mount.
 func pluginSecretWrong(c *testCase) fault {
 	return c.restartWith(func(config object) {

@@ -38,6 +38,18 @@ func cacheTableEmptied(c *testCase) fault {
 	}}
 }
 
+func cacheRowEdited(c *testCase) fault {
+	c.expectDeploy(mainAccount)
+	db := c.connect()
+	return fault{repair: func() {}, inject: func() {
+		db.script("UPDATE cats_v1_service SET body = '{}' WHERE id LIKE '%:web-" + c.id + "'")()
+		await(c.t, detectionTimeout, func(ctx context.Context) error {
+			return db.db.QueryRowContext(ctx, "SELECT 1 FROM cats_v1_service WHERE id LIKE ? AND body <> '{}'",
+				"%:web-"+c.id).Scan(new(int))
+		})
+	}}
+}
+
 func cacheColumnRenamed(c *testCase) fault {
 	db := c.connect()
 	return fault{subject: "cache",

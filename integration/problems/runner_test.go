@@ -15,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 const (
@@ -33,6 +34,8 @@ type fault struct {
 	subject string
 	// account is the target of the row's pipelines. The default is the account of the row's agent, or mainAccount.
 	account string
+	// isBridgeDown is true if faultyBridge cannot show its status until the repair.
+	isBridgeDown bool
 }
 
 // testCase is one run of a row.
@@ -127,7 +130,11 @@ func (c *testCase) runRow(row row) {
 		c.expectDeploy(account)
 		c.t.Log("a pipeline succeeded despite the fault")
 	} else {
-		c.expectProblem(want)
+		bridges := c.env.Bridges
+		if f.isBridgeDown {
+			bridges = bridges[:faultyReplica]
+		}
+		c.expectProblem(want, bridges)
 	}
 
 	repair()
@@ -145,12 +152,12 @@ func (c *testCase) expectDeploy(account string) {
 	must.NoError(c.t, c.deploy(c.t.Context(), account, newService("web-"+c.id)))
 }
 
-// expectProblem waits until the CLI and the console of every bridge show a problem, and then checks the other views.
-func (c *testCase) expectProblem(want problem) {
+// expectProblem waits until the CLI and the console of each bridge show a problem, and then checks the other views.
+func (c *testCase) expectProblem(want problem, bridges []testenv.Bridge) {
 	injectedAt := time.Now()
-	found := make([]*adminv1.Finding, len(c.env.Bridges))
+	found := make([]*adminv1.Finding, len(bridges))
 	var group errgroup.Group
-	for n, bridge := range c.env.Bridges {
+	for n, bridge := range bridges {
 		name, want := fmt.Sprint("bridge-", n), want
 		if want.subject == name {
 			want.subject = "" // A bridge does not name itself.
