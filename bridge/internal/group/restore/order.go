@@ -22,7 +22,7 @@ import (
 // loadLaterChanges sets r.later. For the given waiting members, it includes the deploys through their own accounts.
 func (r *rollbackRun) loadLaterChanges(ctx context.Context, waiting ...string) (err error) {
 	scope := history.RollbackScope{Target: r.target.Event(&r.report), Claims: r.detail.ClaimedObjects,
-		IsResumed: r.report.IsResumed, HasRestoredDesiredState: r.hasRestoredDesiredState()}
+		IsResumed: r.report.IsResumed, HasRevertedDesiredState: r.hasRestoredDesiredState()}
 	if scope.Target.Age += time.Since(r.startedAt); r.existing != nil {
 		scope.StartedAt = time.UnixMilli(r.existing.Row.StartedAt)
 	}

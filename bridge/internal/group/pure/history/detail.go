@@ -10,7 +10,7 @@ import (
 
 // This file defines what a rollout records about each member. The journal stores it, so JSON names never change.
 
-// MemberDetail holds a rollout's data about the objects in one member.
+// MemberDetail has a rollout's data about the objects in one member.
 type MemberDetail struct {
 	// PlanDigest identifies the member's plan.
 	PlanDigest string `json:"digest,omitempty"`

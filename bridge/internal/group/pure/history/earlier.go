@@ -9,7 +9,7 @@ type EarlierFailures struct {
 	Target   *Event
 	ByMember map[string]*Source
 
-	// open has the target's changes in each restored member for which no successful predecessor has been found yet.
+	// open has the target's changes in each rolled back member for which no successful predecessor has been found yet.
 	open map[string][]Change
 }
 

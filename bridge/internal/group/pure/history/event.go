@@ -71,7 +71,7 @@ type Event struct {
 	planKeys  map[string][]string
 	members   map[string]rollout.Member
 	rollbacks map[string]rollback.MemberResult
-	// reverted has the objects that the rollback has restored or removed, by member and name.
+	// reverted has the objects that the rollback has reverted, by member and name.
 	reverted map[[2]string][]Object
 }
 
@@ -84,14 +84,14 @@ type Change struct {
 	Key, Digest string
 	// IsWritten is true if the event, or an earlier attempt that it continues, may have written the object.
 	IsWritten bool
-	// IsRestored is true if the object has its previous state again. IsReverted is true if that took a write.
-	IsRestored, IsReverted bool
+	// IsRolledBack is true if the object has its previous state again. IsReverted is true if that took a write.
+	IsRolledBack, IsReverted bool
 	// IsAmbiguous is true if the event may concern another object instead.
 	IsAmbiguous bool
 }
 
 // IsInEffect reports whether the object may have been written, and was not rolled back.
-func (c Change) IsInEffect() bool { return c.IsWritten && !c.IsRestored }
+func (c Change) IsInEffect() bool { return c.IsWritten && !c.IsRolledBack }
 
 // HasSucceeded reports whether the change is certainly in effect, and has passed its checks.
 func (c Change) HasSucceeded() bool {
@@ -159,7 +159,7 @@ func (e *Event) Change(member string, o Object) (Change, bool) {
 	// The claims of a sync do not show what it wrote, because each member has its own plan.
 	c.IsWritten = (m.Changed || e.HasStarted && detail.AppliedByEarlierAttempt) && (isTracked || e.Action != Sync)
 	c.IsReverted = slices.ContainsFunc(e.reverted[[2]string{member, own.Name}], own.isSame)
-	c.IsRestored = c.IsReverted || e.rollbacks[member].IsRestored()
+	c.IsRolledBack = c.IsReverted || e.rollbacks[member].IsRestored()
 	return c, true
 }
 

@@ -17,13 +17,13 @@ type MemberObject struct{ Member, Key string }
 // RollbackScope describes the rollback for which LaterChanges are collected.
 type RollbackScope struct {
 	Target *Event
-	// Claims has the keys of the objects that the rollback restores.
+	// Claims has the keys of the objects that the rollback reverts.
 	Claims map[string]string
 	// StartedAt is when the first run of the rollback started. It is zero during that run.
 	StartedAt time.Time
-	// IsResumed is true if the rollback has waited for members. HasRestoredDesiredState is true if an earlier run has
+	// IsResumed is true if the rollback has waited for members. HasRevertedDesiredState is true if an earlier run has
 	// undone the target.
-	IsResumed, HasRestoredDesiredState bool
+	IsResumed, HasRevertedDesiredState bool
 }
 
 // LaterChanges collects what has happened to the objects of a rollout since it started. A live object does not show
@@ -118,7 +118,7 @@ func (l *LaterChanges) addChange(id MemberObject, e *Event, c Change) {
 		return
 	}
 	hasSameManifest := c.Digest != "" && c.Digest == l.Target.Claims[id.Key]
-	if _, isRestorable := l.Claims[id.Key]; isRestorable &&
+	if _, isRevertible := l.Claims[id.Key]; isRevertible &&
 		(isRunning || c.HasSucceeded() && (isNewer || hasSameManifest) && !l.copiesTarget(c.Source)) {
 		l.Redeploys[id], l.IsRedeploying[id.Member] = c.Source, l.IsRedeploying[id.Member] || isRunning
 	}
@@ -139,7 +139,7 @@ func (l *LaterChanges) addChange(id MemberObject, e *Event, c Change) {
 // copiesTarget reports whether an event is a sync that ran while the desired state had the target's change.
 func (l *LaterChanges) copiesTarget(s *Source) bool {
 	return s.Action == Sync && l.Target.ChangesManifests && s.Group == l.Target.Group &&
-		s.StartedAt.After(l.Target.StartedAt) && (!l.HasRestoredDesiredState || s.StartedAt.Before(l.StartedAt))
+		s.StartedAt.After(l.Target.StartedAt) && (!l.HasRevertedDesiredState || s.StartedAt.Before(l.StartedAt))
 }
 
 // IsBusy reports whether another rollout of the same objects is running, or is about to be rolled back in a member.
@@ -182,7 +182,7 @@ func (l *LaterChanges) Copies() map[MemberObject]*Source {
 	return copies
 }
 
-// VersionedReplicaSets returns the keys of the versions of ReplicaSets that the rollback restores.
+// VersionedReplicaSets returns the keys of the versions of ReplicaSets that the rollback reverts.
 func (l *LaterChanges) VersionedReplicaSets() []string {
 	return slices.DeleteFunc(slices.Collect(maps.Keys(l.Claims)), func(key string) bool {
 		_, isVersioned := l.Target.Claims[WithoutVersion(key)] // A deploy also claims the name without its version.

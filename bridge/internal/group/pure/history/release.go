@@ -49,7 +49,7 @@ func (r *Release) ChangesInEffect(written []Change) (changes []Change) {
 		// A sync that only checked the object did not replace what another group had deployed.
 		case c.Action == Sync && !r.IsDesired(c) && before != nil && before.FullHash == after.FullHash:
 		case c.IsInterruptedSync && isRetryRolledBack:
-		case c.IsRestored:
+		case c.IsRolledBack:
 			isRetryRolledBack = c.Action == Sync
 		default:
 			changes, isRetryRolledBack = append(changes, c), false

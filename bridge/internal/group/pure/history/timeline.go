@@ -116,7 +116,7 @@ func (t Timeline) UndoableChanges(members []string) (changes map[string][]Undoab
 				continue
 			}
 			// A rollout that was rolled back counts as incomplete. Its template is now the previous revision, which
-			// an undo must not restore.
+			// an undo must not return to.
 			if e.Outcome == rollout.Complete && e.Rollback == nil {
 				break
 			}
