@@ -60,10 +60,17 @@ func VerbOf(operation string) string {
 // IsRoutine reports whether the action keeps whichever version runs.
 func (a Action) IsRoutine() bool { return a == Scale || a == Restart }
 
-// Replaces reports whether the action replaces the change of an earlier action.
+// Replaces reports whether the action replaces the change of an earlier action. A routine action keeps the version, so
+// it replaces nothing, except that a scale replaces a scale.
 func (a Action) Replaces(earlier Action) bool {
-	return !a.IsRoutine() || a == Scale && earlier == Scale
+	if a == Scale {
+		return earlier == Scale
+	}
+	return !a.IsRoutine()
 }
+
+// createsNoRevision reports whether the action is known to leave the pod template of a workload as it is.
+func (a Action) createsNoRevision() bool { return a == Scale || a == Delete || a == PauseOrResume }
 
 // WaitsFor reports whether the action lets an older rollout finish instead of stopping it. A stopped sync is repeated.
 func (a Action) WaitsFor(older Action) bool { return a.IsRoutine() && older != a && older != Sync }

@@ -91,7 +91,8 @@ func (m *MemberDetail) Clone() *MemberDetail {
 	if m != nil {
 		*c = *m
 	}
-	if c.Objects = maps.Clone(c.Objects); c.Objects == nil {
+	c.Objects = maps.Clone(c.Objects)
+	if c.Objects == nil {
 		c.Objects = map[string]TrackedObject{}
 	}
 	return c
@@ -108,7 +109,10 @@ func (m *MemberDetail) AddUnconfirmed(key string) {
 
 // IsUnconfirmed reports whether AddUnconfirmed has recorded the key. m may be nil.
 func (m *MemberDetail) IsUnconfirmed(key string) bool {
-	return m != nil && (m.UnconfirmedKey == key || slices.Contains(m.OtherUnconfirmedKeys, key))
+	if m == nil {
+		return false
+	}
+	return m.UnconfirmedKey == key || slices.Contains(m.OtherUnconfirmedKeys, key)
 }
 
 // FindObject returns the tracked object with the given key. It matches both the step's key, which may lack a namespace,

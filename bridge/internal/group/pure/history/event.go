@@ -1,8 +1,3 @@
-// Package history answers questions about the past for rollbacks, syncs, retries, undos and soaks.
-//
-// An Event is a rollout with its rollback, or an operation through a member's own account. Event.Change is the only
-// definition of what an event did to one object in one member, and every question is built on it. Decisions use
-// actions and object keys, never display text. All times come from the database's clock.
 package history
 
 import (
@@ -41,11 +36,17 @@ type Source struct {
 // IsUnfinished reports whether the event is running or can be resumed.
 func (s *Source) IsUnfinished() bool { return s.Outcome == rollout.Running || s.Outcome == Interrupted }
 
-// IsAfter reports whether the event took effect after a rollout that ended at the given time. A routine event can start
-// earlier, and wait for that rollout.
+// IsAfter reports whether the event took effect after a rollout that ended at the given time.
 func (s *Source) IsAfter(t time.Time) bool {
-	return s.StartedAt.After(t) || s.Action.IsRoutine() && s.EndedAt.After(t)
+	if s.StartedAt.After(t) {
+		return true
+	}
+	// A routine event can start earlier, and wait for that rollout.
+	return s.Action.IsRoutine() && s.EndedAt.After(t)
 }
+
+// succeededWithoutRollback reports whether the event has succeeded, and no rollback of it has started.
+func (s *Source) succeededWithoutRollback() bool { return s.Outcome.Succeeded() && s.Rollback == nil }
 
 // Event is a source with its members and objects. It is not safe for concurrent use.
 type Event struct {
@@ -72,8 +73,11 @@ type Event struct {
 	members   map[string]rollout.Member
 	rollbacks map[string]rollback.MemberResult
 	// reverted has the objects that the rollback has reverted, by member and name.
-	reverted map[[2]string][]Object
+	reverted map[memberAndName][]Object
 }
+
+// memberAndName identifies the objects of one name in one member, whatever their kind and namespace.
+type memberAndName struct{ member, name string }
 
 // Change is the part of an event that concerns one object in one member. The event may not have reached that member.
 type Change struct {
@@ -95,36 +99,62 @@ func (c Change) IsInEffect() bool { return c.IsWritten && !c.IsRolledBack }
 
 // HasSucceeded reports whether the change is certainly in effect, and has passed its checks.
 func (c Change) HasSucceeded() bool {
-	return c.IsInEffect() && !c.IsAmbiguous && c.Outcome.Succeeded() && c.Member.Phase != rollout.Failed
+	if !c.IsInEffect() || c.IsAmbiguous {
+		return false
+	}
+	return c.Outcome.Succeeded() && c.Member.Phase != rollout.Failed
 }
 
 func (e *Event) buildIndex() {
 	if e.members != nil {
 		return
 	}
-	e.planKeys, e.members = map[string][]string{}, map[string]rollout.Member{}
-	e.rollbacks, e.reverted = map[string]rollback.MemberResult{}, map[[2]string][]Object{}
-	for _, m := range cmp.Or(e.Rollback, &rollback.Report{}).Members {
+
+	e.members = map[string]rollout.Member{}
+	for _, m := range e.State.Members {
+		e.members[m.Name] = m
+	}
+	e.indexRollback()
+	e.indexPlanKeys()
+}
+
+func (e *Event) indexRollback() {
+	e.rollbacks = map[string]rollback.MemberResult{}
+	e.reverted = map[memberAndName][]Object{}
+	if e.Rollback == nil {
+		return
+	}
+
+	for _, m := range e.Rollback.Members {
 		e.rollbacks[m.Name] = m
 		for _, o := range m.Objects {
-			if id := [2]string{m.Name, o.Ref.Name}; o.State == rollback.Restored || o.State == rollback.Removed {
+			if o.State == rollback.Restored || o.State == rollback.Removed {
+				id := memberAndName{m.Name, o.Ref.Name}
 				e.reverted[id] = append(e.reverted[id], Object{Ref: o.Ref})
 			}
 		}
 	}
-	isResolved, isPlanned := map[string]bool{}, map[string]bool{}
+}
+
+func (e *Event) indexPlanKeys() {
+	isPlanned := map[string]bool{}
+	isResolved := map[string]bool{}
 	for _, m := range e.State.Members {
-		e.members[m.Name] = m
 		for key, t := range e.detail(m.Name).Objects {
-			if isPlanned[key] = true; parseKey(key).Namespace != t.Ref.Namespace {
+			isPlanned[key] = true
+			if parseKey(key).Namespace != t.Ref.Namespace {
 				isResolved[t.Ref.Key()] = true
 			}
 		}
 	}
+
+	e.planKeys = map[string][]string{}
 	for _, key := range slices.Sorted(maps.Keys(e.Claims)) {
-		if name := parseKey(key).Name; isPlanned[key] || !isResolved[key] {
-			e.planKeys[name] = append(e.planKeys[name], key)
+		if isResolved[key] && !isPlanned[key] {
+			continue // The key is a planned object in the default namespace of one member, not a further object.
 		}
+		name := parseKey(key).Name
+		e.planKeys[name] = append(e.planKeys[name], key)
 	}
 }
 
@@ -134,40 +164,79 @@ func (e *Event) detail(member string) *MemberDetail {
 
 // objectOf returns the object that a key of the event's plan names in a member.
 func (e *Event) objectOf(member, key string) Object {
-	ref, live := parseKey(key), e.detail(member).Objects[key].Ref
-	return Object{Ref: ref, LiveNamespace: live.Namespace,
-		isClusterScoped: ref.Namespace != "" && live.Name != "" && live.Namespace == ""}
+	ref := parseKey(key)
+	live := e.detail(member).Objects[key].Ref
+	isNamespaceIgnored := ref.Namespace != "" && live.Name != "" && live.Namespace == ""
+	return Object{Ref: ref, LiveNamespace: live.Namespace, isClusterScoped: isNamespaceIgnored}
 }
 
 // Change returns the event's change of an object in a member. It reports false unless the event includes both.
 func (e *Event) Change(member string, o Object) (Change, bool) {
 	e.buildIndex()
 	m, isMember := e.members[member]
-	keys := slices.Concat(e.planKeys[o.Name], e.planKeys[""])
-	i := slices.IndexFunc(keys, func(key string) bool { return e.objectOf(member, key).isSame(o) })
-	isAmbiguous := i < 0 && e.Details == nil
-	if isAmbiguous {
-		i = slices.IndexFunc(keys, func(key string) bool { return e.objectOf(member, key).mayBe(o) })
-	}
-	if !isMember || i < 0 {
+	if !isMember {
 		return Change{}, false
 	}
-	detail, own := e.detail(member), e.objectOf(member, keys[i])
-	t, isTracked := detail.Objects[keys[i]]
-	c := Change{Source: e.Source, TrackedObject: t, Member: m, Key: keys[i], Digest: e.Claims[keys[i]],
-		IsAmbiguous: isAmbiguous}
-	// The claims of a sync do not show what it wrote, because each member has its own plan.
-	c.IsWritten = (m.Changed || e.HasStarted && detail.AppliedByEarlierAttempt) && (isTracked || e.Action != Sync)
-	c.IsReverted = slices.ContainsFunc(e.reverted[[2]string{member, own.Name}], own.isSame)
-	c.IsRolledBack = c.IsReverted || e.rollbacks[member].IsRestored()
-	return c, true
+	key, isAmbiguous, found := e.findKey(member, o)
+	if !found {
+		return Change{}, false
+	}
+
+	own := e.objectOf(member, key)
+	isReverted := slices.ContainsFunc(e.reverted[memberAndName{member, own.Name}], own.isSame)
+	return Change{
+		Source:        e.Source,
+		TrackedObject: e.detail(member).Objects[key],
+		Member:        m,
+		Key:           key,
+		Digest:        e.Claims[key],
+		IsWritten:     e.mayHaveWritten(m, key),
+		IsRolledBack:  isReverted || e.rollbacks[member].IsRestored(),
+		IsReverted:    isReverted,
+		IsAmbiguous:   isAmbiguous,
+	}, true
+}
+
+// findKey returns the key of the event's plan that names an object in a member, or that may name it.
+func (e *Event) findKey(member string, o Object) (key string, isAmbiguous, found bool) {
+	keys := slices.Concat(e.planKeys[o.Name], e.planKeys[""])
+	for _, key := range keys {
+		if e.objectOf(member, key).isSame(o) {
+			return key, false, true
+		}
+	}
+	if e.Details != nil {
+		return "", false, false // An event with details has complete claims.
+	}
+
+	for _, key := range keys {
+		if e.objectOf(member, key).mayBe(o) {
+			return key, true, true
+		}
+	}
+	return "", false, false
+}
+
+// mayHaveWritten returns the value of Change.IsWritten.
+func (e *Event) mayHaveWritten(m rollout.Member, key string) bool {
+	detail := e.detail(m.Name)
+	_, isTracked := detail.Objects[key]
+	if e.Action == Sync && !isTracked {
+		return false // The claims of a sync do not show what it wrote, because each member has its own plan.
+	}
+	if m.Changed {
+		return true
+	}
+	return e.HasStarted && detail.AppliedByEarlierAttempt
 }
 
 // Changes returns the event's change of an object in each member.
 func (e *Event) Changes(o Object) (changes []Change) {
-	if e.buildIndex(); len(e.planKeys[o.Name]) == 0 {
+	e.buildIndex()
+	if len(e.planKeys[o.Name]) == 0 {
 		return nil
 	}
+
 	for _, m := range e.State.Members {
 		if c, found := e.Change(m.Name, o); found {
 			changes = append(changes, c)

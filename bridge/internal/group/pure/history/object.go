@@ -31,15 +31,26 @@ func (o Object) ResolvedKey() string {
 func (o Object) namespace() string { return cmp.Or(o.Namespace, o.LiveNamespace, "default") }
 
 func (o Object) isSame(other Object) bool {
-	return o.Name == other.Name && isSameKind(o.Kind, other.Kind) &&
-		(o.Namespace == other.Namespace || o.namespace() == other.namespace() ||
-			o.isClusterScoped || other.isClusterScoped)
+	if o.Name != other.Name || !isSameKind(o.Kind, other.Kind) {
+		return false
+	}
+	if o.isClusterScoped || other.isClusterScoped {
+		return true
+	}
+	return o.Namespace == other.Namespace || o.namespace() == other.namespace()
 }
 
-// mayBe reports whether an object that was recorded incompletely can be the other object.
+// mayBe reports whether an object that was recorded incompletely can be the other object. A missing part matches
+// everything.
 func (o Object) mayBe(other Object) bool {
-	return (o.Name == "" || o.Name == other.Name) && (o.Kind == "" || isSameKind(o.Kind, other.Kind)) &&
-		(o.Namespace == "" || other.Namespace+other.LiveNamespace == "" || o.Namespace == other.namespace())
+	if o.Name != "" && o.Name != other.Name {
+		return false
+	}
+	if o.Kind != "" && !isSameKind(o.Kind, other.Kind) {
+		return false
+	}
+	isOtherUnknown := other.Namespace == "" && other.LiveNamespace == ""
+	return o.Namespace == "" || isOtherUnknown || o.Namespace == other.namespace()
 }
 
 // isSameKind also accepts the plural of a custom kind, and its name without the API group.
@@ -47,9 +58,16 @@ func isSameKind(a, b string) bool {
 	if a == b {
 		return true
 	}
-	a, b = plan.NormalizeKind(a), plan.NormalizeKind(b)
-	return strings.EqualFold(a, b) || !cats.Type(a).Native() && !cats.Type(b).Native() &&
-		(plan.ParseKindName(a).Is(b) || plan.ParseKindName(b).Is(a))
+
+	a = plan.NormalizeKind(a)
+	b = plan.NormalizeKind(b)
+	if strings.EqualFold(a, b) {
+		return true
+	}
+	if cats.Type(a).Native() || cats.Type(b).Native() {
+		return false // A native kind has only one normalized name.
+	}
+	return plan.ParseKindName(a).Is(b) || plan.ParseKindName(b).Is(a)
 }
 
 // LookupKeys returns the keys under which a rollout may have claimed the object.
@@ -82,7 +100,8 @@ func ManifestKeys(claims map[string]string) map[string]bool {
 	keys := map[string]bool{}
 	for key := range claims {
 		ref := parseKey(key)
-		keys[key], keys[ref.Kind+"//"+ref.Name] = true, true
+		keys[key] = true
+		keys[ref.Kind+"//"+ref.Name] = true
 	}
 	return keys
 }

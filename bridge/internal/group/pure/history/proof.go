@@ -28,40 +28,78 @@ func (p *Proof) Add(e *Event) {
 	if p.IsDecided {
 		return
 	}
-	switch changes := e.Changes(p.Workload); {
-	case len(changes) == 0:
-	// A rejected rollout has changed nothing, and a scale can succeed between two crashes.
-	case e.Outcome == rollout.Rejected || e.Action == Scale && e.Outcome == rollout.Complete:
-		if p.ignoredCount++; p.ignoredCount == MaxProofEvents {
-			p.IsDecided, p.proven = true, map[string]bool{}
+	changes := e.Changes(p.Workload)
+	if len(changes) == 0 {
+		return
+	}
+	if provesNothing(e) {
+		p.ignoredCount++
+		if p.ignoredCount == MaxProofEvents {
+			p.doubtEverywhere()
 		}
-	case e.Rollback != nil && e.Rollback.State != rollback.Complete:
-		p.IsDecided, p.proven = true, map[string]bool{}
-	case e.Rollback != nil || e.Outcome == rollout.Complete:
+		return
+	}
+
+	switch {
+	case e.Rollback != nil && e.Rollback.State != rollback.Complete: // Any member may still run the failed revision.
+		p.doubtEverywhere()
+	case e.Rollback != nil || e.Outcome == rollout.Complete: // No member is in doubt.
 		p.IsDecided = true
 	default:
-		p.IsDecided, p.proven = true, provenMembers(e, changes)
+		p.IsDecided = true
+		p.proven = provenMembers(e, changes)
 	}
+}
+
+func (p *Proof) doubtEverywhere() {
+	p.IsDecided = true
+	p.proven = map[string]bool{}
+}
+
+// provesNothing reports whether an event shows nothing about the health of the current revision.
+func provesNothing(e *Event) bool {
+	if e.Outcome == rollout.Rejected {
+		return true // It has changed nothing.
+	}
+	return e.Action == Scale && e.Outcome == rollout.Complete // A scale can succeed between two crashes.
 }
 
 // provenMembers returns the members whose workload is not in doubt after a rollout that did not succeed everywhere. If
 // the rollout stopped, these members kept a pod template with which an unchanged member passed its wave.
 func provenMembers(e *Event, changes []Change) map[string]bool {
-	proven, keptTemplates, hasPassed := map[string]bool{}, map[string]string{}, map[string]bool{}
+	proven := map[string]bool{}
+	keptTemplates := map[string]string{} // The hash of each member's pod template.
+	hasPassed := map[string]bool{}       // The set of hashes.
 	for _, c := range changes {
-		switch m, before, after := c.Member, c.FingerprintBefore, c.FingerprintAfter; {
-		case m.Phase == rollout.Failed:
-		case e.Outcome.Succeeded():
-			proven[m.Name] = true
-		case before != nil && (!c.IsWritten || after != nil && *before == *after):
-			keptTemplates[m.Name] = before.PodTemplateHash
-			if m.Phase == rollout.Healthy && e.State.Wave(m.Wave).SoakLeft == 0 && before.Replicas > 0 {
-				hasPassed[before.PodTemplateHash] = true
-			}
+		if c.Member.Phase == rollout.Failed {
+			continue
+		}
+		if e.Outcome.Succeeded() {
+			proven[c.Member.Name] = true
+			continue
+		}
+		if !c.isKnownUnchanged() {
+			continue
+		}
+
+		before := c.FingerprintBefore
+		keptTemplates[c.Member.Name] = before.PodTemplateHash
+		hasPassedWave := c.Member.Phase == rollout.Healthy && e.State.Wave(c.Member.Wave).SoakLeft == 0
+		if hasPassedWave && before.Replicas > 0 { // Without pods, every template is healthy.
+			hasPassed[before.PodTemplateHash] = true
 		}
 	}
+
 	for name, hash := range keptTemplates {
 		proven[name] = hasPassed[hash]
 	}
 	return proven
+}
+
+// isKnownUnchanged reports whether the object was read before the event, and the event has left it that way.
+func (c Change) isKnownUnchanged() bool {
+	if c.FingerprintBefore == nil {
+		return false
+	}
+	return !c.IsWritten || areKnownEqual(c.FingerprintBefore, c.FingerprintAfter)
 }

@@ -29,53 +29,113 @@ type Attempt struct {
 // FindAttempts returns the earlier attempts of a change by member, and the latest attempt, which is nil unless the
 // change is a retry. planDigests has the digest of each member's plan.
 func (t Timeline) FindAttempts(action Action, planDigests map[string]string) (_ map[string]Attempt, latest *Event) {
-	attempts, decided, redeployed := map[string]Attempt{}, map[string]bool{}, map[string]bool{}
+	attempts := map[string]Attempt{}
+	isDecided := map[string]bool{} // No older event matters in these members.
+	isRedeployed := map[string]bool{}
 	maxAge := retryDetectionPeriod
 	for _, e := range t.Events {
-		changes, isSame := e.Changes(t.Object), e.Action == action && e.hasSamePlans(planDigests)
-		// A restart or an undo after another revision is a new change, although its command is the same.
-		if e.Age > maxAge || !isSame && (action == Restart || action == Undo) &&
-			slices.ContainsFunc(changes, func(c Change) bool { return c.Digest != "" || c.mayHaveNewTemplate() }) {
+		if e.Age > maxAge {
 			break
 		}
-		succeeded := e.Outcome.Succeeded() && e.Rollback == nil
+
+		changes := e.Changes(t.Object)
+		isSameChange := e.Action == action && e.hasSamePlans(planDigests)
+		if !isSameChange {
+			if startsNewChange(action, changes) {
+				break
+			}
+			addRedeployedMembers(isRedeployed, changes)
+			continue
+		}
+
 		for _, c := range changes {
 			name := c.Member.Name
-			if !isSame {
-				redeployed[name] = redeployed[name] || c.Digest != "" && c.IsInEffect()
-			}
-			if _, hasPlan := planDigests[name]; !isSame || decided[name] || !hasPlan {
+			_, hasPlan := planDigests[name]
+			if !hasPlan || isDecided[name] {
 				continue
 			}
-			if decided[name] = succeeded || c.IsWritten; succeeded {
+			if e.succeededWithoutRollback() { // Repeating a success is a new change, not a retry.
+				isDecided[name] = true
 				continue
 			}
-			latest, maxAge = cmp.Or(latest, e), e.Age+retryDetectionPeriod
-			// Restart a failed member again, because a second restart may make it healthy.
-			if c.IsInEffect() && (action != Restart || c.Member.Phase != rollout.Failed) {
+
+			isDecided[name] = c.IsWritten
+			latest = cmp.Or(latest, e)
+			maxAge = e.Age + retryDetectionPeriod // This attempt can itself be a retry.
+			if c.countsAsAttempt() {
 				attempts[name] = Attempt{RolloutID: cmp.Or(e.detail(name).EarlierAttemptID, e.ID),
-					Object: c.TrackedObject, IsRedeployed: redeployed[name]}
+					Object: c.TrackedObject, IsRedeployed: isRedeployed[name]}
 			}
 		}
 	}
 	return attempts, latest
 }
 
-// hasSamePlans reports whether the event ran, or may have run, the same plans. It compares the members that the event
-// did not change, because a member that was already undone gets a different plan. If there is none, it compares all.
-func (e *Event) hasSamePlans(planDigests map[string]string) bool {
-	same := map[bool][]bool{}
-	for _, m := range e.State.Members {
-		if digest, hasPlan := planDigests[m.Name]; m.Wave > 0 && hasPlan && e.Details[m.Name] != nil {
-			same[m.Changed] = append(same[m.Changed], digest == e.Details[m.Name].PlanDigest)
-		}
+// startsNewChange reports whether another event's changes separate an action from its earlier attempts. A restart or an
+// undo after another revision is a new change, although its command is the same.
+func startsNewChange(action Action, between []Change) bool {
+	if action != Restart && action != Undo {
+		return false
 	}
-	return e.Outcome != rollout.Rejected && (e.Details == nil || slices.Contains(same[len(same[false]) == 0], true))
+	return slices.ContainsFunc(between, func(c Change) bool {
+		return c.hasManifestDigest() || c.mayHaveNewTemplate()
+	})
 }
 
+func addRedeployedMembers(isRedeployed map[string]bool, changes []Change) {
+	for _, c := range changes {
+		if c.hasManifestDigest() && c.IsInEffect() {
+			isRedeployed[c.Member.Name] = true
+		}
+	}
+}
+
+// countsAsAttempt reports whether a retry must take the change into account instead of just applying it again.
+func (c Change) countsAsAttempt() bool {
+	if c.Action == Restart && c.Member.Phase == rollout.Failed {
+		return false // A second restart may make the member healthy.
+	}
+	return c.IsInEffect()
+}
+
+// hasSamePlans reports whether the event ran, or may have run, the same plans.
+func (e *Event) hasSamePlans(planDigests map[string]string) bool {
+	if e.Outcome == rollout.Rejected {
+		return false
+	}
+	if e.Details == nil {
+		return true // The plans are unknown, so they may be the same.
+	}
+
+	var changed, unchanged []string
+	for _, m := range e.State.Members {
+		_, hasPlan := planDigests[m.Name]
+		hadPlan := m.Wave > 0 && e.Details[m.Name] != nil
+		if !hasPlan || !hadPlan {
+			continue
+		}
+		if m.Changed {
+			changed = append(changed, m.Name)
+		} else {
+			unchanged = append(unchanged, m.Name)
+		}
+	}
+
+	hasSamePlan := func(name string) bool { return planDigests[name] == e.Details[name].PlanDigest }
+	if len(unchanged) > 0 { // Prefer these members, because a member that was already undone gets a different plan.
+		return slices.ContainsFunc(unchanged, hasSamePlan)
+	}
+	return slices.ContainsFunc(changed, hasSamePlan)
+}
+
+// hasManifestDigest reports whether the claim identifies a manifest, which that of a patch or a delete does not.
+func (c Change) hasManifestDigest() bool { return c.Digest != "" }
+
 func (c Change) mayHaveNewTemplate() bool {
-	return c.IsWritten && c.FingerprintBefore != nil &&
-		(c.FingerprintAfter == nil || c.FingerprintAfter.PodTemplateHash != c.FingerprintBefore.PodTemplateHash)
+	if !c.IsWritten || c.FingerprintBefore == nil {
+		return false
+	}
+	return c.FingerprintAfter == nil || c.FingerprintAfter.PodTemplateHash != c.FingerprintBefore.PodTemplateHash
 }
 
 // UndoableChange is a change of a pod template in one member. A change of release 0.2.0 has no fingerprints.
@@ -96,44 +156,66 @@ func (c UndoableChange) MayHaveTemplate(hash string) bool {
 
 // HasVersion reports whether a live object runs a version that the change introduced, even after a restart.
 func (c UndoableChange) HasVersion(live plan.Fingerprint) bool {
-	return c.FingerprintBefore != nil && c.FingerprintAfter != nil && c.FingerprintAfter.HasSameVersion(live) &&
-		!c.FingerprintBefore.HasSameVersion(live) && c.FingerprintBefore.PodTemplateHash != live.PodTemplateHash
+	if c.FingerprintBefore == nil || c.FingerprintAfter == nil {
+		return false
+	}
+	hasPreviousVersion := c.FingerprintBefore.HasSameVersion(live) ||
+		c.FingerprintBefore.PodTemplateHash == live.PodTemplateHash
+	return c.FingerprintAfter.HasSameVersion(live) && !hasPreviousVersion
 }
 
 // UndoableChanges returns the pod template changes that an undo can roll back, by member. These are the changes made by
 // incomplete rollouts since the member's last successful rollout. It returns nil if there is no incomplete rollout.
-func (t Timeline) UndoableChanges(members []string) (changes map[string][]UndoableChange) {
+func (t Timeline) UndoableChanges(members []string) map[string][]UndoableChange {
+	byMember := map[string][]UndoableChange{}
+	isAnyIncomplete := false
 	for _, name := range members {
-		// undone is what the oldest partial undo so far has found. It identifies a change of release 0.2.0.
-		var undone *plan.Fingerprint
-		for _, e := range t.Events {
-			c, found := e.Change(name, t.Object)
-			if e.IsPartialUndo && c.IsWritten {
-				undone = c.FingerprintBefore
-			}
-			// Skip what creates no revision. Undoing a partial undo would reapply the change that it rolled back.
-			if !found || e.IsPartialUndo || e.Action == Scale || e.Action == Delete || e.Action == PauseOrResume {
-				continue
-			}
-			// A rollout that was rolled back counts as incomplete. Its template is now the previous revision, which
-			// an undo must not return to.
-			if e.Outcome == rollout.Complete && e.Rollback == nil {
-				break
-			}
-			if changes == nil {
-				changes = map[string][]UndoableChange{}
-			}
-			if e.IsLegacy && c.IsWritten {
-				changes[name] = append(changes[name], UndoableChange{
-					TrackedObject: TrackedObject{Ref: t.Object.Ref, FingerprintAfter: undone},
-					IsUncertain:   c.Member.Phase == rollout.Applying || c.Member.Phase == rollout.Failed})
-			} else if c.mayHaveNewTemplate() {
-				changes[name] = append(changes[name], UndoableChange{TrackedObject: c.TrackedObject})
-			}
-			if e.Outcome.Succeeded() && e.Rollback == nil {
-				break
-			}
+		changes, hasIncompleteRollout := t.undoableChangesIn(name)
+		if hasIncompleteRollout {
+			isAnyIncomplete = true
+		}
+		if len(changes) > 0 {
+			byMember[name] = append(byMember[name], changes...)
 		}
 	}
-	return changes
+
+	if !isAnyIncomplete {
+		return nil
+	}
+	return byMember
+}
+
+func (t Timeline) undoableChangesIn(member string) (changes []UndoableChange, hasIncompleteRollout bool) {
+	// undone is what the oldest partial undo so far has found. It identifies a change of release 0.2.0.
+	var undone *plan.Fingerprint
+	for _, e := range t.Events {
+		c, found := e.Change(member, t.Object)
+		if e.IsPartialUndo { // Undoing a partial undo would reapply the change that it rolled back.
+			if c.IsWritten {
+				undone = c.FingerprintBefore
+			}
+			continue
+		}
+		if !found || e.Action.createsNoRevision() {
+			continue
+		}
+		// A rollout that was rolled back counts as incomplete. Its template is now the previous revision, to which an
+		// undo must not return.
+		if e.Outcome == rollout.Complete && e.Rollback == nil {
+			break
+		}
+
+		hasIncompleteRollout = true
+		if e.IsLegacy && c.IsWritten {
+			changes = append(changes, UndoableChange{
+				TrackedObject: TrackedObject{Ref: t.Object.Ref, FingerprintAfter: undone},
+				IsUncertain:   c.Member.Phase == rollout.Applying || c.Member.Phase == rollout.Failed})
+		} else if c.mayHaveNewTemplate() {
+			changes = append(changes, UndoableChange{TrackedObject: c.TrackedObject})
+		}
+		if e.succeededWithoutRollback() { // A partial success is undoable, but nothing before it is.
+			break
+		}
+	}
+	return changes, hasIncompleteRollout
 }

@@ -1,0 +1,18 @@
+// Package history answers questions about the past for rollbacks, syncs, retries, undos and soaks.
+//
+// An Event is a rollout with its rollback, or an operation through a member's own account.
+//   - Event.Change is the only definition of what an event did to one object in one member.
+//   - A change is in effect if it may have been written, and was not rolled back. It has succeeded only if it is
+//     certainly in effect, its event has succeeded, and its member has not failed.
+//   - A scale or a restart keeps the version that runs, so it replaces no deploy (Action.Replaces).
+//   - A sync copies the desired state, and is no release of its own.
+//   - Decisions use actions and object keys, never display text. All times come from the database's clock.
+//
+// Each question has its own type:
+//
+//	LaterChanges      What has happened since a rollout, and must its rollback keep?
+//	EarlierFailures   Does a rollback return a member to the change of another failed rollout?
+//	Release           Which changes of a member wrote the desired state, and which did not?
+//	Timeline          Is a change a retry, and what may an undo roll back?
+//	Proof             Has the current revision of a workload passed its checks?
+package history
