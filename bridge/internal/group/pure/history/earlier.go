@@ -1,10 +1,6 @@
 package history
 
-import (
-	"slices"
-
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
-)
+import "slices"
 
 // EarlierFailures finds the members whose previous state is itself the change of a failed rollout, as when a failed
 // stage is run again. Such a member must not be reported as rolled back.
@@ -100,6 +96,3 @@ func (c Change) mayFollow(earlier Change) bool {
 	}
 	return earlier.FingerprintAfter.HasSameVersion(*found)
 }
-
-// areKnownEqual reports whether two fingerprints were both read, and are equal.
-func areKnownEqual(a, b *plan.Fingerprint) bool { return a != nil && b != nil && *a == *b }

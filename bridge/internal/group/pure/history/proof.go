@@ -95,11 +95,3 @@ func provenMembers(e *Event, changes []Change) map[string]bool {
 	}
 	return proven
 }
-
-// isKnownUnchanged reports whether the object was read before the event, and the event has left it that way.
-func (c Change) isKnownUnchanged() bool {
-	if c.FingerprintBefore == nil {
-		return false
-	}
-	return !c.IsWritten || areKnownEqual(c.FingerprintBefore, c.FingerprintAfter)
-}
