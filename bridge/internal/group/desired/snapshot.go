@@ -121,7 +121,7 @@ func (s *State) Restore(ctx context.Context, r *journal.Record, previous Snapsho
 			if r.Detail.ObjectsMarkedOutdated {
 				err = cmp.Or(err, tx.restore(key, o))
 			}
-			tx.record.Restore(previous.Deliveries, key, restored, keepsScale)
+			tx.record.RecordRollback(previous.Deliveries, key, restored, keepsScale)
 		}
 		return err
 	})

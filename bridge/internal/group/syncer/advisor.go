@@ -80,7 +80,7 @@ func (a advisor) explain(ctx context.Context, record *cachedRecord, account call
 	}
 	// Name the gap that explains the most: a cause before its effects, and what a sync can repair before the rest.
 	rank := func(gap delivery.Gap) int {
-		return slices.Index([]bool{gap.Hold.Code != "" && gap.Hold.Code != reasoncode.Blocked && !gap.IsOutdated,
+		return slices.Index([]bool{gap.Blocker.Code != "" && gap.Blocker.Code != reasoncode.Blocked && !gap.IsOutdated,
 			!gap.IsOutdated && gap.Kind != delivery.MissedDelete, true}, true)
 	}
 	first := slices.MinFunc(gaps, func(x, y delivery.Gap) int { return rank(x) - rank(y) })
@@ -93,7 +93,7 @@ func (a advisor) explain(ctx context.Context, record *cachedRecord, account call
 	case wait.Code != "":
 		lag = a.explainWait(ctx, record, gaps, wait)
 	case postponedBy == reasoncode.NoMemberAvailable:
-		lag = a.explainHold(delivery.Hold{Code: postponedBy}, r.Claim)
+		lag = a.explainBlocker(delivery.Blocker{Code: postponedBy}, r.Claim)
 		lag.Fix = retryAdvice
 	case postponedBy != "":
 		lag = Lag{Code: reasoncode.Interrupted, Reason: "an automatic sync could not finish", Fix: retryAdvice}
@@ -104,7 +104,7 @@ func (a advisor) explain(ctx context.Context, record *cachedRecord, account call
 	subject := map[delivery.GapKind]string{delivery.Missed: "missed ", delivery.MissedPatch: "missed a patch of ",
 		delivery.MissedDelete: "missed the deletion of ", delivery.Unknown: "no record of which clusters received ",
 	}[first.Kind]
-	if first.Kind == delivery.Missed && first.Hold.Jobs != "" {
+	if first.Kind == delivery.Missed && first.Blocker.Jobs != "" {
 		subject = "has not passed the verification of "
 	}
 	subject += english.AndMore(formatKey(first.Key), len(gaps)-1)
@@ -125,8 +125,8 @@ func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap deli
 		return Lag{Code: reasoncode.Unknown, Fix: "deploy again, or " + a.runSync}
 	case gap.Kind == delivery.MissedPatch || gap.IsOutdated:
 		reason := "a sync cannot repeat the resource's last change"
-		if delivery.IsFailedVerification(gap.Hold.Code) {
-			reason = fmt.Sprintf("the last attempt did not succeed (%s), and %s", gap.Hold.Code, reason)
+		if delivery.IsFailedVerification(gap.Blocker.Code) {
+			reason = fmt.Sprintf("the last attempt did not succeed (%s), and %s", gap.Blocker.Code, reason)
 		}
 		return Lag{Code: reasoncode.Outdated, Reason: reason,
 			Fix: `see "fairlead group show ` + shell.Quote(a.spec.Name) + `"; unless a rollout is running, ` +
@@ -134,14 +134,14 @@ func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap deli
 	case gap.HasOtherVersion:
 		return Lag{Code: reasoncode.VersionConflict, Reason: "a sync would not disable the version that runs there",
 			Fix: "deploy the version that you want"}
-	case gap.Hold.Code != "":
-		return a.explainHold(gap.Hold, r.Claim)
+	case gap.Blocker.Code != "":
+		return a.explainBlocker(gap.Blocker, r.Claim)
 	case r.HasFailedEverywhere(gap.Key):
-		return a.explainHold(delivery.Hold{Code: reasoncode.ReleaseFailed}, r.Claim)
+		return a.explainBlocker(delivery.Blocker{Code: reasoncode.ReleaseFailed}, r.Claim)
 	case !a.spec.SyncOnConnect || gap.DeployerID == "":
 		return Lag{Code: reasoncode.Behind, Fix: a.runSync}
 	case r.PredatesRestore(gap.Version, a.restoredAt):
-		return a.explainHold(delivery.Hold{Code: reasoncode.DatabaseRestored}, r.Claim)
+		return a.explainBlocker(delivery.Blocker{Code: reasoncode.DatabaseRestored}, r.Claim)
 	case !gap.WasTargeted && !a.spec.SelectsByName(account.Declaration.GetName()):
 		return Lag{Code: reasoncode.NotApproved,
 			Reason: "the cluster joined after the deploy, and the group does not select it by name",
@@ -173,46 +173,46 @@ func (a advisor) explainRestore() Lag {
 			`", repeat the lost deploys and deletes through the group, and ` + a.runSync}
 }
 
-func (a advisor) explainHold(h delivery.Hold, claim delivery.Claim) Lag {
-	lag := Lag{Code: h.Code, Reason: fmt.Sprintf("the last sync did not update it (%s)", h.Code),
+func (a advisor) explainBlocker(b delivery.Blocker, claim delivery.Claim) Lag {
+	lag := Lag{Code: b.Code, Reason: fmt.Sprintf("the last sync did not update it (%s)", b.Code),
 		Fix: `see "` + a.command + ` --dry-run", then sync or deploy again`}
 	switch group := shell.Quote(a.spec.Name); {
-	case h.Code == reasoncode.Progressing && h.RolloutID == claim.RolloutID:
+	case b.Code == reasoncode.Progressing && b.RolloutID == claim.RolloutID:
 		lag.Reason, lag.Fix = "an automatic sync has started", `run "fairlead group status `+group+` --watch"`
-	case h.Code == reasoncode.MembersDisagree:
+	case b.Code == reasoncode.MembersDisagree:
 		lag.Reason = "other members no longer run that release"
 		lag.Fix = `see "fairlead group drift ` + group + `", and deploy the version that you want`
-	case h.Code == reasoncode.DatabaseRestored:
+	case b.Code == reasoncode.DatabaseRestored:
 		lag.Reason = "the database was restored, so that release may have been withdrawn"
 		lag.Fix = `see "fairlead group drift ` + group + `", then deploy again or ` + a.runSync
-	case h.Code == reasoncode.ReleaseFailed:
+	case b.Code == reasoncode.ReleaseFailed:
 		lag.Reason = "the release failed its verification in other members"
 		lag.Fix = `see "fairlead group show ` + group + `", then roll back, or fix the cause and ` + a.runSync
-	case h.Code == reasoncode.FailedInOtherGroup:
+	case b.Code == reasoncode.FailedInOtherGroup:
 		lag.Reason = "the release failed its verification in another group"
 		lag.Fix = "deploy the version that you want, or rerun that verification and, if it passes, " + a.runSync
-	case h.RolloutID != "":
-		lag.Reason = fmt.Sprintf("the last attempt did not succeed (%s)", h.Code)
-		lag.Fix = fmt.Sprintf(`see "fairlead group show %s --rollout %s", fix the cause, and %s`, group, h.RolloutID,
+	case b.RolloutID != "":
+		lag.Reason = fmt.Sprintf("the last attempt did not succeed (%s)", b.Code)
+		lag.Fix = fmt.Sprintf(`see "fairlead group show %s --rollout %s", fix the cause, and %s`, group, b.RolloutID,
 			a.runSync)
-	case h.Code == reasoncode.VersionConflict:
+	case b.Code == reasoncode.VersionConflict:
 		lag.Reason, lag.Fix = "a version of that name has other content there", "deploy again to create a new version"
-	case h.Code == reasoncode.ValuesNotDeployed:
+	case b.Code == reasoncode.ValuesNotDeployed:
 		lag.Reason, lag.Fix = "its values are not known to have been deployed", "to use the current values, "+a.runSync
-	case h.Code == reasoncode.NoMemberAvailable:
+	case b.Code == reasoncode.NoMemberAvailable:
 		lag.Reason = "no other member that runs it could be read, or none has a ready pod"
-	case h.Code == reasoncode.Outdated:
+	case b.Code == reasoncode.Outdated:
 		lag.Reason = "a sync cannot repeat the last change of another resource of the application"
-	case h.Code == reasoncode.Superseded:
+	case b.Code == reasoncode.Superseded:
 		lag.Reason = "another group or a direct deploy has changed the application since"
-	case h.Code == reasoncode.NotVerified:
+	case b.Code == reasoncode.NotVerified:
 		lag.Reason, lag.Fix = "an older bridge did not store the verification Jobs", "deploy again"
-	case h.Code == reasoncode.ConcurrentChange:
+	case b.Code == reasoncode.ConcurrentChange:
 		lag.Reason = "the resource was edited in the cluster"
 		lag.Fix = fmt.Sprintf(`see "fairlead group drift %s"; to discard edits, run "%s --overwrite"`, group, a.command)
-	case h.Code == reasoncode.Missing:
+	case b.Code == reasoncode.Missing:
 		lag.Reason, lag.Fix = "the resource may have been deleted in the cluster", "to create it, "+a.runSync
-	case h.Code == reasoncode.RollbackIncomplete:
+	case b.Code == reasoncode.RollbackIncomplete:
 		lag.Reason, lag.Fix = "it may have a version that was later rolled back", a.runSync
 	}
 	return lag

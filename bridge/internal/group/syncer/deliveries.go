@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file records the result of a sync, so that its members are no longer behind, or are held with the reason.
+// This file records the result of a sync, so that its members are no longer behind, or are blocked with the reason.
 
 func (p *planner) recordDeliveries(ctx context.Context, req deploy.SyncRequest, items [][]*item,
 	unrepeatable []unrepeatableChanges, outcome deploy.SyncOutcome) error {
@@ -62,7 +62,7 @@ func (p *planner) memberResults(req deploy.SyncRequest, account string, items []
 		result, it := delivery.SyncResult{Version: o.Version(), Member: account, Key: o.Key}, byKey[o.Key]
 		switch planned := req.Plans[account]; {
 		case planned.PlanningFailed(): // The comparison may have ended before this object.
-			result.Hold.Code = planned.Problem.ReasonCode
+			result.Blocker.Code = planned.Problem.ReasonCode
 		case it == nil:
 			result.IsCurrent = true
 		case it.problem.ReasonCode == "":
@@ -70,15 +70,15 @@ func (p *planner) memberResults(req deploy.SyncRequest, account string, items []
 		default:
 			result.Differs = it.Action != diff.Unknown
 			result.MayExist = it.Action == diff.Updated || it.Action == diff.Unchanged
-			if result.Hold.Code = it.problem.ReasonCode; planned.FindManifestStep(o.Key).Op != nil {
-				result.Hold.RolloutID, result.MayExist = req.ID, result.MayExist || m.Changed
+			if result.Blocker.Code = it.problem.ReasonCode; planned.FindManifestStep(o.Key).Op != nil {
+				result.Blocker.RolloutID, result.MayExist = req.ID, result.MayExist || m.Changed
 				result.MayBeApplied, result.IsUnverified = m.Changed, m.Changed && o.HasJobs()
 			}
 		}
-		if isPostponed(result.Hold, m, outcome) {
-			result.Hold = delivery.Hold{}
-		} else if result.Hold.RolloutID != "" && outcome.ReasonCode == reasoncode.Aborted {
-			result.Hold.Code = reasoncode.Aborted
+		if isPostponed(result.Blocker, m, outcome) {
+			result.Blocker = delivery.Blocker{}
+		} else if result.Blocker.RolloutID != "" && outcome.ReasonCode == reasoncode.Aborted {
+			result.Blocker.Code = reasoncode.Aborted
 		}
 		results = append(results, result)
 	}
@@ -86,10 +86,10 @@ func (p *planner) memberResults(req deploy.SyncRequest, account string, items []
 }
 
 // isPostponed reports whether an object is out of sync only because the sync could not run or finish in its member.
-func isPostponed(h delivery.Hold, m rollout.Member, outcome deploy.SyncOutcome) bool {
+func isPostponed(b delivery.Blocker, m rollout.Member, outcome deploy.SyncOutcome) bool {
 	switch {
-	case h.RolloutID == "":
-		return rollout.Problem{ReasonCode: h.Code}.IsTransient()
+	case b.RolloutID == "":
+		return rollout.Problem{ReasonCode: b.Code}.IsTransient()
 	case m.Phase == rollout.Failed || m.Phase == rollout.Skipped:
 		return m.IsTransient() && (!m.Changed || outcome.WasInterrupted())
 	default: // Another member's dry run says nothing about this member, but a failed canary or an abort does.

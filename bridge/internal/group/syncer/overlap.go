@@ -34,7 +34,7 @@ func withoutReplaced(gaps []delivery.Gap, c delivery.Cluster, own *cachedRecord,
 			// The time of a scale or a patch is not recorded, nor that of an older bridge's delete. A failed
 			// verification stays, because the later deploy may have had the same manifest.
 			return (gap.Kind == delivery.Missed || gap.Kind == delivery.MissedDelete && gap.DeployedAt > 0) &&
-				!gap.IsScaled && !gap.IsOutdated && !delivery.IsFailedVerification(gap.Hold.Code) &&
+				!gap.IsScaled && !gap.IsOutdated && !delivery.IsFailedVerification(gap.Blocker.Code) &&
 				slices.ContainsFunc(history.EquivalentKeys(gap.Key), func(key string) bool {
 					return other.ReceivedVersion(c, key).DeployedAt > gap.DeployedAt
 				})

@@ -197,7 +197,7 @@ func (c *peerCheck) findMemberObstacle(ctx context.Context, account string,
 	o *compare.DeployedObject) rollout.Problem {
 	gap := c.gaps[account][o.Key]
 	if _, isClaimed := c.claim.gaps[account][o.Key]; !isClaimed && gap.Kind == delivery.Missed &&
-		(gap.Hold.Code != "" || gap.DeployerID == "") {
+		(gap.Blocker.Code != "" || gap.DeployerID == "") {
 		return rollout.Problemf(reasoncode.Blocked, "%s of the same application is not synced", formatKey(o.Key))
 	}
 	// An override for a new member can be added only after the deploy, and the default may be wrong for that member.

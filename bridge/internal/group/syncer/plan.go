@@ -198,8 +198,8 @@ func (p *planner) skipNewer(items []*item, gaps map[string]delivery.Gap) {
 				"(if so, delete it through the group)"
 		case gap.HasOtherVersion && gap.Kind == delivery.Missed && it.Action == diff.Missing:
 			code, reason = reasoncode.VersionConflict, "it would run next to an earlier version, which no sync disables"
-		case p.claim != nil, gap.Hold.Code == reasoncode.ConcurrentChange && it.Action == diff.Updated:
-			// With that hold, the status says that only --overwrite discards the edit.
+		case p.claim != nil, gap.Blocker.Code == reasoncode.ConcurrentChange && it.Action == diff.Updated:
+			// With that blocker, the status says that only --overwrite discards the edit.
 			code, reason = it.findManualChange(gap)
 		}
 		if code != "" {

@@ -21,21 +21,21 @@ import (
 func (p *planner) needsChecks(account string, o *compare.DeployedObject) bool {
 	gap, hasGap := p.gaps[account][o.Key]
 	return hasGap && gap.Kind == delivery.Missed &&
-		(o.Step.Ref.IsWorkload() || o.HasJobs() || lacksFailedJobs(o, gap.Hold) || p.interrupted[account].Keys[o.Key])
+		(o.Step.Ref.IsWorkload() || o.HasJobs() || lacksFailedJobs(o, gap.Blocker) || p.interrupted[account].Keys[o.Key])
 }
 
 // lacksFailedJobs reports whether a member has failed verification Jobs that an older bridge did not store.
-func lacksFailedJobs(o *compare.DeployedObject, h delivery.Hold) bool {
-	return o.RolloutID() == "" && h.Jobs == "" && delivery.IsFailedVerification(h.Code)
+func lacksFailedJobs(o *compare.DeployedObject, b delivery.Blocker) bool {
+	return o.RolloutID() == "" && b.Jobs == "" && delivery.IsFailedVerification(b.Code)
 }
 
 // findUnknownJobs returns a problem if an item needs the verification Jobs of a deploy that did not store them. A user
 // can still sync a member in which those Jobs never ran, as in the release that stored the object.
 func (p *planner) findUnknownJobs(it *item) rollout.Problem {
 	const reason = "an older bridge ran the deploy and did not store its verification Jobs; deploy again"
-	switch hold := p.gaps[it.account][it.Object.Key].Hold; {
-	case lacksFailedJobs(it.Object, hold):
-		return rollout.Problemf(hold.Code, "its verification failed, and "+reason)
+	switch blocker := p.gaps[it.account][it.Object.Key].Blocker; {
+	case lacksFailedJobs(it.Object, blocker):
+		return rollout.Problemf(blocker.Code, "its verification failed, and "+reason)
 	case it.stored.HadJobs && it.Object.RolloutID() == "" && p.claim != nil:
 		return rollout.Problemf(reasoncode.NotVerified, reason)
 	}

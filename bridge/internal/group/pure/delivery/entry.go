@@ -39,22 +39,22 @@ type Entry struct {
 	// IsUnversioned is true if the object is known not to be one of Spinnaker's versions, whatever its name.
 	IsUnversioned bool `json:"unversioned,omitempty"`
 	// Flags is indexed by slot, and can be shorter than Record.Members.
-	Flags []byte      `json:"flags,omitempty"`
-	Holds []heldSlots `json:"holds,omitempty"`
+	Flags    []byte         `json:"flags,omitempty"`
+	Blockers []blockedSlots `json:"holds,omitempty"`
 	// WrittenAt is when the group last wrote the object in a member, by slot, if that time is not DeployedAt.
 	WrittenAt map[int]int64 `json:"writtenAt,omitempty"`
 }
 
-// Hold is why an object is not synced automatically to a member. RolloutID can be empty.
-type Hold struct {
+// Blocker is why an object is not synced automatically to a member. RolloutID can be empty.
+type Blocker struct {
 	Code      reasoncode.Code `json:"code"`
 	RolloutID string          `json:"rollout,omitempty"`
 	// Jobs identifies a verification stage if that is all that the member has yet to pass. Code can then be empty.
 	Jobs string `json:"jobs,omitempty"`
 }
 
-type heldSlots struct {
-	Hold
+type blockedSlots struct {
+	Blocker
 
 	Slots []int `json:"slots"`
 }
@@ -107,48 +107,48 @@ func (e *Entry) markCurrent(slot int) {
 	e.set(slot, hasManifest|received|targeted, true)
 }
 
-func (e *Entry) markBehind(slot int, h Hold) {
+func (e *Entry) markBehind(slot int, b Blocker) {
 	e.set(slot, hasManifest|unverified, false)
 	e.set(slot, lacksManifest, true)
-	e.setHold(slot, h)
+	e.setBlocker(slot, b)
 }
 
 func (e *Entry) forget(slot int) {
 	e.set(slot, ^byte(0), false)
 	delete(e.WrittenAt, slot)
-	e.setHold(slot, Hold{})
+	e.setBlocker(slot, Blocker{})
 }
 
-func (e *Entry) hold(slot int) Hold {
-	for _, h := range e.Holds {
-		if slices.Contains(h.Slots, slot) {
-			return h.Hold
+func (e *Entry) blocker(slot int) Blocker {
+	for _, b := range e.Blockers {
+		if slices.Contains(b.Slots, slot) {
+			return b.Blocker
 		}
 	}
-	return Hold{}
+	return Blocker{}
 }
 
-// setHold replaces the hold of a member. The zero Hold only removes it.
-func (e *Entry) setHold(slot int, h Hold) {
-	isPlaced := h == Hold{}
-	for i := range e.Holds {
-		held := &e.Holds[i]
-		held.Slots = slices.DeleteFunc(held.Slots, func(other int) bool { return other == slot })
-		if held.Hold == h {
-			held.Slots, isPlaced = append(held.Slots, slot), true
+// setBlocker replaces the blocker of a member. The zero Blocker only removes it.
+func (e *Entry) setBlocker(slot int, b Blocker) {
+	isPlaced := b == Blocker{}
+	for i := range e.Blockers {
+		blocked := &e.Blockers[i]
+		blocked.Slots = slices.DeleteFunc(blocked.Slots, func(other int) bool { return other == slot })
+		if blocked.Blocker == b {
+			blocked.Slots, isPlaced = append(blocked.Slots, slot), true
 		}
 	}
 	if !isPlaced {
-		e.Holds = append(e.Holds, heldSlots{Hold: h, Slots: []int{slot}})
+		e.Blockers = append(e.Blockers, blockedSlots{Blocker: b, Slots: []int{slot}})
 	}
-	e.Holds = slices.DeleteFunc(e.Holds, func(held heldSlots) bool { return len(held.Slots) == 0 })
+	e.Blockers = slices.DeleteFunc(e.Blockers, func(blocked blockedSlots) bool { return len(blocked.Slots) == 0 })
 }
 
 func (e *Entry) clone() *Entry {
 	c := *e
-	c.Flags, c.Holds, c.WrittenAt = slices.Clone(e.Flags), slices.Clone(e.Holds), maps.Clone(e.WrittenAt)
-	for i := range c.Holds {
-		c.Holds[i].Slots = slices.Clone(c.Holds[i].Slots)
+	c.Flags, c.Blockers, c.WrittenAt = slices.Clone(e.Flags), slices.Clone(e.Blockers), maps.Clone(e.WrittenAt)
+	for i := range c.Blockers {
+		c.Blockers[i].Slots = slices.Clone(c.Blockers[i].Slots)
 	}
 	return &c
 }

@@ -27,7 +27,7 @@ type Gap struct {
 
 	Key        string
 	Kind       GapKind
-	Hold       Hold
+	Blocker    Blocker
 	DeployerID string
 	// WasTargeted is false if the member joined after the deploy.
 	WasTargeted bool
@@ -63,9 +63,9 @@ func (r *Record) Gaps(c Cluster, inUse map[string]bool) (gaps []Gap) {
 		case e == nil, e.DeployerID == "" && !e.has(slot, lacksManifest|missedScale):
 			gap.Kind = Unknown
 		case e.HasSeveralAuthors:
-			gap.Hold, gap.WrittenAt = r.activeHold(e, slot), e.writtenAt(slot)
+			gap.Blocker, gap.WrittenAt = r.syncBlocker(e, slot), e.writtenAt(slot)
 		default:
-			gap.Hold, gap.DeployerID, gap.WrittenAt = r.activeHold(e, slot), e.DeployerID, e.writtenAt(slot)
+			gap.Blocker, gap.DeployerID, gap.WrittenAt = r.syncBlocker(e, slot), e.DeployerID, e.writtenAt(slot)
 		}
 		// A sync applies only the newest version, even if its rollout has not succeeded.
 		gap.IsOutdated = gap.IsOutdated || r.newerVersions[key] == attemptedVersion && !inUse[key]

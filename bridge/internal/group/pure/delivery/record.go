@@ -41,7 +41,7 @@ type Record struct {
 	newerVersions map[string]newerVersion
 	// newestKeys has the key of the newest deployed version of each versioned object, by versionedName.
 	newestKeys map[string]string
-	// hasFailedRelease is true if HasFailedEverywhere held for an object, other than an earlier version.
+	// hasFailedRelease is true if HasFailedEverywhere was true for an object, other than an earlier version.
 	hasFailedRelease bool
 }
 
@@ -152,7 +152,7 @@ func (r *Record) PredatesRestore(v Version, restoredAt int64) bool {
 	return max(v.DeployedAt, r.AcceptedRestore+1) <= restoredAt
 }
 
-// HasRestoredObject reports whether PredatesRestore holds for an object, other than an earlier version.
+// HasRestoredObject reports whether PredatesRestore is true for an object, other than an earlier version.
 func (r *Record) HasRestoredObject(restoredAt int64) bool {
 	for key, o := range r.objects {
 		if r.newerVersions[key] != deployedVersion && r.PredatesRestore(o.Version, restoredAt) {

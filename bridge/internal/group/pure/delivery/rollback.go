@@ -14,7 +14,7 @@ type Snapshot struct {
 	Generation int                 `json:"generation,omitempty"`
 }
 
-// Begin runs before a rollout changes the desired state, and returns the entries that its rollback restores. deployed
+// Begin runs before a rollout changes the desired state, and returns the entries that its rollback reverts. deployed
 // has the steps with a manifest, by key.
 func (r *Record) Begin(keys []string, deployed map[string]plan.Step, now time.Time) Snapshot {
 	s := Snapshot{Entries: map[string]*Entry{}, Deployers: map[string]Deployer{}, Generation: r.Generation}
@@ -36,9 +36,9 @@ func (r *Record) Begin(keys []string, deployed map[string]plan.Step, now time.Ti
 	return s
 }
 
-// Restore records a complete rollback of an object, after its desired state was restored. restored is the set of
-// members that the rollback covered. keepsScale is true if a later scale stays in effect. Restore is idempotent.
-func (r *Record) Restore(s Snapshot, key string, restored map[string]bool, keepsScale bool) {
+// RecordRollback records a complete rollback of an object, after its desired state was isRolledBack. restored is the set of
+// members that the rollback covered. keepsScale is true if a later scale stays in effect. RecordRollback is idempotent.
+func (r *Record) RecordRollback(s Snapshot, key string, isRolledBack map[string]bool, keepsScale bool) {
 	if s.Entries[key] == nil { // An older bridge ran the rollout, or the group has not deployed the object.
 		if _, exists := r.objects[key]; !exists && r.Entries[key].isAbsent() {
 			delete(r.Entries, key)
@@ -63,9 +63,9 @@ func (r *Record) Restore(s Snapshot, key string, restored map[string]bool, keeps
 			e.set(slot, missedScale, undone.has(slot, missedScale))
 		}
 		// A member that got the change from a sync still has it.
-		if !restored[m.Name] && undone.has(slot, hasManifest|unverified) &&
+		if !isRolledBack[m.Name] && undone.has(slot, hasManifest|unverified) &&
 			(undone.DeployedAt != e.DeployedAt || undone.isCurrent(slot)) {
-			e.markBehind(slot, Hold{Code: reasoncode.RollbackIncomplete})
+			e.markBehind(slot, Blocker{Code: reasoncode.RollbackIncomplete})
 			e.set(slot, received, true)
 			e.set(slot, stranded, e.isAbsent() && !isConfigVersion(key, undone))
 		}
@@ -90,7 +90,7 @@ func (r *Record) RevertSync(id string, startedAt int64, member, key string) {
 	case e.isAbsent():
 		e.forget(slot)
 	default:
-		e.markBehind(slot, Hold{Code: reasoncode.RolledBack, RolloutID: id})
+		e.markBehind(slot, Blocker{Code: reasoncode.RolledBack, RolloutID: id})
 	}
 }
 

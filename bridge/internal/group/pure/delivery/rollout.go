@@ -17,13 +17,13 @@ type Rollout struct {
 	Deployer Deployer
 }
 
-// holdFor returns a hold if the member failed for another reason than its connection. A sync would fail too.
-func (c Rollout) holdFor(m rollout.Member) Hold {
+// blockerFor returns a blocker if the member failed for another reason than its connection. A sync would fail too.
+func (c Rollout) blockerFor(m rollout.Member) Blocker {
 	if m.Phase == rollout.Failed && m.ReasonCode != reasoncode.Disconnected ||
 		m.ReasonCode == reasoncode.FailedEarlier {
-		return Hold{Code: cmp.Or(m.ReasonCode, reasoncode.Failed), RolloutID: c.ID}
+		return Blocker{Code: cmp.Or(m.ReasonCode, reasoncode.Failed), RolloutID: c.ID}
 	}
-	return Hold{}
+	return Blocker{}
 }
 
 func (r *Record) forEachMember(c Rollout, fn func(slot int, m rollout.Member)) {
@@ -53,7 +53,7 @@ func (r *Record) RecordDeploy(c Rollout, key string, isVersioned bool) {
 			e.markCurrent(slot)
 			return
 		}
-		e.markBehind(slot, c.holdFor(m))
+		e.markBehind(slot, c.blockerFor(m))
 		e.set(slot, targeted, true)
 		e.set(slot, received, m.Changed || e.has(slot, received))
 	})
@@ -71,8 +71,8 @@ func (r *Record) RecordScale(c Rollout, key string) {
 	}
 	r.forEachMember(c, func(slot int, m rollout.Member) {
 		e.set(slot, missedScale, !m.HasSucceeded())
-		if h := c.holdFor(m); h.Code != "" || e.isCurrent(slot) {
-			e.setHold(slot, h)
+		if b := c.blockerFor(m); b.Code != "" || e.isCurrent(slot) {
+			e.setBlocker(slot, b)
 		}
 	})
 }
@@ -98,12 +98,12 @@ func (r *Record) RecordStoredPatch(c Rollout, key string, now int64) {
 	e.HasSeveralAuthors = e.HasSeveralAuthors || r.Deployers[e.DeployerID].User != c.Deployer.User
 	r.forEachMember(c, func(slot int, m rollout.Member) { members[slot] = m })
 	for slot := range r.Members {
-		switch h := e.hold(slot); {
+		switch b := e.blocker(slot); {
 		case members[slot].HasSucceeded():
 			e.setWrittenAt(slot, now)
-		case e.has(slot, hasManifest) || h.Jobs != "":
-			h.Jobs = ""
-			e.markBehind(slot, cmp.Or(c.holdFor(members[slot]), h))
+		case e.has(slot, hasManifest) || b.Jobs != "":
+			b.Jobs = ""
+			e.markBehind(slot, cmp.Or(c.blockerFor(members[slot]), b))
 		}
 	}
 }

@@ -19,25 +19,27 @@ type Claim struct {
 	ExpiresAt time.Time `json:"expiresAt"`
 }
 
-func (c Claim) hold() Hold { return Hold{Code: reasoncode.Progressing, RolloutID: c.RolloutID} }
+func (c Claim) blocker() Blocker {
+	return Blocker{Code: reasoncode.Progressing, RolloutID: c.RolloutID}
+}
 
 // ClaimGap adds a gap of the kind Missed to r.Claim.
 func (r *Record) ClaimGap(member string, gap Gap) {
-	r.Entries[gap.Key].setHold(r.slots[member], r.Claim.hold())
+	r.Entries[gap.Key].setBlocker(r.slots[member], r.Claim.blocker())
 }
 
-// EndClaim ends r.Claim, and holds the gaps without a result with the given code. If mayRetry is true, it releases them
+// EndClaim ends r.Claim, and blocks the gaps without a result with the given code. If mayRetry is true, it releases them
 // instead, up to MaxPostponements times. It reports whether there were such gaps.
 func (r *Record) EndClaim(code reasoncode.Code, mayRetry bool) (hadGaps bool) {
 	for slot := range r.Members {
-		m, isClaimed, next := &r.Members[slot], false, Hold{Code: code}
+		m, isClaimed, next := &r.Members[slot], false, Blocker{Code: code}
 		if mayRetry && m.Postponements+1 < MaxPostponements {
-			next = Hold{}
+			next = Blocker{}
 		}
 		for _, e := range r.Entries {
-			if e.hold(slot) == r.Claim.hold() {
+			if e.blocker(slot) == r.Claim.blocker() {
 				isClaimed, hadGaps = true, true
-				e.setHold(slot, next)
+				e.setBlocker(slot, next)
 			}
 		}
 		if isClaimed {
@@ -70,8 +72,8 @@ type SyncResult struct {
 	MayBeApplied, IsUnverified bool
 	// WrittenAt is when the sync ended, in Unix milliseconds, if it has updated the object.
 	WrittenAt int64
-	// Hold is set if the sync failed or skipped the object.
-	Hold Hold
+	// Blocker is set if the sync failed or skipped the object.
+	Blocker Blocker
 }
 
 // RecordSync records a result, unless the desired state has changed since the sync read it.
@@ -93,16 +95,16 @@ func (r *Record) RecordSync(result SyncResult) {
 	case !e.isCurrent(slot) || result.IsUnverified: // Otherwise, the difference is drift.
 		e.set(slot, hasManifest, e.has(slot, hasManifest) && !result.IsUnverified)
 		e.set(slot, lacksManifest, result.Differs || result.IsUnverified || e.has(slot, lacksManifest))
-		rolledBack := Hold{Code: reasoncode.RolledBack, RolloutID: result.Hold.RolloutID}
-		if result.MayBeApplied && e.hold(slot) != rolledBack {
+		rolledBack := Blocker{Code: reasoncode.RolledBack, RolloutID: result.Blocker.RolloutID}
+		if result.MayBeApplied && e.blocker(slot) != rolledBack {
 			e.set(slot, unverified, true)
 		}
 		if result.MayExist && !e.has(slot, received) {
 			e.set(slot, received, true)
 			e.setWrittenAt(slot, 0)
 		}
-		if result.Hold.Code != "" {
-			e.setHold(slot, result.Hold)
+		if result.Blocker.Code != "" {
+			e.setBlocker(slot, result.Blocker)
 		}
 	}
 }

@@ -34,29 +34,29 @@ func (r *Record) RecordVerification(v Verification, key string) {
 	}
 	e := r.adopt(key)
 	r.forEachMember(v.Rollout, func(slot int, m rollout.Member) {
-		previous, hasPassed := e.hold(slot), v.Succeeded && m.HasSucceeded()
+		previous, hasPassed := e.blocker(slot), v.Succeeded && m.HasSucceeded()
 		awaitsOnlyStage := e.isCurrent(slot) || previous.Jobs == v.Jobs
-		next := Hold{Code: previous.Code, RolloutID: previous.RolloutID}
+		next := Blocker{Code: previous.Code, RolloutID: previous.RolloutID}
 		switch {
 		case IsFailedVerification(m.ReasonCode):
-			next = Hold{Code: m.ReasonCode, RolloutID: v.ID}
+			next = Blocker{Code: m.ReasonCode, RolloutID: v.ID}
 		case !v.Succeeded && awaitsOnlyStage && next.Code == "":
-			next = Hold{Code: reasoncode.NotVerified, RolloutID: v.ID}
+			next = Blocker{Code: reasoncode.NotVerified, RolloutID: v.ID}
 		case v.Succeeded && awaitsOnlyStage && next.Code == reasoncode.NotVerified:
-			next = Hold{}
+			next = Blocker{}
 		}
 		switch {
 		case hasPassed && awaitsOnlyStage:
 			e.set(slot, lacksManifest|unverified, false)
 			e.set(slot, hasManifest, true)
-			e.setHold(slot, Hold{})
+			e.setBlocker(slot, Blocker{})
 		case awaitsOnlyStage:
 			next.Jobs = v.Jobs
 			e.markBehind(slot, next)
 			e.set(slot, unverified, true)
 		case !hasPassed: // Only a sync or a deploy makes up for several stages.
 			e.set(slot, lacksManifest, e.has(slot, lacksManifest) || next.Code != "" && !e.has(slot, hasManifest))
-			e.setHold(slot, next)
+			e.setBlocker(slot, next)
 		}
 	})
 }
@@ -66,13 +66,13 @@ func (r *Record) HasFailedEverywhere(key string) bool { return r.validEntry(key)
 
 func (e *Entry) hasFailedEverywhere() bool { return e.hasAny(unverified) && !e.hasAny(hasManifest) }
 
-// activeHold returns the hold of a member. A hold for the failed verification of other members ends with that failure.
-func (r *Record) activeHold(e *Entry, slot int) Hold {
-	h := e.hold(slot)
-	if h.Code == reasoncode.ReleaseFailed && !r.hasFailedRelease {
-		return Hold{}
+// syncBlocker returns the blocker of a member. A blocker for the failed verification of other members ends with that failure.
+func (r *Record) syncBlocker(e *Entry, slot int) Blocker {
+	b := e.blocker(slot)
+	if b.Code == reasoncode.ReleaseFailed && !r.hasFailedRelease {
+		return Blocker{}
 	}
-	return h
+	return b
 }
 
 const maxFailedStages = 200
