@@ -63,7 +63,10 @@ func (e *Entry) isAbsent() bool { return e != nil && !e.AbsentSince.IsZero() }
 
 // has reports whether a member has any of the flags. e can be nil, and slot can be -1.
 func (e *Entry) has(slot int, flags byte) bool {
-	return e != nil && slot >= 0 && slot < len(e.Flags) && e.Flags[slot]&flags != 0
+	if e == nil || slot < 0 || slot >= len(e.Flags) {
+		return false
+	}
+	return e.Flags[slot]&flags != 0
 }
 
 // hasAny reports whether any member has any of the flags. e can be nil.
@@ -74,6 +77,17 @@ func (e *Entry) hasAny(flags byte) bool {
 func (e *Entry) isCurrent(slot int) bool {
 	return e.has(slot, hasManifest) && !e.has(slot, missedScale)
 }
+
+// isUnknown reports whether nothing shows if a member that is not current lacks the object. e can be nil.
+func (e *Entry) isUnknown(slot int) bool {
+	if e == nil {
+		return true
+	}
+	return e.DeployerID == "" && !e.has(slot, lacksManifest|missedScale)
+}
+
+// mayHaveReceived reports whether a member may have had some version of the object. Without an entry, any member may.
+func (e *Entry) mayHaveReceived(slot int) bool { return e == nil || e.has(slot, received) }
 
 func (e *Entry) set(slot int, flags byte, value bool) {
 	if value {
@@ -135,7 +149,8 @@ func (e *Entry) setBlocker(slot int, b Blocker) {
 		blocked := &e.Blockers[i]
 		blocked.Slots = slices.DeleteFunc(blocked.Slots, func(other int) bool { return other == slot })
 		if blocked.Blocker == b {
-			blocked.Slots, isPlaced = append(blocked.Slots, slot), true
+			blocked.Slots = append(blocked.Slots, slot)
+			isPlaced = true
 		}
 	}
 	if !isPlaced {
@@ -146,7 +161,9 @@ func (e *Entry) setBlocker(slot int, b Blocker) {
 
 func (e *Entry) clone() *Entry {
 	c := *e
-	c.Flags, c.Blockers, c.WrittenAt = slices.Clone(e.Flags), slices.Clone(e.Blockers), maps.Clone(e.WrittenAt)
+	c.Flags = slices.Clone(e.Flags)
+	c.WrittenAt = maps.Clone(e.WrittenAt)
+	c.Blockers = slices.Clone(e.Blockers)
 	for i := range c.Blockers {
 		c.Blockers[i].Slots = slices.Clone(c.Blockers[i].Slots)
 	}

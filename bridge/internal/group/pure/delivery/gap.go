@@ -42,39 +42,76 @@ type Gap struct {
 // Gaps returns the gaps of a member, sorted by key. It omits the earlier versions of an object, except for those in the
 // set inUse, which can be nil.
 func (r *Record) Gaps(c Cluster, inUse map[string]bool) (gaps []Gap) {
-	slot, workloads := r.findSlot(c), map[string]bool{}
+	slot := r.findSlot(c)
 	for _, key := range r.trackedKeys {
-		e := r.validEntry(key)
-		if name := versionedName(key, e); name != "" && !isConfig(key) && (e == nil || e.has(slot, received)) {
-			workloads[name] = true
+		if gap, found := r.findGap(slot, key, inUse[key]); found {
+			gaps = append(gaps, gap)
 		}
-		if e.isCurrent(slot) && !e.has(slot, stranded) {
-			continue
-		}
-		o, exists := r.objects[key]
-		gap := Gap{Object: o, Key: key, WasTargeted: e.has(slot, targeted), WasReceived: e.has(slot, received)}
-		switch isAbsent := !exists || e.isAbsent(); {
-		case e.has(slot, stranded) && isAbsent:
-			gap.Kind, gap.DeployedAt = MissedDelete, e.DeployedAt
-		case e.has(slot, stranded):
-			gap.Kind = MissedPatch
-		case isAbsent, r.newerVersions[key] == deployedVersion && !inUse[key]:
-			continue
-		case e == nil, e.DeployerID == "" && !e.has(slot, lacksManifest|missedScale):
-			gap.Kind = Unknown
-		case e.HasSeveralAuthors:
-			gap.Blocker, gap.WrittenAt = r.syncBlocker(e, slot), e.writtenAt(slot)
-		default:
-			gap.Blocker, gap.DeployerID, gap.WrittenAt = r.syncBlocker(e, slot), e.DeployerID, e.writtenAt(slot)
-		}
-		// A sync applies only the newest version, even if its rollout has not succeeded.
-		gap.IsOutdated = gap.IsOutdated || r.newerVersions[key] == attemptedVersion && !inUse[key]
-		gaps = append(gaps, gap)
 	}
+	if len(gaps) == 0 {
+		return nil
+	}
+
+	mayHaveVersionOf := r.receivedWorkloads(slot)
 	for i, gap := range gaps {
-		gaps[i].HasOtherVersion = !gap.WasReceived && workloads[versionedName(gap.Key, r.Entries[gap.Key])]
+		gaps[i].HasOtherVersion = !gap.WasReceived && mayHaveVersionOf[versionedName(gap.Key, r.Entries[gap.Key])]
 	}
 	return gaps
+}
+
+// findGap returns the gap of a member for one object, and reports whether there is one.
+func (r *Record) findGap(slot int, key string, isInUse bool) (Gap, bool) {
+	e := r.validEntry(key)
+	isStranded := e.has(slot, stranded)
+	if e.isCurrent(slot) && !isStranded {
+		return Gap{}, false
+	}
+
+	o, exists := r.objects[key]
+	isAbsent := !exists || e.isAbsent()
+	gap := Gap{Object: o, Key: key, WasTargeted: e.has(slot, targeted), WasReceived: e.has(slot, received)}
+	switch {
+	case isStranded && isAbsent:
+		gap.Kind = MissedDelete
+		gap.DeployedAt = e.DeployedAt
+	case isStranded:
+		gap.Kind = MissedPatch
+	case isAbsent:
+		return Gap{}, false
+	case r.isEarlierVersion(key) && !isInUse:
+		return Gap{}, false
+	case e.isUnknown(slot):
+		gap.Kind = Unknown
+	default:
+		gap.Kind = Missed
+		gap.Blocker = r.syncBlocker(e, slot)
+		gap.WrittenAt = e.writtenAt(slot)
+		if !e.HasSeveralAuthors {
+			gap.DeployerID = e.DeployerID
+		}
+	}
+
+	// A sync applies only the newest version, even if its rollout has not succeeded.
+	if r.newerVersions[key] == attemptedVersion && !isInUse {
+		gap.IsOutdated = true
+	}
+	return gap, true
+}
+
+// receivedWorkloads returns the versionedName of each workload of which a member may have some version.
+func (r *Record) receivedWorkloads(slot int) map[string]bool {
+	names := map[string]bool{}
+	for _, key := range r.trackedKeys {
+		e := r.validEntry(key)
+		name := versionedName(key, e)
+		if name == "" || isConfig(key) {
+			continue
+		}
+		if e.mayHaveReceived(slot) {
+			names[name] = true
+		}
+	}
+	return names
 }
 
 // newerVersion describes the versions that follow one version of an object. It is zero if there are none.
@@ -87,10 +124,14 @@ const (
 
 // versionedName returns the key of a versioned object without its version, or else "". e can be nil.
 func versionedName(key string, e *Entry) string {
-	if name := history.WithoutVersion(key); name != key && (e == nil || !e.IsUnversioned) {
-		return name
+	if e != nil && e.IsUnversioned {
+		return ""
 	}
-	return ""
+	name := history.WithoutVersion(key)
+	if name == key {
+		return ""
+	}
+	return name
 }
 
 // isConfigVersion reports whether an object is a version of a ConfigMap or Secret, which has no effect once unused.
@@ -100,21 +141,27 @@ func isConfig(key string) bool {
 	return strings.HasPrefix(key, "configmap/") || strings.HasPrefix(key, "secret/")
 }
 
+// findNewerVersions returns what follows each versioned object, by key.
 func (r *Record) findNewerVersions() map[string]newerVersion {
 	keys := slices.Clone(r.trackedKeys)
 	slices.SortStableFunc(keys, func(a, b string) int {
 		return cmp.Compare(r.objects[a].DeployedAt, r.objects[b].DeployedAt)
 	})
-	byKey, byName := map[string]newerVersion{}, map[string]newerVersion{}
+
+	byKey := map[string]newerVersion{}
+	byName := map[string]newerVersion{} // Describes the versions visited so far, newest first.
 	for _, key := range slices.Backward(keys) {
 		e := r.validEntry(key)
 		name := versionedName(key, e)
 		if name == "" {
 			continue
 		}
-		byKey[key], byName[name] = byName[name], deployedVersion
+
+		byKey[key] = byName[name]
 		if e.isAbsent() {
-			byName[name] = max(byKey[key], attemptedVersion)
+			byName[name] = max(byName[name], attemptedVersion)
+		} else {
+			byName[name] = deployedVersion
 		}
 	}
 	return byKey

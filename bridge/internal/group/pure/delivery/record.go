@@ -92,30 +92,50 @@ type Object struct {
 // records a change.
 func (r *Record) Init(objects map[string]Object) {
 	if r.Entries == nil || r.Deployers == nil {
-		r.Entries, r.Deployers = map[string]*Entry{}, map[string]Deployer{}
+		r.Entries = map[string]*Entry{}
+		r.Deployers = map[string]Deployer{}
 	}
-	r.objects, r.slots = objects, make(map[string]int, len(r.Members))
+	r.objects = objects
+
+	r.slots = make(map[string]int, len(r.Members))
 	for slot, m := range r.Members {
 		r.slots[m.Name] = slot
 	}
+
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(objects)), maps.Keys(r.Entries))
 	slices.Sort(keys)
 	r.trackedKeys = slices.Compact(keys)
-	r.newerVersions, r.newestKeys = r.findNewerVersions(), map[string]string{}
-	for key, newer := range r.newerVersions {
-		if e := r.validEntry(key); newer != deployedVersion && !e.isAbsent() {
-			r.newestKeys[versionedName(key, e)] = key
+
+	r.newerVersions = r.findNewerVersions()
+	r.newestKeys = r.findNewestKeys()
+	r.hasFailedRelease = slices.ContainsFunc(r.trackedKeys, func(key string) bool {
+		return !r.isEarlierVersion(key) && r.HasFailedEverywhere(key)
+	})
+}
+
+// isEarlierVersion reports whether an object is a version of which a later one has been deployed.
+func (r *Record) isEarlierVersion(key string) bool { return r.newerVersions[key] == deployedVersion }
+
+func (r *Record) findNewestKeys() map[string]string {
+	newestKeys := map[string]string{}
+	for key := range r.newerVersions {
+		e := r.validEntry(key)
+		if !r.isEarlierVersion(key) && !e.isAbsent() {
+			newestKeys[versionedName(key, e)] = key
 		}
 	}
-	r.hasFailedRelease = slices.ContainsFunc(r.trackedKeys, func(key string) bool {
-		return r.newerVersions[key] != deployedVersion && r.HasFailedEverywhere(key)
-	})
+	return newestKeys
 }
 
 // findSlot returns the slot of a member, or -1.
 func (r *Record) findSlot(c Cluster) int {
 	slot, found := r.slots[c.Name]
-	if !found || c.UID != "" && r.Members[slot].UID != "" && c.UID != r.Members[slot].UID {
+	if !found {
+		return -1
+	}
+	uid := r.Members[slot].UID
+	isOtherCluster := c.UID != "" && uid != "" && c.UID != uid
+	if isOtherCluster {
 		return -1
 	}
 	return slot
@@ -149,13 +169,16 @@ func (r *Record) ReceivedVersion(c Cluster, key string) Version {
 
 // PredatesRestore reports whether a version may come from a backup that was restored at the given time, which can be 0.
 func (r *Record) PredatesRestore(v Version, restoredAt int64) bool {
-	return max(v.DeployedAt, r.AcceptedRestore+1) <= restoredAt
+	if r.AcceptedRestore >= restoredAt {
+		return false // There was no restore, or a user has confirmed the desired state since.
+	}
+	return v.DeployedAt <= restoredAt
 }
 
 // HasRestoredObject reports whether PredatesRestore is true for an object, other than an earlier version.
 func (r *Record) HasRestoredObject(restoredAt int64) bool {
 	for key, o := range r.objects {
-		if r.newerVersions[key] != deployedVersion && r.PredatesRestore(o.Version, restoredAt) {
+		if !r.isEarlierVersion(key) && r.PredatesRestore(o.Version, restoredAt) {
 			return true
 		}
 	}
@@ -164,39 +187,57 @@ func (r *Record) HasRestoredObject(restoredAt int64) bool {
 
 // AddMembers gives each current member a slot. Changes are recorded only for members that have one.
 func (r *Record) AddMembers(current []Cluster) {
-	former := maps.Clone(r.slots)
-	for _, c := range current {
-		delete(former, c.Name)
-	}
-	reusable := slices.SortedFunc(maps.Values(former), func(a, b int) int {
-		return r.Members[a].Generation - r.Members[b].Generation
-	})
+	reusable := r.formerSlots(current)
 	for _, c := range current {
 		slot, hasName := r.slots[c.Name]
 		switch {
 		case r.findSlot(c) >= 0:
 			r.Members[slot].UID = cmp.Or(c.UID, r.Members[slot].UID)
-			continue
-		case hasName:
+		case hasName: // The name now belongs to another cluster.
+			r.assignSlot(slot, c)
 		case len(reusable) > maxFormerMembers:
-			slot, reusable = reusable[0], reusable[1:]
-			delete(r.slots, r.Members[slot].Name)
+			delete(r.slots, r.Members[reusable[0]].Name)
+			r.assignSlot(reusable[0], c)
+			reusable = reusable[1:]
 		default:
-			slot, r.Members = len(r.Members), append(r.Members, Member{})
-		}
-		r.Generation++
-		r.Members[slot], r.slots[c.Name] = Member{Cluster: c, Generation: r.Generation}, slot
-		for _, e := range r.Entries {
-			e.forget(slot)
+			r.Members = append(r.Members, Member{})
+			r.assignSlot(len(r.Members)-1, c)
 		}
 	}
 }
 
-// validEntry returns the entry of an object, or nil if there is none or it describes another version. An outdated
-// object keeps the entry of its last successful deploy.
+// formerSlots returns the slots of the members that have left, starting with the one that was assigned first.
+func (r *Record) formerSlots(current []Cluster) []int {
+	former := maps.Clone(r.slots)
+	for _, c := range current {
+		delete(former, c.Name)
+	}
+	return slices.SortedFunc(maps.Values(former), func(a, b int) int {
+		return r.Members[a].Generation - r.Members[b].Generation
+	})
+}
+
+// assignSlot gives a slot to a new member, which has received nothing.
+func (r *Record) assignSlot(slot int, c Cluster) {
+	r.Generation++
+	r.Members[slot] = Member{Cluster: c, Generation: r.Generation}
+	r.slots[c.Name] = slot
+	for _, e := range r.Entries {
+		e.forget(slot)
+	}
+}
+
+// validEntry returns the entry of an object, or nil if there is none or it describes another version.
 func (r *Record) validEntry(key string) *Entry {
 	e := r.Entries[key]
-	if o, exists := r.objects[key]; e != nil && exists && !o.IsOutdated && o.Version != e.Version {
+	if e == nil {
+		return nil
+	}
+	o, exists := r.objects[key]
+	if !exists || o.IsOutdated {
+		return e // An outdated object keeps the entry of its last successful deploy.
+	}
+	if o.Version != e.Version {
 		return nil
 	}
 	return e
@@ -212,25 +253,29 @@ func (r *Record) adopt(key string) *Entry {
 
 // Prune removes the entries and deployers that are no longer needed.
 func (r *Record) Prune(now time.Time) {
-	var missed, complete []string
+	var missedDeletes, completeDeletes []string
 	isUsed := map[string]bool{}
 	for key, e := range r.Entries {
-		switch _, exists := r.objects[key]; {
+		_, exists := r.objects[key]
+		switch {
 		case exists:
 			isUsed[e.DeployerID] = true
 		case e.hasAny(stranded):
-			missed = append(missed, key)
+			missedDeletes = append(missedDeletes, key)
 		case e.hasAny(deleted) && e.DeployedAt > 0:
-			complete = append(complete, key)
+			completeDeletes = append(completeDeletes, key)
 		case now.Sub(e.AbsentSince) > absentEntryRetention:
 			delete(r.Entries, key)
 		}
 	}
+
 	newestFirst := func(a, b string) int { return r.Entries[b].AbsentSince.Compare(r.Entries[a].AbsentSince) }
-	slices.SortFunc(missed, newestFirst)
-	slices.SortFunc(complete, newestFirst)
-	for _, key := range slices.Concat(missed, complete)[min(len(missed)+len(complete), maxDeletes):] {
+	slices.SortFunc(missedDeletes, newestFirst)
+	slices.SortFunc(completeDeletes, newestFirst)
+	deletes := slices.Concat(missedDeletes, completeDeletes)
+	for _, key := range deletes[min(len(deletes), maxDeletes):] {
 		delete(r.Entries, key)
 	}
+
 	maps.DeleteFunc(r.Deployers, func(id string, _ Deployer) bool { return !isUsed[id] })
 }

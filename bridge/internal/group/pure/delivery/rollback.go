@@ -20,10 +20,11 @@ func (r *Record) Begin(keys []string, deployed map[string]plan.Step, now time.Ti
 	s := Snapshot{Entries: map[string]*Entry{}, Deployers: map[string]Deployer{}, Generation: r.Generation}
 	for _, key := range keys {
 		e := r.Entries[key]
-		switch _, exists := r.objects[key]; {
+		_, exists := r.objects[key]
+		switch {
 		case exists:
 			e = r.adopt(key)
-		case e != nil && (e.hasAny(stranded) || now.Sub(e.AbsentSince) <= absentEntryRetention):
+		case e.stillDescribesMembers(now):
 			e = &Entry{AbsentSince: now, Flags: e.Flags}
 		case deployed[key].Op != nil:
 			e = &Entry{AbsentSince: now}
@@ -31,52 +32,101 @@ func (r *Record) Begin(keys []string, deployed map[string]plan.Step, now time.Ti
 			delete(r.Entries, key)
 			continue
 		}
-		r.Entries[key], s.Entries[key], s.Deployers[e.DeployerID] = e, e.clone(), r.Deployers[e.DeployerID]
+
+		r.Entries[key] = e
+		s.Entries[key] = e.clone()
+		s.Deployers[e.DeployerID] = r.Deployers[e.DeployerID]
 	}
 	return s
 }
 
-// RecordRollback records a complete rollback of an object, after its desired state was isRolledBack. restored is the set of
-// members that the rollback covered. keepsScale is true if a later scale stays in effect. RecordRollback is idempotent.
+// stillDescribesMembers reports whether the entry of an absent object is recent, or has a member that missed the
+// delete. e can be nil.
+func (e *Entry) stillDescribesMembers(now time.Time) bool {
+	if e == nil {
+		return false
+	}
+	return e.hasAny(stranded) || now.Sub(e.AbsentSince) <= absentEntryRetention
+}
+
+// RecordRollback records a complete rollback of an object, after its desired state was reverted. isRolledBack is the
+// set of members that the rollback covered. keepsScale is true if a later scale stays in effect. RecordRollback is
+// idempotent.
 func (r *Record) RecordRollback(s Snapshot, key string, isRolledBack map[string]bool, keepsScale bool) {
+	undone := r.Entries[key]
 	if s.Entries[key] == nil { // An older bridge ran the rollout, or the group has not deployed the object.
-		if _, exists := r.objects[key]; !exists && r.Entries[key].isAbsent() {
+		_, exists := r.objects[key]
+		if !exists && undone.isAbsent() {
 			delete(r.Entries, key)
 		}
 		return
 	}
-	undone, e := r.Entries[key], s.Entries[key].clone()
-	if keepsScale = keepsScale && undone != nil; keepsScale {
-		e.IsScaled, e.Replicas = undone.IsScaled, undone.Replicas
+
+	previous := s.Entries[key].clone()
+	copiesScale := keepsScale && undone != nil
+	if copiesScale {
+		previous.IsScaled = undone.IsScaled
+		previous.Replicas = undone.Replicas
 	}
-	if undone != nil && undone.Version == e.Version { // The rollout stored nothing, or was a patch.
-		for slot := 0; slot < len(r.Members) && !e.isAbsent(); slot++ {
-			undone.set(slot, stranded, undone.has(slot, stranded) && e.has(slot, stranded))
-		}
+	if undone != nil && undone.Version == previous.Version { // The rollout stored nothing, or was a patch.
+		r.forgetMissedPatch(undone, previous)
 		return
 	}
+
 	for slot, m := range r.Members {
-		if m.Generation > s.Generation {
-			e.forget(slot)
+		if m.Generation > s.Generation { // The member got its slot after the snapshot.
+			previous.forget(slot)
 		}
-		if keepsScale {
-			e.set(slot, missedScale, undone.has(slot, missedScale))
+		if copiesScale {
+			previous.set(slot, missedScale, undone.has(slot, missedScale))
 		}
 		// A member that got the change from a sync still has it.
-		if !isRolledBack[m.Name] && undone.has(slot, hasManifest|unverified) &&
-			(undone.DeployedAt != e.DeployedAt || undone.isCurrent(slot)) {
-			e.markBehind(slot, Blocker{Code: reasoncode.RollbackIncomplete})
-			e.set(slot, received, true)
-			e.set(slot, stranded, e.isAbsent() && !isConfigVersion(key, undone))
+		if !isRolledBack[m.Name] && undone.mayHaveChangeSince(previous, slot) {
+			previous.markBehind(slot, Blocker{Code: reasoncode.RollbackIncomplete})
+			previous.set(slot, received, true)
+			previous.set(slot, stranded, previous.isAbsent() && !isConfigVersion(key, undone))
 		}
 	}
-	r.Entries[key], r.Deployers[e.DeployerID] = e, s.Deployers[e.DeployerID]
+	r.Entries[key] = previous
+	r.Deployers[previous.DeployerID] = s.Deployers[previous.DeployerID]
+}
+
+// forgetMissedPatch clears the flag of the members that were stranded only by a patch that is now rolled back.
+func (r *Record) forgetMissedPatch(e, previous *Entry) {
+	if previous.isAbsent() {
+		return
+	}
+	for slot := range r.Members {
+		if !previous.has(slot, stranded) {
+			e.set(slot, stranded, false)
+		}
+	}
+}
+
+// mayHaveChangeSince reports whether a member may have the deploy or the scale in which e differs from a previous
+// entry. e can be nil.
+func (e *Entry) mayHaveChangeSince(previous *Entry, slot int) bool {
+	if !e.has(slot, hasManifest|unverified) {
+		return false
+	}
+	isOnlyScale := e.DeployedAt == previous.DeployedAt
+	if isOnlyScale {
+		return e.isCurrent(slot)
+	}
+	return true
 }
 
 // RecordSyncWrite records that a sync with the given start may have written an object in a member that is behind.
 func (r *Record) RecordSyncWrite(startedAt int64, member, key string) {
 	slot, found := r.slots[member]
-	if e := r.Entries[key]; found && e != nil && !e.isAbsent() && e.DeployedAt <= startedAt && !e.isCurrent(slot) {
+	e := r.Entries[key]
+	if !found || e == nil || e.isAbsent() {
+		return
+	}
+	if e.DeployedAt > startedAt {
+		return // The sync wrote an earlier version.
+	}
+	if !e.isCurrent(slot) {
 		e.set(slot, unverified, true)
 	}
 }
@@ -85,20 +135,25 @@ func (r *Record) RecordSyncWrite(startedAt int64, member, key string) {
 func (r *Record) RevertSync(id string, startedAt int64, member, key string) {
 	slot, found := r.slots[member]
 	e := r.validEntry(key)
-	switch {
-	case !found || e == nil || e.DeployedAt > startedAt:
-	case e.isAbsent():
-		e.forget(slot)
-	default:
-		e.markBehind(slot, Blocker{Code: reasoncode.RolledBack, RolloutID: id})
+	if !found || e == nil {
+		return
 	}
+	if e.DeployedAt > startedAt {
+		return // The sync wrote an earlier version.
+	}
+	if e.isAbsent() {
+		e.forget(slot)
+		return
+	}
+	e.markBehind(slot, Blocker{Code: reasoncode.RolledBack, RolloutID: id})
 }
 
 // RecordRemoval records that a rollback has removed an object from a member. If the member has missed a later deploy,
-// the object's absence is then no edit.
+// a sync must not treat the missing object as a manual delete.
 func (r *Record) RecordRemoval(member, key string) {
-	if slot, found := r.slots[member]; found && r.Entries[key].has(slot, received) &&
-		!r.Entries[key].has(slot, hasManifest) {
-		r.Entries[key].set(slot, received|stranded, false)
+	slot, found := r.slots[member]
+	e := r.Entries[key]
+	if found && e.has(slot, received) && !e.has(slot, hasManifest) {
+		e.set(slot, received|stranded, false)
 	}
 }

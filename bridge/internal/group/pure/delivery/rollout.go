@@ -19,8 +19,8 @@ type Rollout struct {
 
 // blockerFor returns a blocker if the member failed for another reason than its connection. A sync would fail too.
 func (c Rollout) blockerFor(m rollout.Member) Blocker {
-	if m.Phase == rollout.Failed && m.ReasonCode != reasoncode.Disconnected ||
-		m.ReasonCode == reasoncode.FailedEarlier {
+	hasFailed := m.Phase == rollout.Failed && m.ReasonCode != reasoncode.Disconnected
+	if hasFailed || m.ReasonCode == reasoncode.FailedEarlier {
 		return Blocker{Code: cmp.Or(m.ReasonCode, reasoncode.Failed), RolloutID: c.ID}
 	}
 	return Blocker{}
@@ -40,14 +40,18 @@ func (r *Record) RecordDeploy(c Rollout, key string, isVersioned bool) {
 	if !exists {
 		return
 	}
-	previous, e := r.Entries[key], &Entry{Version: o.Version, DeployerID: c.Deployer.id(), IsUnversioned: !isVersioned}
-	r.Entries[key], r.Deployers[e.DeployerID] = e, c.Deployer
+
+	previous := r.Entries[key]
+	e := &Entry{Version: o.Version, DeployerID: c.Deployer.id(), IsUnversioned: !isVersioned}
+	r.Entries[key] = e
+	r.Deployers[e.DeployerID] = c.Deployer
 	for slot := range r.Members {
-		if previous == nil || previous.has(slot, received) {
+		if previous.mayHaveReceived(slot) {
 			e.set(slot, received, true)
 			e.setWrittenAt(slot, previous.writtenAt(slot))
 		}
 	}
+
 	r.forEachMember(c, func(slot int, m rollout.Member) {
 		if m.HasSucceeded() {
 			e.markCurrent(slot)
@@ -55,23 +59,30 @@ func (r *Record) RecordDeploy(c Rollout, key string, isVersioned bool) {
 		}
 		e.markBehind(slot, c.blockerFor(m))
 		e.set(slot, targeted, true)
-		e.set(slot, received, m.Changed || e.has(slot, received))
+		if m.Changed {
+			e.set(slot, received, true)
+		}
 	})
 }
 
 // RecordScale records that a rollout has scaled an object.
 func (r *Record) RecordScale(c Rollout, key string) {
-	e, o := r.Entries[key], r.objects[key]
+	e := r.Entries[key]
 	if e == nil {
 		return
 	}
-	e.IsScaled, e.Replicas = o.IsScaled, o.Replicas
+
+	e.IsScaled = r.objects[key].IsScaled
+	e.Replicas = r.objects[key].Replicas
 	for slot := range r.Members {
 		e.set(slot, missedScale, true)
 	}
+
 	r.forEachMember(c, func(slot int, m rollout.Member) {
 		e.set(slot, missedScale, !m.HasSucceeded())
-		if b := c.blockerFor(m); b.Code != "" || e.isCurrent(slot) {
+		// A member that stays behind keeps its earlier blocker, unless the scale has failed there.
+		b := c.blockerFor(m)
+		if b.Code != "" || e.isCurrent(slot) {
 			e.setBlocker(slot, b)
 		}
 	})
@@ -79,29 +90,45 @@ func (r *Record) RecordScale(c Rollout, key string) {
 
 // RecordPatch records that a rollout has changed an object without a manifest.
 func (r *Record) RecordPatch(c Rollout, key string) {
-	// Each blue/green deployment disables the earlier versions again, which makes up for a missed patch.
-	e, isRepeated := r.Entries[key], r.newerVersions[key] == deployedVersion
+	e := r.Entries[key]
 	r.forEachMember(c, func(slot int, m rollout.Member) {
-		if e.has(slot, received) && (!m.HasSucceeded() || isRepeated) {
-			e.set(slot, stranded, !m.HasSucceeded())
+		if !e.has(slot, received) {
+			return
+		}
+		if !m.HasSucceeded() {
+			e.set(slot, stranded, true)
+			return
+		}
+		// Each blue/green deployment disables the earlier versions again, which makes up for a missed patch.
+		if r.isEarlierVersion(key) {
+			e.set(slot, stranded, false)
 		}
 	})
 }
 
 // RecordStoredPatch records that a rollout has patched the stored manifest.
 func (r *Record) RecordStoredPatch(c Rollout, key string, now int64) {
-	e, members := r.Entries[key], map[int]rollout.Member{}
+	e := r.Entries[key]
 	if e == nil {
 		return
 	}
+
 	e.Version = r.objects[key].Version
-	e.HasSeveralAuthors = e.HasSeveralAuthors || r.Deployers[e.DeployerID].User != c.Deployer.User
+	if r.Deployers[e.DeployerID].User != c.Deployer.User {
+		e.HasSeveralAuthors = true
+	}
+
+	members := map[int]rollout.Member{}
 	r.forEachMember(c, func(slot int, m rollout.Member) { members[slot] = m })
 	for slot := range r.Members {
-		switch b := e.blocker(slot); {
-		case members[slot].HasSucceeded():
+		if members[slot].HasSucceeded() {
 			e.setWrittenAt(slot, now)
-		case e.has(slot, hasManifest) || b.Jobs != "":
+			continue
+		}
+
+		// A member that had the manifest, verified or not, now lacks more than a verification stage.
+		b := e.blocker(slot)
+		if e.has(slot, hasManifest) || b.Jobs != "" {
 			b.Jobs = ""
 			e.markBehind(slot, cmp.Or(c.blockerFor(members[slot]), b))
 		}
@@ -111,14 +138,19 @@ func (r *Record) RecordStoredPatch(c Rollout, key string, now int64) {
 // RecordDelete records that a rollout has deleted an object. If the group has not deployed the object, any member may
 // have it. now is the database's time, which orders the delete among the changes of other groups.
 func (r *Record) RecordDelete(c Rollout, key string, now time.Time) {
-	previous, e := r.Entries[key], &Entry{AbsentSince: now}
+	previous := r.Entries[key]
+	e := &Entry{AbsentSince: now}
 	r.Entries[key] = e
 	if isConfigVersion(key, previous) {
 		return
 	}
+
 	r.forEachMember(c, func(slot int, m rollout.Member) {
 		e.DeployedAt = now.UnixMilli()
-		e.set(slot, deleted, m.HasSucceeded())
-		e.set(slot, received|stranded, !m.HasSucceeded() && (previous == nil || previous.has(slot, received)))
+		if m.HasSucceeded() {
+			e.set(slot, deleted, true)
+		} else if previous.mayHaveReceived(slot) {
+			e.set(slot, received|stranded, true)
+		}
 	})
 }

@@ -28,26 +28,35 @@ func (r *Record) ClaimGap(member string, gap Gap) {
 	r.Entries[gap.Key].setBlocker(r.slots[member], r.Claim.blocker())
 }
 
-// EndClaim ends r.Claim, and blocks the gaps without a result with the given code. If mayRetry is true, it releases them
-// instead, up to MaxPostponements times. It reports whether there were such gaps.
+// EndClaim ends r.Claim, and blocks the gaps without a result with the given code. If mayRetry is true, it unblocks
+// them instead, up to MaxPostponements times. It reports whether there were such gaps.
 func (r *Record) EndClaim(code reasoncode.Code, mayRetry bool) (hadGaps bool) {
 	for slot := range r.Members {
-		m, isClaimed, next := &r.Members[slot], false, Blocker{Code: code}
+		m := &r.Members[slot]
+		next := Blocker{Code: code}
 		if mayRetry && m.Postponements+1 < MaxPostponements {
 			next = Blocker{}
 		}
-		for _, e := range r.Entries {
-			if e.blocker(slot) == r.Claim.blocker() {
-				isClaimed, hadGaps = true, true
-				e.setBlocker(slot, next)
-			}
-		}
-		if isClaimed {
-			m.Postponements, m.PostponedBy = (m.Postponements+1)%MaxPostponements, code
+
+		if r.replaceClaimBlockers(slot, next) {
+			hadGaps = true
+			m.Postponements = (m.Postponements + 1) % MaxPostponements
+			m.PostponedBy = code
 		}
 	}
 	r.Claim = Claim{}
 	return hadGaps
+}
+
+// replaceClaimBlockers replaces the blockers that r.Claim has set in a member, and reports whether there were any.
+func (r *Record) replaceClaimBlockers(slot int, next Blocker) (found bool) {
+	for _, e := range r.Entries {
+		if e.blocker(slot) == r.Claim.blocker() {
+			found = true
+			e.setBlocker(slot, next)
+		}
+	}
+	return found
 }
 
 // PostponedBy returns why the last automatic sync of a member ended without a result, or "" if it had one.
@@ -78,34 +87,60 @@ type SyncResult struct {
 
 // RecordSync records a result, unless the desired state has changed since the sync read it.
 func (r *Record) RecordSync(result SyncResult) {
-	slot, found := r.slots[result.Member]
-	o, e := r.objects[result.Key], r.validEntry(result.Key)
-	if e == nil && o == (Object{Version: result.Version}) {
+	o := r.objects[result.Key]
+	e := r.validEntry(result.Key)
+	isStillDesired := o.Version == result.Version && !o.IsOutdated
+	if e == nil && isStillDesired {
 		e = r.adopt(result.Key)
 	}
-	switch {
-	case !found || e == nil || e.Version != result.Version || e.has(slot, stranded) && o.IsOutdated:
-	case result.IsCurrent:
-		writtenAt := max(result.WrittenAt, e.writtenAt(slot))
-		e.markCurrent(slot)
-		if writtenAt > e.DeployedAt {
-			e.setWrittenAt(slot, writtenAt)
-		}
+
+	slot, found := r.slots[result.Member]
+	if !found || e == nil || e.Version != result.Version {
+		return
+	}
+	if e.has(slot, stranded) && o.IsOutdated {
+		return // The member has missed a patch since, which the sync did not apply.
+	}
+
+	if result.IsCurrent {
+		e.recordSyncSuccess(slot, result)
 		r.Members[slot].Postponements = 0
-	case !e.isCurrent(slot) || result.IsUnverified: // Otherwise, the difference is drift.
-		e.set(slot, hasManifest, e.has(slot, hasManifest) && !result.IsUnverified)
-		e.set(slot, lacksManifest, result.Differs || result.IsUnverified || e.has(slot, lacksManifest))
-		rolledBack := Blocker{Code: reasoncode.RolledBack, RolloutID: result.Blocker.RolloutID}
-		if result.MayBeApplied && e.blocker(slot) != rolledBack {
-			e.set(slot, unverified, true)
-		}
-		if result.MayExist && !e.has(slot, received) {
-			e.set(slot, received, true)
-			e.setWrittenAt(slot, 0)
-		}
-		if result.Blocker.Code != "" {
-			e.setBlocker(slot, result.Blocker)
-		}
+		return
+	}
+	if e.isCurrent(slot) && !result.IsUnverified {
+		return // The difference is drift.
+	}
+	e.recordSyncFailure(slot, result)
+}
+
+func (e *Entry) recordSyncSuccess(slot int, result SyncResult) {
+	writtenAt := max(result.WrittenAt, e.writtenAt(slot))
+	e.markCurrent(slot)
+	if writtenAt > e.DeployedAt {
+		e.setWrittenAt(slot, writtenAt)
+	}
+}
+
+// recordSyncFailure records that a sync has left a member behind.
+func (e *Entry) recordSyncFailure(slot int, result SyncResult) {
+	if result.IsUnverified {
+		e.set(slot, hasManifest, false)
+	}
+	if result.Differs || result.IsUnverified {
+		e.set(slot, lacksManifest, true)
+	}
+
+	// The automatic rollback of a sync is recorded before its result.
+	isRolledBack := e.blocker(slot) == Blocker{Code: reasoncode.RolledBack, RolloutID: result.Blocker.RolloutID}
+	if result.MayBeApplied && !isRolledBack {
+		e.set(slot, unverified, true)
+	}
+	if result.MayExist && !e.has(slot, received) {
+		e.set(slot, received, true)
+		e.setWrittenAt(slot, 0)
+	}
+	if result.Blocker.Code != "" {
+		e.setBlocker(slot, result.Blocker)
 	}
 }
 
@@ -123,7 +158,9 @@ func (r *Record) RecordSharedChange(member, key string, v Version) {
 	if !found || r.objects[key] != (Object{Version: v, IsOutdated: true}) {
 		return
 	}
-	if e := r.adopt(key); e.DeployerID == "" && !e.isAbsent() && !e.has(slot, lacksManifest|missedScale|stranded) {
+
+	e := r.adopt(key)
+	if e.isUnknown(slot) && !e.isAbsent() && !e.has(slot, stranded) {
 		e.markCurrent(slot)
 	}
 }

@@ -33,32 +33,49 @@ func (r *Record) RecordVerification(v Verification, key string) {
 		return
 	}
 	e := r.adopt(key)
-	r.forEachMember(v.Rollout, func(slot int, m rollout.Member) {
-		previous, hasPassed := e.blocker(slot), v.Succeeded && m.HasSucceeded()
-		awaitsOnlyStage := e.isCurrent(slot) || previous.Jobs == v.Jobs
-		next := Blocker{Code: previous.Code, RolloutID: previous.RolloutID}
-		switch {
-		case IsFailedVerification(m.ReasonCode):
-			next = Blocker{Code: m.ReasonCode, RolloutID: v.ID}
-		case !v.Succeeded && awaitsOnlyStage && next.Code == "":
-			next = Blocker{Code: reasoncode.NotVerified, RolloutID: v.ID}
-		case v.Succeeded && awaitsOnlyStage && next.Code == reasoncode.NotVerified:
-			next = Blocker{}
-		}
-		switch {
-		case hasPassed && awaitsOnlyStage:
-			e.set(slot, lacksManifest|unverified, false)
-			e.set(slot, hasManifest, true)
-			e.setBlocker(slot, Blocker{})
-		case awaitsOnlyStage:
-			next.Jobs = v.Jobs
-			e.markBehind(slot, next)
-			e.set(slot, unverified, true)
-		case !hasPassed: // Only a sync or a deploy makes up for several stages.
-			e.set(slot, lacksManifest, e.has(slot, lacksManifest) || next.Code != "" && !e.has(slot, hasManifest))
-			e.setBlocker(slot, next)
-		}
-	})
+	r.forEachMember(v.Rollout, func(slot int, m rollout.Member) { e.recordVerification(slot, v, m) })
+}
+
+func (e *Entry) recordVerification(slot int, v Verification, m rollout.Member) {
+	previous := e.blocker(slot)
+	hasPassed := v.Succeeded && m.HasSucceeded()
+	awaitsOnlyStage := e.isCurrent(slot) || previous.Jobs == v.Jobs
+	if hasPassed && awaitsOnlyStage {
+		e.set(slot, lacksManifest|unverified, false)
+		e.set(slot, hasManifest, true)
+		e.setBlocker(slot, Blocker{})
+		return
+	}
+	if hasPassed {
+		return // The member lacks more than this stage, which only a sync or a deploy makes up for.
+	}
+
+	next := v.nextBlocker(m, previous, awaitsOnlyStage)
+	if awaitsOnlyStage {
+		next.Jobs = v.Jobs
+		e.markBehind(slot, next)
+		e.set(slot, unverified, true)
+		return
+	}
+	if next.Code != "" && !e.has(slot, hasManifest) {
+		e.set(slot, lacksManifest, true)
+	}
+	e.setBlocker(slot, next)
+}
+
+// nextBlocker returns the blocker, without its Jobs, of a member that has not passed the stage.
+func (v Verification) nextBlocker(m rollout.Member, previous Blocker, awaitsOnlyStage bool) Blocker {
+	if IsFailedVerification(m.ReasonCode) {
+		return Blocker{Code: m.ReasonCode, RolloutID: v.ID}
+	}
+	// A stage that has failed in another member blocks this member too, until a later run succeeds.
+	if awaitsOnlyStage && !v.Succeeded && previous.Code == "" {
+		return Blocker{Code: reasoncode.NotVerified, RolloutID: v.ID}
+	}
+	if awaitsOnlyStage && v.Succeeded && previous.Code == reasoncode.NotVerified {
+		return Blocker{}
+	}
+	return Blocker{Code: previous.Code, RolloutID: previous.RolloutID}
 }
 
 // HasFailedEverywhere reports whether members have received an object, but none has passed its checks.
@@ -66,11 +83,11 @@ func (r *Record) HasFailedEverywhere(key string) bool { return r.validEntry(key)
 
 func (e *Entry) hasFailedEverywhere() bool { return e.hasAny(unverified) && !e.hasAny(hasManifest) }
 
-// syncBlocker returns the blocker of a member. A blocker for the failed verification of other members ends with that failure.
+// syncBlocker returns why an object is not synced automatically to a member, or the zero Blocker.
 func (r *Record) syncBlocker(e *Entry, slot int) Blocker {
 	b := e.blocker(slot)
 	if b.Code == reasoncode.ReleaseFailed && !r.hasFailedRelease {
-		return Blocker{}
+		return Blocker{} // The failed verification of other members blocks a member only while that failure lasts.
 	}
 	return b
 }
@@ -95,8 +112,11 @@ type FailedStage struct {
 
 // MayTest reports whether the stage may concern an object of another group. An empty namespace can be any namespace.
 func (s FailedStage) MayTest(application, namespace string) bool {
-	return s.Application == application && (len(s.Namespaces) == 0 || namespace == "" ||
-		slices.Contains(s.Namespaces, "") || slices.Contains(s.Namespaces, namespace))
+	if s.Application != application {
+		return false
+	}
+	coversAllNamespaces := len(s.Namespaces) == 0 || slices.Contains(s.Namespaces, "")
+	return coversAllNamespaces || namespace == "" || slices.Contains(s.Namespaces, namespace)
 }
 
 // RecordStageResult replaces the earlier result of the same Jobs.
@@ -104,11 +124,14 @@ func (r *Record) RecordStageResult(v Verification, application, key string, now 
 	r.FailedStages = slices.DeleteFunc(r.FailedStages, func(s FailedStage) bool {
 		return s.Application == application && s.Jobs == v.Jobs
 	})
-	if !v.Succeeded {
-		r.FailedStages = append(r.FailedStages[max(0, len(r.FailedStages)+1-maxFailedStages):],
-			FailedStage{Application: application, Jobs: v.Jobs, RolloutID: v.ID, FailedAt: now.UnixMilli(),
-				Key: key, DeployedAt: r.objects[key].DeployedAt, Namespaces: v.Namespaces})
+	if v.Succeeded {
+		return
 	}
+
+	r.FailedStages = append(r.FailedStages, FailedStage{Application: application, Jobs: v.Jobs, RolloutID: v.ID,
+		FailedAt: now.UnixMilli(), Key: key, DeployedAt: r.objects[key].DeployedAt, Namespaces: v.Namespaces})
+	excess := max(0, len(r.FailedStages)-maxFailedStages)
+	r.FailedStages = r.FailedStages[excess:]
 }
 
 // FailedStagesOf returns the failed stages of an application if no member has passed the checks of an object's last
