@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 	"time"
-
-	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // The flags of one member for one object. They are stored, so their values never change.
@@ -43,20 +41,6 @@ type Entry struct {
 	Blockers []blockedSlots `json:"holds,omitempty"`
 	// WrittenAt is when the group last wrote the object in a member, by slot, if that time is not DeployedAt.
 	WrittenAt map[int]int64 `json:"writtenAt,omitempty"`
-}
-
-// Blocker is why an object is not synced automatically to a member. RolloutID can be empty.
-type Blocker struct {
-	Code      reasoncode.Code `json:"code"`
-	RolloutID string          `json:"rollout,omitempty"`
-	// Jobs identifies a verification stage if that is all that the member has yet to pass. Code can then be empty.
-	Jobs string `json:"jobs,omitempty"`
-}
-
-type blockedSlots struct {
-	Blocker
-
-	Slots []int `json:"slots"`
 }
 
 func (e *Entry) isAbsent() bool { return e != nil && !e.AbsentSince.IsZero() }
@@ -131,32 +115,6 @@ func (e *Entry) forget(slot int) {
 	e.set(slot, ^byte(0), false)
 	delete(e.WrittenAt, slot)
 	e.setBlocker(slot, Blocker{})
-}
-
-func (e *Entry) blocker(slot int) Blocker {
-	for _, b := range e.Blockers {
-		if slices.Contains(b.Slots, slot) {
-			return b.Blocker
-		}
-	}
-	return Blocker{}
-}
-
-// setBlocker replaces the blocker of a member. The zero Blocker only removes it.
-func (e *Entry) setBlocker(slot int, b Blocker) {
-	isPlaced := b == Blocker{}
-	for i := range e.Blockers {
-		blocked := &e.Blockers[i]
-		blocked.Slots = slices.DeleteFunc(blocked.Slots, func(other int) bool { return other == slot })
-		if blocked.Blocker == b {
-			blocked.Slots = append(blocked.Slots, slot)
-			isPlaced = true
-		}
-	}
-	if !isPlaced {
-		e.Blockers = append(e.Blockers, blockedSlots{Blocker: b, Slots: []int{slot}})
-	}
-	e.Blockers = slices.DeleteFunc(e.Blockers, func(blocked blockedSlots) bool { return len(blocked.Slots) == 0 })
 }
 
 func (e *Entry) clone() *Entry {

@@ -83,15 +83,6 @@ func (r *Record) HasFailedEverywhere(key string) bool { return r.validEntry(key)
 
 func (e *Entry) hasFailedEverywhere() bool { return e.hasAny(unverified) && !e.hasAny(hasManifest) }
 
-// syncBlocker returns why an object is not synced automatically to a member, or the zero Blocker.
-func (r *Record) syncBlocker(e *Entry, slot int) Blocker {
-	b := e.blocker(slot)
-	if b.Code == reasoncode.ReleaseFailed && !r.hasFailedRelease {
-		return Blocker{} // The failed verification of other members blocks a member only while that failure lasts.
-	}
-	return b
-}
-
 const maxFailedStages = 200
 
 // FailedStage is a verification stage whose last run has failed. It is recorded by application, because the release
