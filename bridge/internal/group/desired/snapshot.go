@@ -68,8 +68,8 @@ func (tx transaction) snapshot(key string) SnapshotObject {
 	return SnapshotObject{}
 }
 
-// restore reverts a row to its snapshot, except for the replicas of an existing row.
-func (tx transaction) restore(key string, o SnapshotObject) error {
+// revert returns a row to its snapshot, except for the replicas of an existing row.
+func (tx transaction) revert(key string, o SnapshotObject) error {
 	if row, exists := tx.Objects[key]; exists {
 		o.Replicas = row.Replicas
 	}
@@ -93,18 +93,18 @@ func (u *Update) Cancel(ctx context.Context) error {
 			o, current := previous.find(key), tx.snapshot(key)
 			if current.UntrackedChangeCount == o.UntrackedChangeCount+1 &&
 				(bytes.Equal(o.Manifest, current.Manifest) || o.Key == "" && tx.releaseOf(key).RolloutID == "") {
-				err = cmp.Or(err, tx.restore(key, o))
+				err = cmp.Or(err, tx.revert(key, o))
 			}
 		}
 		return err
 	})
 }
 
-// Restore reverts the objects of a completely rolled back rollout, except those that a later rollout has replaced.
-func (s *State) Restore(ctx context.Context, r *journal.Record, previous Snapshot, later *history.LaterChanges) error {
-	restored := map[string]bool{}
+// Revert reverts the objects of a completely rolled back rollout, except those that a later rollout has replaced.
+func (s *State) Revert(ctx context.Context, r *journal.Record, previous Snapshot, later *history.LaterChanges) error {
+	isRolledBack := map[string]bool{}
 	for _, name := range r.ChangedMembers() {
-		restored[name] = true
+		isRolledBack[name] = true
 	}
 	keys := slices.DeleteFunc(slices.Clone(previous.Keys), func(key string) bool {
 		return later.ReplacedManifests[key]
@@ -119,9 +119,9 @@ func (s *State) Restore(ctx context.Context, r *journal.Record, previous Snapsho
 				tx.edit(key, func(row *store.GroupObject) { row.Replicas = o.Replicas })
 			}
 			if r.Detail.ObjectsMarkedOutdated {
-				err = cmp.Or(err, tx.restore(key, o))
+				err = cmp.Or(err, tx.revert(key, o))
 			}
-			tx.record.RecordRollback(previous.Deliveries, key, restored, keepsScale)
+			tx.record.RecordRollback(previous.Deliveries, key, isRolledBack, keepsScale)
 		}
 		return err
 	})

@@ -18,7 +18,7 @@ func (u *Update) desiredStep(step plan.Step) (_ plan.Step, isTemplate bool, err 
 	}
 	key := step.Ref.Key()
 	// Clouddriver copies fields from a member's live objects into its plan, such as the selector of a Service. Those
-	// fields can hold values of that member, so store a manifest only if all members agree on it.
+	// fields can contain values of that member, so store a manifest only if all members agree on it.
 	var shared plan.Step
 	checked := map[*plan.Plan]bool{nil: true}
 	for _, m := range u.Rollout.Members {

@@ -254,7 +254,7 @@ func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Repo
 		return nil, err
 	}
 	if r.report.CountMembers(rollback.MemberNotRestored) == 0 && !r.hasRestoredDesiredState() {
-		if err := r.DesiredState.Restore(ctx, r.target, r.previousDesired, r.later); err != nil {
+		if err := r.DesiredState.Revert(ctx, r.target, r.previousDesired, r.later); err != nil {
 			return nil, err
 		}
 	} else if err := r.markDesiredStateOutdated(ctx); err != nil {
