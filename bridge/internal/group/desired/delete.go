@@ -14,58 +14,112 @@ import (
 
 // FindDeletedContents returns the keys of the objects that the rollout deletes only by deleting their Namespace or CRD.
 func (u *Update) FindDeletedContents(ctx context.Context) ([]string, error) {
-	// kinds has the names of the deleted CRDs, and the kinds of those that the group has deployed.
-	namespaces, kinds := map[string]bool{}, map[string]bool{}
-	for key := range u.Detail.DeletedObjects {
-		if ref := history.RefOf(key); ref.HasKind("namespace") {
-			namespaces[ref.Name] = true
-		} else if ref.HasKind("customResourceDefinition") {
-			kinds[ref.Name] = true
-		}
-	}
-	if len(namespaces)+len(kinds) == 0 {
+	deleted := newDeletedContainers(u.Detail.DeletedObjects)
+	if len(deleted.namespaces)+len(deleted.kinds) == 0 {
 		return nil, nil
 	}
+
 	record, recordErr := u.State.LoadDeliveries(ctx, u.Spec.Name)
 	rows, err := u.State.GroupObjects(ctx, u.Spec.Name, store.MaxGroupObjects)
 	liveNamespaces := map[string]*string{}
 	for _, row := range rows {
 		if o, _ := u.State.Decode(ctx, u.Spec, row); o != nil {
 			liveNamespaces[o.Key] = o.release.LiveNamespace
-			if spec := o.Step.Manifest.NestedObject("spec"); kinds[o.Step.Ref.Name] {
-				kind := spec.NestedObject("names").StringField("kind")
-				kinds[strings.ToLower(kind)+"."+spec.StringField("group")] = true
-			}
+			deleted.addKindOf(o)
 		}
 	}
+
 	// The record also has the objects whose earlier delete a member has missed.
-	return slices.DeleteFunc(record.Keys(), func(key string) bool {
+	keys := slices.DeleteFunc(record.Keys(), func(key string) bool {
+		return !u.deletesIndirectly(key, liveNamespaces[key], deleted)
+	})
+	return keys, cmp.Or(recordErr, err)
+}
+
+// deletedContainers has the Namespaces and CRDs that a rollout deletes.
+type deletedContainers struct {
+	namespaces map[string]bool
+	// kinds has the names of the CRDs, and the kinds of those that the group has deployed.
+	kinds map[string]bool
+}
+
+func newDeletedContainers(deletedObjects map[string]bool) deletedContainers {
+	d := deletedContainers{namespaces: map[string]bool{}, kinds: map[string]bool{}}
+	for key := range deletedObjects {
 		ref := history.RefOf(key)
-		if kind := plan.ParseKindName(ref.Kind); kind.IsBuiltin() && !kind.IsNamespacedBuiltin() {
-			_, isNamed := u.Detail.DeletedObjects[key] // Clusters ignore the namespace in such a manifest.
-			return isNamed || !u.Detail.DeletedObjects[plan.Ref{Kind: ref.Kind, Name: ref.Name}.Key()]
+		if ref.HasKind("namespace") {
+			d.namespaces[ref.Name] = true
+		} else if ref.HasKind("customResourceDefinition") {
+			d.kinds[ref.Name] = true
 		}
-		name, group, _ := strings.Cut(strings.ToLower(ref.Kind), ".")
-		return u.Detail.DeletedObjects[key] || !namespaces[*cmp.Or(liveNamespaces[key], &ref.Namespace)] &&
-			!kinds[name+"."+group] && !kinds[plan.Plural(name)+"."+group]
-	}), cmp.Or(recordErr, err)
+	}
+	return d
+}
+
+// addKindOf adds the kind that a stored object defines, if that object is one of the deleted CRDs.
+func (d deletedContainers) addKindOf(o *Object) {
+	if !d.kinds[o.Step.Ref.Name] {
+		return
+	}
+	spec := o.Step.Manifest.NestedObject("spec")
+	kind := spec.NestedObject("names").StringField("kind")
+	d.kinds[strings.ToLower(kind)+"."+spec.StringField("group")] = true
+}
+
+func (d deletedContainers) hasKind(kind string) bool {
+	name, group, _ := strings.Cut(strings.ToLower(kind), ".")
+	return d.kinds[name+"."+group] || d.kinds[plan.Plural(name)+"."+group]
+}
+
+// deletesIndirectly reports whether the rollout deletes an object without naming its key. liveNamespace can be nil.
+func (u *Update) deletesIndirectly(key string, liveNamespace *string, deleted deletedContainers) bool {
+	ref := history.RefOf(key)
+	existed, isNamed := u.Detail.DeletedObjects[key]
+
+	kind := plan.ParseKindName(ref.Kind)
+	isClusterScoped := kind.IsBuiltin() && !kind.IsNamespacedBuiltin()
+	if isClusterScoped { // Clusters ignore the namespace in such a manifest.
+		return !isNamed && u.Detail.DeletedObjects[plan.Ref{Kind: ref.Kind, Name: ref.Name}.Key()]
+	}
+
+	if existed {
+		return false // The rollout has deleted it by name.
+	}
+	namespace := ref.Namespace
+	if liveNamespace != nil {
+		namespace = *liveNamespace
+	}
+	return deleted.namespaces[namespace] || deleted.hasKind(ref.Kind)
 }
 
 // storeDeletes removes the deleted objects, and records which members still have them.
 func (c commit) storeDeletes(tx transaction) {
 	for _, key := range c.keys() {
 		existed, isDeleted := c.Detail.DeletedObjects[key]
-		hasEntry := func(key string) bool { return tx.record.Entries[key] != nil }
 		if !isDeleted && !c.Detail.DeletedObjects[tx.resolveKey(key)] {
 			continue
 		}
-		if variants, isCommon := c.findSteps(tx, key); len(variants) > 0 && !isCommon {
+		variants, isCommon := c.findSteps(tx, key)
+		if len(variants) > 0 && !isCommon {
 			continue // Some members keep the object, so it stays outdated.
 		}
-		if hasEntry(key) || existed && !history.RefOf(key).IsJobOrPod() &&
-			!slices.ContainsFunc(history.EquivalentKeys(key), hasEntry) {
+
+		if tx.tracksDelete(key, existed) {
 			tx.record.RecordDelete(c.delivery, key, time.UnixMilli(tx.UpdatedAt))
 		}
 		tx.remove(key)
 	}
+}
+
+// tracksDelete reports whether the record must show which members have missed the delete of an object.
+func (tx transaction) tracksDelete(key string, existed bool) bool {
+	hasEntry := func(key string) bool { return tx.record.Entries[key] != nil }
+	if hasEntry(key) {
+		return true
+	}
+	if !existed || history.RefOf(key).IsJobOrPod() {
+		return false
+	}
+	// The group has not deployed the object, unless it did so under another key, which then gets the delete.
+	return !slices.ContainsFunc(history.EquivalentKeys(key), hasEntry)
 }

@@ -1,6 +1,11 @@
 // Package desired stores the last deployed manifest of each object of a group.
-//   - An object is marked as outdated before the first member changes, and it is replaced only after the rollout has
-//     succeeded. A new object is added as outdated, so a drift check reports it as not checked.
+//
+// A rollout calls Update.Begin and Update.MarkOutdated before it changes a member, and Update.Commit after it has
+// succeeded. Its rollback calls State.Withdraw before it changes a member, and State.Revert after it is complete.
+//   - No sync applies an outdated object. An object therefore stays outdated after a failed rollout or an incomplete
+//     rollback. A new object is added as outdated, so a drift check reports it as not checked.
+//   - A deploy or a patch is stored only if one manifest gives every member the same result. Otherwise, and after an
+//     undo, the object stays outdated.
 //   - Objects and their deliveries change in one transaction, whose statements each cover many objects.
 //   - The desired state has templates, never the values of a member. It keeps the settings that determined the values
 //     separately, for automatic syncs.

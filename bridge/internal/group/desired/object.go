@@ -26,8 +26,10 @@ func (s *State) Decode(ctx context.Context, spec *groupspec.Spec, row store.Grou
 	if err != nil {
 		return nil, err
 	}
+
 	o := &Object{Key: row.Object, Replicas: row.Replicas, DeployedAt: time.UnixMilli(row.AppliedAt)}
-	if err = o.setRelease(ctx, spec, r); o.Plan == nil {
+	err = o.setRelease(ctx, spec, r)
+	if o.Plan == nil {
 		return nil, err
 	}
 	return o, err
@@ -35,10 +37,17 @@ func (s *State) Decode(ctx context.Context, spec *groupspec.Spec, row store.Grou
 
 func (o *Object) setRelease(ctx context.Context, spec *groupspec.Spec, r release) error {
 	p, err := plan.New([]*linkv1.Operation{r.op}, "", member.CallerOf(ctx))
-	if err != nil || len(p.Steps) != 1 || p.Steps[0].Manifest == nil {
-		return cmp.Or(err, errors.New("invalid stored operation: expected exactly one manifest"))
+	if err != nil {
+		return err
 	}
-	if o.Plan, o.Step, o.release = p, p.Steps[0], r; r.isTemplate {
+	if len(p.Steps) != 1 || p.Steps[0].Manifest == nil {
+		return errors.New("invalid stored operation: expected exactly one manifest")
+	}
+
+	o.Plan = p
+	o.Step = p.Steps[0]
+	o.release = r
+	if r.isTemplate {
 		o.template, err = substitution.Parse(p, spec)
 	}
 	return err

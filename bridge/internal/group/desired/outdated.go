@@ -33,8 +33,9 @@ func (s *State) ExplainOutdated(ctx context.Context, visible registry.Visibility
 	if len(keys) == 0 {
 		return causes
 	}
+
 	sources, listErr := s.Journal.ListSources(ctx, group, "")
-	err := s.Journal.VisitSources(ctx, sources, func(e *history.Event) bool {
+	visitErr := s.Journal.VisitSources(ctx, sources, func(e *history.Event) bool {
 		if !e.ChangesManifests || !registry.CanViewMembers(visible, e.State.Members) {
 			return true
 		}
@@ -46,41 +47,50 @@ func (s *State) ExplainOutdated(ctx context.Context, visible registry.Visibility
 		}
 		return len(causes) < len(keys)
 	})
-	if err = cmp.Or(listErr, err); err != nil {
+	if err := cmp.Or(listErr, visitErr); err != nil {
 		s.Log.Warn("cannot find out why resources are outdated", "group", group, "error", err)
 	}
 	return causes
 }
 
+const deployAdvice = "deploy the version that you want"
+
 // outdatedCause returns why a rollout leaves its objects outdated, or "" if they must have been outdated before the
 // rollout.
 func outdatedCause(r *history.Source) string {
-	const deploy = "deploy the version that you want"
-	id, command, report := r.ID, rollback.Command(r.Group, r.ID), r.Rollback
 	switch {
-	case report.HasUndoneRollout():
-		return ""
-	case report != nil && report.PredatesRestore():
-		return rollback.RestoreAdvice
-	case report != nil && report.State == rollback.Incomplete:
-		cause := "its last rollback is incomplete in " +
-			report.NameMembers(func(m rollback.MemberResult) bool { return !m.IsRestored() })
-		if advice := report.MissingStateAdvice(); advice != "" {
-			// Only a deploy through the group updates the desired state.
-			return cause + "; " + advice + " through the group"
-		}
-		return fmt.Sprintf(`%s; %s, or finish it with "%s"`, cause, deploy, command)
-	case report != nil:
-		return fmt.Sprintf("rollout %s is being rolled back; retry after the rollback finishes", id)
+	case r.Rollback != nil:
+		return outdatedCauseAfterRollback(r)
 	case r.IsUnfinished():
-		return fmt.Sprintf("rollout %s is still running; retry after it finishes", id)
+		return fmt.Sprintf("rollout %s is still running; retry after it finishes", r.ID)
 	case !r.Outcome.Succeeded():
-		return fmt.Sprintf(`its last rollout did not succeed; %s, or run "%s"`, deploy, command)
+		return fmt.Sprintf(`its last rollout did not succeed; %s, or run "%s"`, deployAdvice,
+			rollback.Command(r.Group, r.ID))
 	case r.Action == history.Scale: // Only the scales of older bridges mark their object.
 		return ""
 	case r.Action == history.Deploy || r.Action == history.Create:
 		return fmt.Sprintf("rollout %s stored no manifest that is common to all members; "+
-			"see docs/deploy/sync.md", id)
+			"see docs/deploy/sync.md", r.ID)
 	}
-	return r.Description + " changed it without a manifest; " + deploy
+	return r.Description + " changed it without a manifest; " + deployAdvice
+}
+
+func outdatedCauseAfterRollback(r *history.Source) string {
+	report := r.Rollback
+	switch {
+	case report.HasUndoneRollout():
+		return ""
+	case report.PredatesRestore():
+		return rollback.RestoreAdvice
+	case report.State != rollback.Incomplete:
+		return fmt.Sprintf("rollout %s is being rolled back; retry after the rollback finishes", r.ID)
+	}
+
+	cause := "its last rollback is incomplete in " +
+		report.NameMembers(func(m rollback.MemberResult) bool { return !m.IsRestored() })
+	if advice := report.MissingStateAdvice(); advice != "" {
+		// Only a deploy through the group updates the desired state.
+		return cause + "; " + advice + " through the group"
+	}
+	return fmt.Sprintf(`%s; %s, or finish it with "%s"`, cause, deployAdvice, rollback.Command(r.Group, r.ID))
 }

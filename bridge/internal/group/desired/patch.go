@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -29,44 +30,61 @@ func (c commit) storeChange(tx transaction, key string) error {
 	if len(variants) == 0 {
 		return nil
 	}
-	op, row := variants[0][0].Op, tx.Objects[key]
-	if op.GetScale() != nil && isCommon {
-		row.Replicas = new(op.GetScale().GetReplicas())
-		tx.set(row)
+
+	op := variants[0][0].Op
+	switch {
+	case op.GetScale() != nil && isCommon:
+		tx.edit(key, func(row *store.GroupObject) { row.Replicas = new(op.GetScale().GetReplicas()) })
 		tx.record.RecordScale(c.delivery, key)
-	} else if op.GetScale() != nil {
+	case op.GetScale() != nil:
 		tx.markOutdated(key)
+	case op.GetPatch() != nil || op.GetRolloutUndo() != nil:
+		return c.storePatch(tx, key, variants, isCommon)
 	}
-	if op.GetPatch() == nil && op.GetRolloutUndo() == nil || row.UntrackedChangeCount == 0 { // Commit can run twice.
-		return nil
+	return nil
+}
+
+// storePatch applies a patch to a stored manifest if a sync can repeat the result. Otherwise, the object stays
+// outdated. variants and isCommon are the results of findSteps.
+func (c commit) storePatch(tx transaction, key string, variants [][]plan.Step, isCommon bool) error {
+	row := tx.Objects[key]
+	if row.UntrackedChangeCount == 0 {
+		return nil // Commit can run twice, and has already stored the patch.
 	}
+
 	r := tx.releaseOf(key)
 	before := r.manifest()
 	if c.Action == history.Enable && before.IsVersioned() { // A sync applies the newest version.
-		row.AppliedAt, r.PatchCount = tx.UpdatedAt, 0
+		row.AppliedAt = tx.UpdatedAt
+		r.PatchCount = 0
 		tx.set(row)
 	}
 	if r.Unpatched == nil {
 		r.Unpatched = plan.Manifests(r.op)
 	}
-	after := applyPatches(before, variants[0])
-	// With a second untracked change, the object was already outdated before this rollout.
-	if !isCommon || row.UntrackedChangeCount > 1 || after == nil || !c.canRepeat(r, after) ||
-		slices.ContainsFunc(variants[1:], func(steps []plan.Step) bool {
-			return !reflect.DeepEqual(applyPatches(before, steps), after)
-		}) || !c.matchesLiveObject(before, after, variants[0]) || !c.addValues(&r, variants[0]) {
+
+	steps := variants[0]
+	after := applyPatches(before, steps)
+	wasOutdated := row.UntrackedChangeCount > 1 // One untracked change is this rollout.
+	canStore := isCommon && !wasOutdated && c.isFaithfulResult(r, before, after, variants)
+	if canStore {
+		r, canStore = c.withPatchValues(r, steps)
+	}
+	if !canStore {
 		tx.record.RecordPatch(c.delivery, key)
 		return nil
 	}
-	// The replicas of a patch replace those of an earlier scale.
-	if applyPatches(before.WithReplicas(-1), variants[0]).NestedObject("spec").IntField("replicas") >= 0 {
+
+	row.UntrackedChangeCount = 0
+	if setsReplicas(before, steps) { // The replicas of a patch replace those of an earlier scale.
 		row.Replicas = nil
 	}
 	// A patch makes a new version, but the other fields are no newer than before, compared with changes by others.
-	if row.UntrackedChangeCount = 0; !diff.Compare(before, after).IsEmpty() {
+	if !diff.Compare(before, after).IsEmpty() {
 		row.AppliedAt++
 		r.PatchCount++
 	}
+
 	var err error
 	r.op, err = plan.WithManifest(r.op, after)
 	err = cmp.Or(err, tx.putRelease(row, r))
@@ -74,20 +92,42 @@ func (c commit) storeChange(tx transaction, key string) error {
 	return err
 }
 
+// isFaithfulResult reports whether a patched manifest describes what the patch has done in every member. after is nil
+// if the patch cannot be applied to the manifest.
+func (c commit) isFaithfulResult(r release, before, after plan.Object, variants [][]plan.Step) bool {
+	if after == nil || !c.canRepeat(r, after) {
+		return false
+	}
+	for _, steps := range variants[1:] {
+		if !reflect.DeepEqual(applyPatches(before, steps), after) {
+			return false
+		}
+	}
+	return c.matchesLiveObject(before, after, variants[0])
+}
+
+func setsReplicas(manifest plan.Object, steps []plan.Step) bool {
+	return applyPatches(manifest.WithReplicas(-1), steps).NestedObject("spec").IntField("replicas") >= 0
+}
+
 // findSteps returns the steps for a stored object in each distinct plan, without values. isCommon is false if a member
 // that has the object changed only others, because a dynamic target can be another version in each member.
 func (c commit) findSteps(tx transaction, key string) (variants [][]plan.Step, isCommon bool) {
-	isCommon, keys, seen := true, []string{key, tx.resolveKey(key)}, map[*plan.Plan]bool{}
+	isCommon = true
+	keys := []string{key, tx.resolveKey(key)}
+	isAdded := map[*plan.Plan]bool{}
 	for _, m := range c.Rollout.Members {
 		p := c.Plans[m.Name].Unsubstituted()
-		if p == nil || !m.HasSucceeded() || seen[p] {
+		if p == nil || !m.HasSucceeded() || isAdded[p] {
 			continue
 		}
+
 		steps := slices.DeleteFunc(slices.Clone(p.Steps), func(step plan.Step) bool {
 			live, _ := c.Detail.Members[m.Name].FindObject(step.Ref.Key())
 			return !slices.Contains(keys, step.Ref.Key()) && !slices.Contains(keys, live.Ref.Key())
 		})
-		if seen[p] = len(steps) > 0; seen[p] {
+		if len(steps) > 0 {
+			isAdded[p] = true
 			variants = append(variants, steps)
 		} else if tx.record.IsCurrent(delivery.Cluster{Name: m.Name}, key) {
 			isCommon = false
@@ -99,10 +139,11 @@ func (c commit) findSteps(tx transaction, key string) (variants [][]plan.Step, i
 // applyPatches returns nil if a step is no patch, or reads or removes a field that only the live object has.
 func applyPatches(manifest plan.Object, steps []plan.Step) plan.Object {
 	for _, step := range steps {
-		before := manifest
-		if manifest = diff.Predict(before, step.Op); manifest == nil {
-			manifest = diff.Predict(diff.WithPatchTargets(before, step.Op.GetPatch()), step.Op)
+		patched := diff.Predict(manifest, step.Op)
+		if patched == nil {
+			patched = diff.Predict(diff.WithPatchTargets(manifest, step.Op.GetPatch()), step.Op)
 		}
+		manifest = patched
 	}
 	return manifest
 }
@@ -126,35 +167,52 @@ func (c commit) matchesLiveObject(before, after plan.Object, steps []plan.Step) 
 // canRepeat reports whether a sync of the patched manifest leaves a member as the patch would have.
 func (c commit) canRepeat(r release, after plan.Object) bool {
 	unpatched, _ := plan.Decode(r.Unpatched)
-	changes := diff.Compare(unpatched, after).Changes(diff.Public)
-	// The next server-side apply would remove an added field only from the synced members.
-	if r.op.GetApply().GetServerSide() &&
-		slices.ContainsFunc(changes, func(c diff.Change) bool { return c.Type == diff.FieldAdded }) {
-		return false
+	sinceDeploy := diff.Compare(unpatched, after).Changes(diff.Public)
+	addsField := slices.ContainsFunc(sinceDeploy, func(c diff.Change) bool { return c.Type == diff.FieldAdded })
+	if r.op.GetApply().GetServerSide() && addsField {
+		return false // The next server-side apply would remove an added field only from the synced members.
 	}
-	// In an existing object, a sync neither changes a version and its pods, nor removes what an earlier patch added.
-	return !slices.ContainsFunc(c.Rollout.Members, func(m rollout.Member) bool { return !m.HasSucceeded() }) ||
-		c.Action == history.Modify && !after.IsVersioned() &&
-			!slices.ContainsFunc(diff.Compare(r.manifest(), after).Changes(diff.Public), func(c diff.Change) bool {
-				return c.Type == diff.FieldRemoved && !hasPath(changes, c.Path)
-			})
+
+	isMissed := slices.ContainsFunc(c.Rollout.Members, func(m rollout.Member) bool { return !m.HasSucceeded() })
+	if !isMissed {
+		return true // No sync has to repeat the patch in an existing object.
+	}
+	if c.Action != history.Modify || after.IsVersioned() {
+		return false // In an existing object, a sync does not change a version and its pods.
+	}
+	// It also does not remove a field that an earlier patch added.
+	return !slices.ContainsFunc(diff.Compare(r.manifest(), after).Changes(diff.Public), func(c diff.Change) bool {
+		return c.Type == diff.FieldRemoved && !hasPath(sinceDeploy, c.Path)
+	})
 }
 
-// addValues adds the values of a patch to a release, and reports whether the patched manifest suits every member.
-func (c commit) addValues(r *release, steps []plan.Step) bool {
+// withPatchValues returns a release with the values of a patch, and reports whether the patched manifest suits every
+// member.
+func (c commit) withPatchValues(r release, steps []plan.Step) (release, bool) {
 	if slices.ContainsFunc(steps, substitution.StepHasPlaceholder) {
 		s, err := c.stageOf(&plan.Plan{Steps: steps})
-		// One manifest cannot have both placeholders and literal text that looks like them.
-		if err != nil || !s.HasPlaceholders || !r.isTemplate && substitution.HasPlaceholder(plan.Manifests(r.op)) {
-			return false
+		if err != nil || !s.HasPlaceholders {
+			return r, false
 		}
+		if !r.isTemplate && substitution.HasPlaceholder(plan.Manifests(r.op)) {
+			return r, false // One manifest cannot have both placeholders and literal text that looks like them.
+		}
+
 		if r.HasPlaceholders || r.isTemplate { // The same name may have had another value in the deploy.
 			s.Values = nil
 		}
-		r.isTemplate, r.HasPlaceholders, r.Values = true, true, s.Values
+		r.isTemplate = true
+		r.HasPlaceholders = true
+		r.Values = s.Values
 	}
-	// Encoding stringData would hide its placeholders. An enable copies the selector of a live Service.
-	return !(r.isTemplate && steps[0].Ref.HasKind("secret")) && !(c.Action == history.Enable && c.Values != nil)
+
+	if r.isTemplate && steps[0].Ref.HasKind("secret") {
+		return r, false // Encoding stringData would hide its placeholders.
+	}
+	if c.Action == history.Enable && c.Values != nil {
+		return r, false // An enable copies the selector of a live Service, which can have the values of one member.
+	}
+	return r, true
 }
 
 // hasPath reports whether one of the changes covers a field.

@@ -67,9 +67,11 @@ func (r release) executionID() string { return cmp.Or(r.PipelineID, r.RolloutID)
 // substitution cannot apply its placeholders.
 func (tx transaction) putRelease(row store.GroupObject, r release) error {
 	op := proto.CloneOf(r.op)
-	if op.Caller = nil; r.isTemplate {
+	op.Caller = nil
+	if r.isTemplate {
 		op = plan.AsDryRun(op)
 	}
+
 	fields, jsonErr := json.Marshal(r)
 	op.Caller = &linkv1.Caller{}
 	op.GetCaller().ProtoReflect().SetUnknown(
@@ -103,14 +105,18 @@ func (r release) manifest() plan.Object {
 func decodeRelease(content []byte) (release, error) {
 	r := release{op: &linkv1.Operation{}}
 	err := proto.Unmarshal(content, r.op)
+
 	fields := r.op.GetCaller().ProtoReflect().GetUnknown()
-	if number, _, n := protowire.ConsumeTag(fields); err == nil && number == releaseField {
-		content, _ = protowire.ConsumeBytes(fields[n:])
+	number, _, tagLength := protowire.ConsumeTag(fields)
+	if err == nil && number == releaseField {
+		content, _ = protowire.ConsumeBytes(fields[tagLength:])
 		err = json.Unmarshal(content, &r)
 	}
+
 	r.op.Caller = nil
 	if op := r.op.GetRehearsal().GetOperation(); op != nil {
-		r.op, r.isTemplate = op, true
+		r.op = op
+		r.isTemplate = true
 	}
 	return r, err
 }
@@ -136,8 +142,10 @@ func (o *Object) Mentions(name string) bool {
 
 // HasKnownValues reports whether the values of the object's release were recorded, or it used none.
 func (o *Object) HasKnownValues() bool {
-	return (o.release.Values != nil || o.template == nil) &&
-		!slices.ContainsFunc(o.release.stages(), func(s stage) bool { return s.HasPlaceholders && s.Values == nil })
+	if o.template != nil && o.release.Values == nil {
+		return false
+	}
+	return !slices.ContainsFunc(o.release.stages(), func(s stage) bool { return s.HasPlaceholders && s.Values == nil })
 }
 
 // UseDeployedValues makes StepFor and JobsFor use the known values of the deploy instead of the group's current values.
@@ -159,14 +167,7 @@ func (s *State) FindNewOverride(ctx context.Context, spec *groupspec.Spec, o *Ob
 func (s *State) JobsFor(ctx context.Context, spec *groupspec.Spec, o *Object,
 	member string) (jobs []plan.Step, err error) {
 	for _, st := range o.release.stages() {
-		p, err := st.decodeJobs()
-		var template *substitution.Template
-		if err == nil && st.HasPlaceholders {
-			template, err = substitution.Parse(p, spec)
-		}
-		if err == nil && template != nil {
-			p, err = s.render(ctx, spec, template, o.valuesOf(st), member)
-		}
+		p, err := s.renderJobs(ctx, spec, st, o.valuesOf(st), member)
 		if err != nil {
 			return nil, err
 		}
@@ -177,6 +178,20 @@ func (s *State) JobsFor(ctx context.Context, spec *groupspec.Spec, o *Object,
 		jobs = append(jobs, p.Verifications...)
 	}
 	return jobs, nil
+}
+
+// renderJobs returns a plan with the Jobs of one stage, and the values of a member.
+func (s *State) renderJobs(ctx context.Context, spec *groupspec.Spec, st stage, values *substitution.Definitions,
+	member string) (*plan.Plan, error) {
+	p, err := st.decodeJobs()
+	if err != nil || !st.HasPlaceholders {
+		return p, err
+	}
+	template, err := substitution.Parse(p, spec)
+	if err != nil || template == nil {
+		return p, err
+	}
+	return s.render(ctx, spec, template, values, member)
 }
 
 func (s stage) decodeJobs() (*plan.Plan, error) {

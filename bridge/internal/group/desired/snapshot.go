@@ -34,6 +34,8 @@ type SnapshotObject struct {
 	AppliedAt            int64  `json:"appliedAt"`
 }
 
+func (o SnapshotObject) exists() bool { return o.Key != "" }
+
 // find returns the zero SnapshotObject if the key was not in the desired state.
 func (s Snapshot) find(key string) (o SnapshotObject) {
 	if i := slices.IndexFunc(s.Objects, func(o SnapshotObject) bool { return o.Key == key }); i >= 0 {
@@ -44,11 +46,12 @@ func (s Snapshot) find(key string) (o SnapshotObject) {
 
 // Begin returns the rollout's objects and their deliveries, before the rollout changes them.
 func (u *Update) Begin(ctx context.Context) (s Snapshot, err error) {
-	keys, steps := u.keys(), u.deployedSteps()
+	keys := u.keys()
+	steps := u.deployedSteps()
 	err = u.State.update(ctx, u.Spec.Name, keys, func(tx transaction) error {
 		s = Snapshot{Keys: keys, Deliveries: tx.record.Begin(keys, steps, time.Now())}
 		for _, key := range keys {
-			if o := tx.snapshot(key); o.Key != "" {
+			if o := tx.snapshot(key); o.exists() {
 				s.Objects = append(s.Objects, o)
 			}
 		}
@@ -73,7 +76,8 @@ func (tx transaction) revert(key string, o SnapshotObject) error {
 	if row, exists := tx.Objects[key]; exists {
 		o.Replicas = row.Replicas
 	}
-	if tx.remove(key); o.Key == "" {
+	tx.remove(key)
+	if !o.exists() {
 		return nil
 	}
 	return tx.put(store.GroupObject{Object: key, Replicas: o.Replicas, User: o.User, AppliedAt: o.AppliedAt,
@@ -88,16 +92,28 @@ func (u *Update) Cancel(ctx context.Context) error {
 	if err != nil && !errors.Is(err, journal.ErrStateUnreadable) {
 		return err
 	}
+
 	return u.State.update(ctx, u.Spec.Name, previous.Keys, func(tx transaction) (err error) {
 		for _, key := range previous.Keys {
-			o, current := previous.find(key), tx.snapshot(key)
-			if current.UntrackedChangeCount == o.UntrackedChangeCount+1 &&
-				(bytes.Equal(o.Manifest, current.Manifest) || o.Key == "" && tx.releaseOf(key).RolloutID == "") {
+			if o := previous.find(key); tx.isOnlyMarkedSince(key, o) {
 				err = cmp.Or(err, tx.revert(key, o))
 			}
 		}
 		return err
 	})
+}
+
+// isOnlyMarkedSince reports whether one call of MarkOutdated is all that has changed an object since its snapshot.
+func (tx transaction) isOnlyMarkedSince(key string, previous SnapshotObject) bool {
+	current := tx.snapshot(key)
+	if current.UntrackedChangeCount != previous.UntrackedChangeCount+1 {
+		return false
+	}
+	if bytes.Equal(previous.Manifest, current.Manifest) {
+		return true
+	}
+	// MarkOutdated adds a new object without the ID of a rollout.
+	return !previous.exists() && tx.releaseOf(key).RolloutID == ""
 }
 
 // Revert reverts the objects of a completely rolled back rollout, except those that a later rollout has replaced.
@@ -109,16 +125,19 @@ func (s *State) Revert(ctx context.Context, r *journal.Record, previous Snapshot
 	keys := slices.DeleteFunc(slices.Clone(previous.Keys), func(key string) bool {
 		return later.ReplacedManifests[key]
 	})
+
 	return s.update(ctx, r.Row.Group, keys, func(tx transaction) (err error) {
 		for id, sync := range later.Copies() { // A sync that is running or has crashed has recorded nothing.
 			tx.record.RecordSyncWrite(sync.StartedAt.UnixMilli(), id.Member, id.Key)
 		}
+
 		for _, key := range keys {
-			o, keepsScale := previous.find(key), later.ScaledManifests[key]
-			if o.Key != "" && !keepsScale {
+			o := previous.find(key)
+			keepsScale := later.ScaledManifests[key]
+			if o.exists() && !keepsScale {
 				tx.edit(key, func(row *store.GroupObject) { row.Replicas = o.Replicas })
 			}
-			if r.Detail.ObjectsMarkedOutdated {
+			if r.Detail.ObjectsMarkedOutdated { // A scale or a restart has changed no manifest.
 				err = cmp.Or(err, tx.revert(key, o))
 			}
 			tx.record.RecordRollback(previous.Deliveries, key, isRolledBack, keepsScale)

@@ -90,10 +90,12 @@ type transaction struct {
 func (s *State) newTransaction(group string, row *store.GroupDelivery) transaction {
 	tx := transaction{GroupDelivery: row, state: s, group: group, record: &delivery.Record{},
 		versions: map[string]delivery.Object{}}
-	if err := json.Unmarshal(row.Content, tx.record); err != nil && len(row.Content) > 0 {
+	err := json.Unmarshal(row.Content, tx.record)
+	if err != nil && len(row.Content) > 0 {
 		s.Log.Warn("cannot read which members are behind", "group", group, "error", err)
 		tx.record = &delivery.Record{}
 	}
+
 	for _, o := range row.Objects {
 		tx.set(o)
 	}
@@ -143,13 +145,15 @@ func (s *State) update(ctx context.Context, group string, keys []string, change 
 	if spec := s.Directory.FindSpec(group); spec != nil {
 		clusters = s.ClustersOf(spec)
 	}
+
 	return s.UpdateGroupState(ctx, group, keys, func(row *store.GroupDelivery) (err error) {
 		tx := s.newTransaction(group, row)
 		tx.record.AddMembers(clusters)
-		if err = change(tx); err == nil {
-			tx.record.Prune(time.Now())
-			row.Content, err = json.Marshal(tx.record)
+		if err := change(tx); err != nil {
+			return err
 		}
+		tx.record.Prune(time.Now())
+		row.Content, err = json.Marshal(tx.record)
 		return err
 	})
 }

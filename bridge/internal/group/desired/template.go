@@ -61,8 +61,13 @@ func (c commit) findSelectorSources(step plan.Step) (keys []string) {
 // mayHaveSelectorValues reports whether a stored Service has a selector with placeholders, or an unknown one.
 func (tx transaction) mayHaveSelectorValues(key string) bool {
 	row, exists := tx.Objects[key]
+	if !exists {
+		return false
+	}
 	service := tx.releaseOf(key).manifest()
+	if service == nil || row.UntrackedChangeCount > 0 {
+		return true
+	}
 	selector, err := json.Marshal(service.NestedObject("spec", "selector"))
-	return exists && (err != nil || service == nil || row.UntrackedChangeCount > 0 ||
-		substitution.HasPlaceholder(selector))
+	return err != nil || substitution.HasPlaceholder(selector)
 }

@@ -51,8 +51,11 @@ func (u *Update) mayChange(tx transaction, key string) bool {
 func (u *Update) deployedSteps() map[string]plan.Step {
 	steps := map[string]plan.Step{}
 	for _, p := range u.Plans {
-		for i := 0; !p.PlanningFailed() && i < len(p.Steps); i++ {
-			if step := p.Steps[i]; isStorable(step) {
+		if p.PlanningFailed() {
+			continue
+		}
+		for _, step := range p.Steps {
+			if isStorable(step) {
 				steps[step.Ref.Key()] = step
 			}
 		}
@@ -60,15 +63,26 @@ func (u *Update) deployedSteps() map[string]plan.Step {
 	return steps
 }
 
+// isStorable reports whether a step deploys an object that belongs in the desired state.
 func isStorable(step plan.Step) bool {
-	return step.Manifest != nil && !step.Ref.IsJobOrPod() && len(step.Ref.Key()) <= maxObjectKeyLength &&
-		(step.Op.GetCreate() == nil || step.Manifest.NestedObject("metadata")["generateName"] == nil)
+	if step.Manifest == nil {
+		return false
+	}
+	if step.Ref.IsJobOrPod() {
+		return false // A sync would repeat its work.
+	}
+	if len(step.Ref.Key()) > maxObjectKeyLength {
+		return false
+	}
+	hasGeneratedName := step.Op.GetCreate() != nil && step.Manifest.NestedObject("metadata")["generateName"] != nil
+	return !hasGeneratedName
 }
 
 // MarkOutdated marks every object that the rollout changes as outdated. It also adds the new objects, so that a drift
 // check reports them even if their manifests are never stored.
 func (u *Update) MarkOutdated(ctx context.Context) error {
-	keys, steps := u.keys(), u.deployedSteps()
+	keys := u.keys()
+	steps := u.deployedSteps()
 	return u.State.update(ctx, u.Spec.Name, keys, func(tx transaction) (err error) {
 		for key, step := range steps {
 			if _, exists := tx.Objects[key]; !exists {
@@ -77,6 +91,7 @@ func (u *Update) MarkOutdated(ctx context.Context) error {
 			}
 			tx.edit(key, func(row *store.GroupObject) { row.AppliedAt = tx.UpdatedAt })
 		}
+
 		for _, key := range keys {
 			if u.mayChange(tx, key) {
 				tx.markOutdated(key)
@@ -91,7 +106,8 @@ func (u *Update) MarkOutdated(ctx context.Context) error {
 func identityOperation(step plan.Step) (*linkv1.Operation, error) {
 	metadata := map[string]any{"name": step.Ref.Name, "namespace": step.Ref.Namespace}
 	if step.Manifest.IsVersioned() {
-		const name, version = "artifact.spinnaker.io/name", "artifact.spinnaker.io/version"
+		const name = "artifact.spinnaker.io/name"
+		const version = "artifact.spinnaker.io/version"
 		metadata["annotations"] = map[string]any{
 			name: step.Manifest.Annotation(name), version: step.Manifest.Annotation(version),
 		}
@@ -117,85 +133,124 @@ type commit struct {
 
 func (u *Update) newCommit(ctx context.Context) commit {
 	caller := call.CallerOf(ctx)
-	c := commit{Update: u, pipelineID: journal.PipelineID(caller.Execution), plan: &plan.Plan{},
-		missedLabels: map[string]map[string]string{}}
+	return commit{
+		Update:       u,
+		pipelineID:   journal.PipelineID(caller.Execution),
+		plan:         u.findAppliedPlan(),
+		jobs:         u.findJobs(),
+		missedLabels: u.findMissedLabels(ctx),
+		delivery:     delivery.Rollout{ID: u.RolloutID, Members: u.Rollout.Members, Deployer: u.newDeployer(caller)},
+	}
+}
+
+// findAppliedPlan returns the plan of the first member that has the change, or an empty plan.
+func (u *Update) findAppliedPlan() *plan.Plan {
+	for _, m := range u.Rollout.Members {
+		p := u.Plans[m.Name].Plan
+		if p != nil && m.Changed && m.Phase != rollout.Failed {
+			return p
+		}
+	}
+	return &plan.Plan{}
+}
+
+// findJobs returns the verification Jobs without values. It prefers those of the first member that has succeeded.
+func (u *Update) findJobs() (jobs []plan.Step) {
+	for _, m := range slices.Backward(u.Rollout.Members) {
+		p := u.Plans[m.Name].Plan
+		if p == nil {
+			continue
+		}
+		if m.HasSucceeded() || jobs == nil {
+			jobs = p.Unsubstituted().Verifications
+		}
+	}
+	return jobs
+}
+
+// findMissedLabels returns the value of commit.missedLabels.
+func (u *Update) findMissedLabels(ctx context.Context) map[string]map[string]string {
+	labels := map[string]map[string]string{}
 	for _, m := range slices.Backward(u.Rollout.Members) {
 		if !m.HasSucceeded() {
 			account, _ := u.State.Directory.Accounts.Find(ctx, m.Name)
-			c.missedLabels[m.Name] = account.Labels
-		}
-		p := u.Plans[m.Name].Plan
-		if p != nil && (m.HasSucceeded() || c.jobs == nil) {
-			c.jobs = p.Unsubstituted().Verifications
-		}
-		if p != nil && m.Changed && m.Phase != rollout.Failed {
-			c.plan = p
+			labels[m.Name] = account.Labels
 		}
 	}
-	if u.Values != nil && !u.Values.Matches(func(member string) substitution.Lookup {
-		return u.State.Directory.LookupFor(ctx, u.Spec, member)
-	}) {
-		c.missedLabels = nil
+
+	currentValues := func(member string) substitution.Lookup { return u.State.Directory.LookupFor(ctx, u.Spec, member) }
+	if u.Values != nil && !u.Values.Matches(currentValues) {
+		return nil // The values or labels have changed during the rollout.
 	}
+	return labels
+}
+
+// newDeployer returns the caller with the permissions that an automatic sync may use.
+func (u *Update) newDeployer(caller call.Caller) delivery.Deployer {
 	var declarations []*linkv1.Account
 	for _, m := range u.State.Directory.Members(u.Spec) {
 		if _, isPlanned := u.Plans[m.Declaration.GetName()]; isPlanned {
 			declarations = append(declarations, m.Declaration)
 		}
 	}
+
 	d := delivery.NewDeployer(caller.User, caller.Access, declarations)
 	// Without Fiat, the list has every account of the installation that the user can deploy to.
 	d.Accounts = slices.DeleteFunc(d.Accounts, func(name string) bool { return !glob.MatchAny(u.Spec.Accounts, name) })
 	d.IsTeam = caller.IsTeam
-	c.delivery = delivery.Rollout{ID: u.RolloutID, Members: u.Rollout.Members, Deployer: d}
-	return c
+	return d
 }
 
 // Commit stores the changes of a successful rollout, and which members have received them. It is idempotent.
 func (u *Update) Commit(ctx context.Context) (err error) {
-	c, keys := u.newCommit(ctx), u.keys()
-	if i := slices.IndexFunc(u.Rollout.Members, rollout.Member.HasSucceeded); i >= 0 && c.isJSONPatch() {
-		c.live, _, err = u.State.Journal.Previous.LoadSingleChange(ctx, u.RolloutID, u.Rollout.Members[i].Name)
+	c := u.newCommit(ctx)
+	first := slices.IndexFunc(u.Rollout.Members, rollout.Member.HasSucceeded)
+	if first >= 0 && c.isJSONPatch() {
+		c.live, _, err = u.State.Journal.Previous.LoadSingleChange(ctx, u.RolloutID, u.Rollout.Members[first].Name)
 		if err != nil {
 			return err
 		}
 	}
+
+	keys := u.keys()
 	for _, step := range c.plan.Steps {
 		keys = append(keys, c.findSelectorSources(step)...)
 	}
-	return u.State.update(ctx, u.Spec.Name, keys, func(tx transaction) (err error) {
-		for i, step := range c.plan.Steps {
-			if isStorable(step) {
-				err = cmp.Or(err, c.storeDeploy(tx, step, i))
-			}
+	return u.State.update(ctx, u.Spec.Name, keys, c.store)
+}
+
+func (c commit) store(tx transaction) (err error) {
+	for i, step := range c.plan.Steps {
+		if isStorable(step) {
+			err = cmp.Or(err, c.storeDeploy(tx, step, i))
 		}
-		c.storeDeletes(tx)
-		for _, key := range u.keys() {
-			if _, exists := tx.Objects[key]; exists && u.Action != history.Deploy {
-				err = cmp.Or(err, c.storeChange(tx, key))
-			}
-		}
+	}
+	c.storeDeletes(tx)
+	if c.Action == history.Deploy {
 		return err
-	})
+	}
+
+	for _, key := range c.keys() {
+		if _, exists := tx.Objects[key]; exists {
+			err = cmp.Or(err, c.storeChange(tx, key))
+		}
+	}
+	return err
 }
 
 // storeDeploy records the deploy of an object. The object stays outdated unless its manifest suits every member.
 func (c commit) storeDeploy(tx transaction, step plan.Step, position int) error {
-	key, r := step.Ref.Key(), release{RolloutID: c.RolloutID, PipelineID: c.pipelineID, Position: position}
+	key := step.Ref.Key()
 	shared, isTemplate, err := c.desiredStep(step)
 	var failed []delivery.FailedStage
-	if err == nil && shared.Op != nil && step.Op.GetCreate() == nil &&
-		!slices.ContainsFunc(c.findSelectorSources(step), tx.mayHaveSelectorValues) {
-		p := &plan.Plan{Steps: []plan.Step{shared}}
-		// A shared Namespace or ConfigMap must not keep the Jobs of a workload that was replaced long ago.
-		if len(c.jobs) > 0 && (deploysWorkload(step) || !slices.ContainsFunc(c.plan.Steps, deploysWorkload)) {
-			p.Verifications = c.jobs
-		}
-		r.op, r.isTemplate, r.LiveNamespace = shared.Op, isTemplate, c.findLiveNamespace(key)
+	if err == nil && c.canSyncRepeat(tx, step, shared) {
+		r := release{RolloutID: c.RolloutID, PipelineID: c.pipelineID, Position: position,
+			op: shared.Op, isTemplate: isTemplate, LiveNamespace: c.findLiveNamespace(key)}
 		r.Later, failed = c.keepFailedStages(tx, shared)
-		r.stage, err = c.stageOf(p)
+		r.stage, err = c.stageOf(&plan.Plan{Steps: []plan.Step{shared}, Verifications: c.jobsOf(step)})
 		err = cmp.Or(err, tx.putRelease(store.GroupObject{Object: key, User: c.User, AppliedAt: tx.UpdatedAt}, r))
 	}
+
 	tx.record.RecordDeploy(c.delivery, key, step.Manifest.IsVersioned())
 	for _, s := range failed {
 		tx.record.RecordVerification(delivery.Verification{Jobs: s.Jobs,
@@ -204,16 +259,40 @@ func (c commit) storeDeploy(tx transaction, step plan.Step, position int) error 
 	return err
 }
 
+// canSyncRepeat reports whether a sync can repeat a step in any member. shared is the result of desiredStep.
+func (c commit) canSyncRepeat(tx transaction, step, shared plan.Step) bool {
+	if shared.Op == nil {
+		return false // The members have no common manifest.
+	}
+	if step.Op.GetCreate() != nil {
+		return false // A create fails if the object exists.
+	}
+	return !slices.ContainsFunc(c.findSelectorSources(step), tx.mayHaveSelectorValues)
+}
+
+// jobsOf returns the verification Jobs that are stored with the manifest of a step. If the rollout has workloads, only
+// they get the Jobs, so that a shared Namespace or ConfigMap does not keep those of a workload that is long gone.
+func (c commit) jobsOf(step plan.Step) []plan.Step {
+	if len(c.jobs) == 0 {
+		return nil
+	}
+	if !deploysWorkload(step) && slices.ContainsFunc(c.plan.Steps, deploysWorkload) {
+		return nil
+	}
+	return c.jobs
+}
+
 // findLiveNamespace returns the namespace that all members have assigned to an object, or nil.
 func (c commit) findLiveNamespace(key string) (namespace *string) {
 	for _, m := range c.Detail.Members {
-		switch o, _ := m.FindObject(key); {
-		case o.FingerprintAfter == nil:
-		case namespace != nil && *namespace != o.Ref.Namespace:
-			return nil
-		default:
-			namespace = &o.Ref.Namespace
+		o, _ := m.FindObject(key)
+		if o.FingerprintAfter == nil {
+			continue // The rollout has not written the object in this member.
 		}
+		if namespace != nil && *namespace != o.Ref.Namespace {
+			return nil
+		}
+		namespace = &o.Ref.Namespace
 	}
 	return namespace
 }
@@ -221,23 +300,26 @@ func (c commit) findLiveNamespace(key string) (namespace *string) {
 func deploysWorkload(step plan.Step) bool { return step.Manifest != nil && step.Ref.IsController() }
 
 // stageOf returns the Jobs of a plan, and the values that the plan uses.
-func (c commit) stageOf(p *plan.Plan) (r stage, err error) {
+func (c commit) stageOf(p *plan.Plan) (s stage, err error) {
 	for _, job := range p.Verifications {
 		op, err := job.VerificationCommand()
 		if err != nil {
-			return r, err
+			return s, err
 		}
 		content, err := proto.Marshal(op)
-		if r.Jobs = append(r.Jobs, content); err != nil {
-			return r, err
+		if err != nil {
+			return s, err
 		}
+		s.Jobs = append(s.Jobs, content)
 	}
 	if c.Values == nil {
-		return r, nil
+		return s, nil
 	}
+
 	template, err := substitution.Parse(p, c.Spec)
-	if r.HasPlaceholders = template != nil; r.HasPlaceholders && c.missedLabels != nil {
-		r.Values = substitution.NewDefinitions(c.Spec, template.References(), c.missedLabels)
+	s.HasPlaceholders = template != nil
+	if s.HasPlaceholders && c.missedLabels != nil {
+		s.Values = substitution.NewDefinitions(c.Spec, template.References(), c.missedLabels)
 	}
-	return r, err
+	return s, err
 }
