@@ -3,8 +3,12 @@ package desired
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"slices"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
@@ -128,4 +132,38 @@ func (o *Object) Version() delivery.Version {
 func (o *Object) CompareOrder(other *Object) int {
 	deployedAt := func(o *Object) int64 { return o.DeployedAt.UnixMilli() - o.release.PatchCount }
 	return cmp.Or(cmp.Compare(deployedAt(o), deployedAt(other)), o.release.Position-other.release.Position)
+}
+
+// HasPatched reports whether patches through the group have changed every one of the fields.
+func (o *Object) HasPatched(fields []diff.Change) bool {
+	unpatched, _ := plan.Decode(o.release.Unpatched)
+	if unpatched == nil {
+		return false
+	}
+	changes := diff.Compare(unpatched, o.Step.Manifest).Changes(diff.Public)
+	return !slices.ContainsFunc(fields, func(c diff.Change) bool { return !hasPath(changes, c.Path) })
+}
+
+// LastAppliedPatch returns the operation that follows the client-side apply of a patched manifest, or nil. It records
+// the unpatched manifest as applied, so that the next deploy keeps the fields that a patch added, as in other members.
+// Applying that manifest and then the patches would start pods from the unpatched template.
+func (s *State) LastAppliedPatch(ctx context.Context, spec *groupspec.Spec, o *Object,
+	account string) (*linkv1.Operation, error) {
+	r := o.release
+	if r.Unpatched == nil || r.op.GetApply() == nil || r.op.GetApply().GetServerSide() {
+		return nil, nil
+	}
+	r.op = proto.CloneOf(r.op)
+	r.op.GetApply().Manifests = r.Unpatched
+	unpatched := Object{usesDeployedValues: o.usesDeployedValues}
+	if err := unpatched.setRelease(ctx, spec, r); err != nil {
+		return nil, err
+	}
+	step, stepErr := s.StepFor(ctx, spec, &unpatched, account)
+	patch, err := json.Marshal(plan.Object{}.With(string(plan.Manifests(step.Op)), "metadata", "annotations",
+		plan.LastAppliedAnnotation))
+	return &linkv1.Operation{Operation: &linkv1.Operation_Patch{Patch: &linkv1.Patch{
+		Kind: step.Ref.Kind, Namespace: step.Ref.Namespace, Name: step.Ref.Name, Type: "merge", Patch: patch,
+		FieldManager: cmp.Or(r.op.GetApply().GetFieldManager(), "kubectl-client-side-apply"),
+	}}}, cmp.Or(stepErr, err)
 }

@@ -2,23 +2,17 @@ package desired
 
 import (
 	"cmp"
-	"context"
-	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // This file applies scales and patches to stored objects. The result of an undo depends on each cluster's revisions, so
@@ -220,38 +214,4 @@ func hasPath(changes []diff.Change, path string) bool {
 	return slices.ContainsFunc(changes, func(c diff.Change) bool {
 		return strings.HasPrefix(path+".", c.Path+".") || strings.HasPrefix(path, c.Path+"[")
 	})
-}
-
-// HasPatched reports whether patches through the group have changed every one of the fields.
-func (o *Object) HasPatched(fields []diff.Change) bool {
-	unpatched, _ := plan.Decode(o.release.Unpatched)
-	if unpatched == nil {
-		return false
-	}
-	changes := diff.Compare(unpatched, o.Step.Manifest).Changes(diff.Public)
-	return !slices.ContainsFunc(fields, func(c diff.Change) bool { return !hasPath(changes, c.Path) })
-}
-
-// LastAppliedPatch returns the operation that follows the client-side apply of a patched manifest, or nil. It records
-// the unpatched manifest as applied, so that the next deploy keeps the fields that a patch added, as in other members.
-// Applying that manifest and then the patches would start pods from the unpatched template.
-func (s *State) LastAppliedPatch(ctx context.Context, spec *groupspec.Spec, o *Object,
-	account string) (*linkv1.Operation, error) {
-	r := o.release
-	if r.Unpatched == nil || r.op.GetApply() == nil || r.op.GetApply().GetServerSide() {
-		return nil, nil
-	}
-	r.op = proto.CloneOf(r.op)
-	r.op.GetApply().Manifests = r.Unpatched
-	unpatched := Object{usesDeployedValues: o.usesDeployedValues}
-	if err := unpatched.setRelease(ctx, spec, r); err != nil {
-		return nil, err
-	}
-	step, stepErr := s.StepFor(ctx, spec, &unpatched, account)
-	patch, err := json.Marshal(plan.Object{}.With(string(plan.Manifests(step.Op)), "metadata", "annotations",
-		plan.LastAppliedAnnotation))
-	return &linkv1.Operation{Operation: &linkv1.Operation_Patch{Patch: &linkv1.Patch{
-		Kind: step.Ref.Kind, Namespace: step.Ref.Namespace, Name: step.Ref.Name, Type: "merge", Patch: patch,
-		FieldManager: cmp.Or(r.op.GetApply().GetFieldManager(), "kubectl-client-side-apply"),
-	}}}, cmp.Or(stepErr, err)
 }

@@ -10,8 +10,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // Snapshot is the part of a group's desired state that a rollout may change.
@@ -71,19 +69,6 @@ func (tx transaction) snapshot(key string) SnapshotObject {
 	return SnapshotObject{}
 }
 
-// revert returns a row to its snapshot, except for the replicas of an existing row.
-func (tx transaction) revert(key string, o SnapshotObject) error {
-	if row, exists := tx.Objects[key]; exists {
-		o.Replicas = row.Replicas
-	}
-	tx.remove(key)
-	if !o.exists() {
-		return nil
-	}
-	return tx.put(store.GroupObject{Object: key, Replicas: o.Replicas, User: o.User, AppliedAt: o.AppliedAt,
-		UntrackedChangeCount: o.UntrackedChangeCount}, o.Manifest)
-}
-
 // Cancel undoes MarkOutdated for a rollout that has changed no member. It leaves the objects that another rollout has
 // marked or stored since.
 func (u *Update) Cancel(ctx context.Context) error {
@@ -114,34 +99,4 @@ func (tx transaction) isOnlyMarkedSince(key string, previous SnapshotObject) boo
 	}
 	// MarkOutdated adds a new object without the ID of a rollout.
 	return !previous.exists() && tx.releaseOf(key).RolloutID == ""
-}
-
-// Revert reverts the objects of a completely rolled back rollout, except those that a later rollout has replaced.
-func (s *State) Revert(ctx context.Context, r *journal.Record, previous Snapshot, later *history.LaterChanges) error {
-	isRolledBack := map[string]bool{}
-	for _, name := range r.ChangedMembers() {
-		isRolledBack[name] = true
-	}
-	keys := slices.DeleteFunc(slices.Clone(previous.Keys), func(key string) bool {
-		return later.ReplacedManifests[key]
-	})
-
-	return s.update(ctx, r.Row.Group, keys, func(tx transaction) (err error) {
-		for id, sync := range later.Copies() { // A sync that is running or has crashed has recorded nothing.
-			tx.record.RecordSyncWrite(sync.StartedAt.UnixMilli(), id.Member, id.Key)
-		}
-
-		for _, key := range keys {
-			o := previous.find(key)
-			keepsScale := later.ScaledManifests[key]
-			if o.exists() && !keepsScale {
-				tx.edit(key, func(row *store.GroupObject) { row.Replicas = o.Replicas })
-			}
-			if r.Detail.ObjectsMarkedOutdated { // A scale or a restart has changed no manifest.
-				err = cmp.Or(err, tx.revert(key, o))
-			}
-			tx.record.RecordRollback(previous.Deliveries, key, isRolledBack, keepsScale)
-		}
-		return err
-	})
 }
