@@ -49,16 +49,16 @@ type advisor struct {
 	groupProblem func() rollout.Problem
 	// restoredAt is when the database was last restored, or 0.
 	restoredAt int64
-	// connected returns the connected members, and hasPeer caches whether one of them has an object, by key.
-	connected func() []delivery.Cluster
-	hasPeer   map[string]bool
+	// connected returns the connected members, and hasRecipient caches whether one of them has an object, by key.
+	connected    func() []delivery.Cluster
+	hasRecipient map[string]bool
 }
 
 // newAdvisor returns an advisor for one version of the group's record.
 func (m *Monitor) newAdvisor(spec *groupspec.Spec, restoredAt int64) advisor {
 	command := "fairlead group sync " + shell.Quote(spec.Name)
 	return advisor{Monitor: m, spec: spec, command: command, runSync: `run "` + command + `"`,
-		restoredAt: restoredAt, hasPeer: map[string]bool{},
+		restoredAt: restoredAt, hasRecipient: map[string]bool{},
 		connected: sync.OnceValue(func() []delivery.Cluster {
 			return slices.DeleteFunc(m.desiredState.ClustersOf(spec), func(c delivery.Cluster) bool {
 				return len(m.pool.AgentProcessIDs(c.Name)) == 0
@@ -154,11 +154,11 @@ func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap deli
 				Fix:    "deploy as a user who has that permission, or " + a.runSync}
 		}
 	}
-	if _, isKnown := a.hasPeer[gap.Key]; !isKnown {
-		a.hasPeer[gap.Key] = slices.ContainsFunc(a.connected(),
+	if _, isKnown := a.hasRecipient[gap.Key]; !isKnown {
+		a.hasRecipient[gap.Key] = slices.ContainsFunc(a.connected(),
 			func(c delivery.Cluster) bool { return r.IsCurrent(c, gap.Key) })
 	}
-	if !a.hasPeer[gap.Key] {
+	if !a.hasRecipient[gap.Key] {
 		return Lag{Code: reasoncode.NoMemberAvailable, Reason: "no connected member is known to run it",
 			Fix: "reconnect a member that does, or " + a.runSync}
 	}

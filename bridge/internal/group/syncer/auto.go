@@ -201,7 +201,7 @@ func (s *AutoSyncer) claimGaps(ctx context.Context, group string) (c claim, err 
 	})
 	a.connected() // The update must not wait for the locks of other packages.
 	err = s.Comparer.DesiredState.UpdateDeliveries(ctx, group, func(r *delivery.Record) {
-		clear(a.hasPeer)
+		clear(a.hasRecipient)
 		if c = (claim{}); r.Claim.RolloutID != "" || time.Now().Before(r.Claim.ExpiresAt) {
 			return
 		}

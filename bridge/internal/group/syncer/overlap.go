@@ -44,7 +44,7 @@ func withoutReplaced(gaps []delivery.Gap, c delivery.Cluster, own *cachedRecord,
 }
 
 // findLaterDeploys returns the missed objects of which another group of the member has deployed another version since.
-func (c *peerCheck) findLaterDeploys(ctx context.Context,
+func (c *copyCheck) findLaterDeploys(ctx context.Context,
 	name string) (map[*compare.DeployedObject]rollout.Problem, error) {
 	var keys []string
 	byKey, problems := map[string]*compare.DeployedObject{}, map[*compare.DeployedObject]rollout.Problem{}
@@ -75,7 +75,7 @@ func (c *peerCheck) findLaterDeploys(ctx context.Context,
 }
 
 // hasSameManifest reports whether another group's object is known to give a member the same manifest as o.
-func (c *peerCheck) hasSameManifest(ctx context.Context, account string, o *compare.DeployedObject,
+func (c *copyCheck) hasSameManifest(ctx context.Context, account string, o *compare.DeployedObject,
 	group *groupspec.Spec, row store.GroupObject) bool {
 	state := c.Comparer.DesiredState
 	other, err := state.Decode(ctx, group, row)
@@ -90,7 +90,7 @@ func (c *peerCheck) hasSameManifest(ctx context.Context, account string, o *comp
 
 // findFailuresOfOtherGroups returns the missed objects whose application has since failed a verification stage in a
 // group with a common member.
-func (c *peerCheck) findFailuresOfOtherGroups(ctx context.Context) (map[*compare.DeployedObject]bool, error) {
+func (c *copyCheck) findFailuresOfOtherGroups(ctx context.Context) (map[*compare.DeployedObject]bool, error) {
 	members, hasFailed := c.Directory.Members(c.spec), map[*compare.DeployedObject]bool{}
 	for _, other := range c.Directory.Specs() {
 		if other.Name == c.spec.Name ||

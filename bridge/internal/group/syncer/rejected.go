@@ -19,7 +19,7 @@ import (
 func (p *planner) planMembers(ctx context.Context, req deploy.SyncRequest, items [][]*item) (err error) {
 	req.DryRun = true
 	for hasSkipped := true; hasSkipped; {
-		if p.claim == nil && !p.overwrite { // A peer whose repair was just skipped no longer confirms a release.
+		if p.claim == nil && !p.overwrite { // A recipient whose repair was just skipped no longer confirms a release.
 			if err := p.skipWithdrawn(ctx, items); err != nil {
 				return err
 			}

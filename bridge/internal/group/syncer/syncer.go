@@ -114,7 +114,7 @@ func (sy *Syncer) sync(ctx context.Context, visible registry.Visibility, r Reque
 		return Result{}, err
 	}
 	if r.claim != nil {
-		req.Admit, err = p.applyPeerCheck(ctx, req.Members, items)
+		req.Admit, err = p.applyCopyCheck(ctx, req.Members, items)
 	}
 	var unrepeatable []unrepeatableChanges
 	if err == nil {

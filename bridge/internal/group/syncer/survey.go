@@ -14,27 +14,27 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file finds out whether the peers of an object still run it. They are the connected members that have received
-// it. A peer that cannot be read is ignored.
+// This file finds out whether the recipients of an object still run it. They are the connected members that have received
+// it. A recipient that cannot be read is ignored.
 
-// peerSurvey compares objects with the live objects of their peers.
-type peerSurvey struct {
+// recipientSurvey compares objects with the live objects of their recipients.
+type recipientSurvey struct {
 	*planner
 
-	// runs reports whether a peer that was read still runs the object.
-	runs func(peer string, d compare.Difference) bool
-	// needsOnePeer stops reading an object once a peer runs it.
-	needsOnePeer bool
+	// runs reports whether a recipient that was read still runs the object.
+	runs func(name string, d compare.Difference) bool
+	// needsOneRecipient stops reading an object once a recipient runs it.
+	needsOneRecipient bool
 	// needsReadyPod keeps a workload without a ready pod from confirming its manifest.
 	needsReadyPod bool
 
 	mu          sync.Mutex
 	isConfirmed map[*compare.DeployedObject]bool
-	// differing lists the peers that have changed or deleted an object.
+	// differing lists the recipients that have changed or deleted an object.
 	differing map[*compare.DeployedObject][]string
 }
 
-func (s *peerSurvey) read(ctx context.Context, objects []*compare.DeployedObject) error {
+func (s *recipientSurvey) read(ctx context.Context, objects []*compare.DeployedObject) error {
 	s.isConfirmed, s.differing = map[*compare.DeployedObject]bool{}, map[*compare.DeployedObject][]string{}
 	names := make([]string, len(s.clusters))
 	for i, cluster := range s.clusters {
@@ -47,7 +47,7 @@ func (s *peerSurvey) read(ctx context.Context, objects []*compare.DeployedObject
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return slices.DeleteFunc(slices.Clone(objects), func(o *compare.DeployedObject) bool {
-			return s.needsOnePeer && s.isConfirmed[o] || !s.record.IsCurrent(s.clusters[i], o.Key)
+			return s.needsOneRecipient && s.isConfirmed[o] || !s.record.IsCurrent(s.clusters[i], o.Key)
 		})
 	}, func(i int, d compare.Difference) {
 		s.mu.Lock()
@@ -62,15 +62,15 @@ func (s *peerSurvey) read(ctx context.Context, objects []*compare.DeployedObject
 	})
 }
 
-// findDisagreement returns a problem if a peer of an object has changed or deleted that object, or one that it uses.
-func (s *peerSurvey) findDisagreement(o *compare.DeployedObject, used ...*compare.DeployedObject) rollout.Problem {
+// findDisagreement returns a problem if a recipient of an object has changed or deleted that object, or one that it uses.
+func (s *recipientSurvey) findDisagreement(o *compare.DeployedObject, used ...*compare.DeployedObject) rollout.Problem {
 	for _, changed := range append([]*compare.DeployedObject{o}, used...) {
-		peers := slices.DeleteFunc(slices.Clone(s.differing[changed]), func(name string) bool {
+		names := slices.DeleteFunc(slices.Clone(s.differing[changed]), func(name string) bool {
 			return !s.record.IsCurrent(delivery.Cluster{Name: name}, o.Key)
 		})
-		if len(peers) > 0 {
+		if len(names) > 0 {
 			return rollout.Problemf(reasoncode.MembersDisagree, "%s was changed or deleted in %s",
-				formatKey(changed.Key), english.AndMore(slices.Min(peers), len(peers)-1))
+				formatKey(changed.Key), english.AndMore(slices.Min(names), len(names)-1))
 		}
 	}
 	return rollout.Problem{}
@@ -87,8 +87,8 @@ func hasOnlyWrites(d compare.Difference, isHarmless func(diff.Write) bool) bool 
 // without Spinnaker has no application, and belongs with the other objects of its deploy.
 func applicationOf(o *compare.DeployedObject) string { return cmp.Or(o.Application(), o.RolloutID()) }
 
-// skipWithdrawn skips what a member has missed of each application with an object that no peer would run after the
-// sync. Unlike an automatic sync, a manual one proceeds if the peers disagree with each other or cannot be read.
+// skipWithdrawn skips what a member has missed of each application with an object that no recipient would run after the
+// sync. Unlike an automatic sync, a manual one proceeds if the recipients disagree with each other or cannot be read.
 func (p *planner) skipWithdrawn(ctx context.Context, items [][]*item) error {
 	type memberObject struct{ account, key string }
 	var missed []*item
@@ -102,8 +102,8 @@ func (p *planner) skipWithdrawn(ctx context.Context, items [][]*item) error {
 	if len(missed) == 0 {
 		return nil
 	}
-	survey := peerSurvey{planner: p, needsOnePeer: true, runs: func(peer string, d compare.Difference) bool {
-		return isRepaired[memberObject{peer, d.Object.Key}] || hasOnlyWrites(d, func(w diff.Write) bool {
+	survey := recipientSurvey{planner: p, needsOneRecipient: true, runs: func(name string, d compare.Difference) bool {
+		return isRepaired[memberObject{name, d.Object.Key}] || hasOnlyWrites(d, func(w diff.Write) bool {
 			return w.IsRestart || w.IsReplicas && d.Fingerprint.Replicas > 0 || d.MayHaveDeployedValues && !w.IsEdit
 		})
 	}}

@@ -18,11 +18,11 @@ import (
 
 // This file has the rule for automatic syncs: they copy only what the group's other members verifiably run now.
 
-// peerCheckTTL is how long the result of a check allows a member to be changed.
-const peerCheckTTL = 10 * time.Second
+// copyCheckTTL is how long the result of a check allows a member to be changed.
+const copyCheckTTL = 10 * time.Second
 
-// peerCheck decides which applications an automatic sync may copy to its members.
-type peerCheck struct {
+// copyCheck decides which applications an automatic sync may copy to its members.
+type copyCheck struct {
 	*planner
 
 	// missed has the objects that each member has missed, of the applications that the sync covers there.
@@ -31,20 +31,20 @@ type peerCheck struct {
 	missedAnywhere []*compare.DeployedObject
 
 	refresh singleflight.Group
-	latest  atomic.Pointer[peerResult]
+	latest  atomic.Pointer[copyCheckResult]
 }
 
-type peerResult struct {
-	// problems has an entry for each object that the peers do not confirm.
+type copyCheckResult struct {
+	// problems has an entry for each object that the recipients do not confirm.
 	problems  map[*compare.DeployedObject]rollout.Problem
 	expiresAt time.Time
 }
 
-// applyPeerCheck skips the items that must not be copied, and returns the function that repeats the check.
-func (p *planner) applyPeerCheck(ctx context.Context, accounts []string,
+// applyCopyCheck skips the items that must not be copied, and returns the function that repeats the check.
+func (p *planner) applyCopyCheck(ctx context.Context, accounts []string,
 	items [][]*item) (admit func(context.Context, string) rollout.Problem, err error) {
 	objects := slices.Concat(p.objects, p.outdated)
-	c, isMissed := &peerCheck{planner: p, missed: map[string][]*compare.DeployedObject{}}, map[string]bool{}
+	c, isMissed := &copyCheck{planner: p, missed: map[string][]*compare.DeployedObject{}}, map[string]bool{}
 	for account := range p.claim.gaps {
 		isCovered := map[string]bool{}
 		for _, o := range p.objectsOf(account) {
@@ -65,7 +65,7 @@ func (p *planner) applyPeerCheck(ctx context.Context, accounts []string,
 	}, err
 }
 
-// findUncheckable returns why the desired state does not show what the peers should run.
+// findUncheckable returns why the desired state does not show what the recipients should run.
 func findUncheckable(o *compare.DeployedObject) rollout.Problem {
 	switch {
 	case o.Problem != "":
@@ -78,14 +78,14 @@ func findUncheckable(o *compare.DeployedObject) rollout.Problem {
 }
 
 // findProblems returns why a member must not get an application, by application.
-func (c *peerCheck) findProblems(ctx context.Context, account string) (map[string]rollout.Problem, error) {
+func (c *copyCheck) findProblems(ctx context.Context, account string) (map[string]rollout.Problem, error) {
 	_, err, _ := c.refresh.Do("", func() (any, error) {
 		if last := c.latest.Load(); last != nil && time.Now().Before(last.expiresAt) {
 			return nil, nil
 		}
-		problems, err := c.readPeers(ctx)
+		problems, err := c.readRecipients(ctx)
 		if err == nil {
-			c.latest.Store(&peerResult{problems: problems, expiresAt: time.Now().Add(peerCheckTTL)})
+			c.latest.Store(&copyCheckResult{problems: problems, expiresAt: time.Now().Add(copyCheckTTL)})
 		}
 		return nil, err
 	})
@@ -100,7 +100,7 @@ func (c *peerCheck) findProblems(ctx context.Context, account string) (map[strin
 }
 
 // admit implements deploy.SyncRequest.Admit, because a release can be withdrawn while an earlier wave soaks.
-func (c *peerCheck) admit(ctx context.Context, account string, items []*item) rollout.Problem {
+func (c *copyCheck) admit(ctx context.Context, account string, items []*item) rollout.Problem {
 	problems, err := c.findProblems(ctx, account)
 	if err != nil {
 		return rollout.Problemf(reasoncode.NoMemberAvailable, "the other members cannot be checked: %s", err)
@@ -114,7 +114,7 @@ func (c *peerCheck) admit(ctx context.Context, account string, items []*item) ro
 }
 
 // findConfigs returns the ConfigMaps and Secrets that a workload uses.
-func (c *peerCheck) findConfigs(o *compare.DeployedObject) []*compare.DeployedObject {
+func (c *copyCheck) findConfigs(o *compare.DeployedObject) []*compare.DeployedObject {
 	if !o.Step.Ref.IsController() {
 		return nil
 	}
@@ -124,10 +124,10 @@ func (c *peerCheck) findConfigs(o *compare.DeployedObject) []*compare.DeployedOb
 	})
 }
 
-// readPeers confirms each object that at least one peer runs, and that no readable peer lacks or has changed. A peer
+// readRecipients confirms each object that at least one recipient runs, and that no readable recipient lacks or has changed. A recipient
 // that has changed a workload's configuration does not run that workload either.
-func (c *peerCheck) readPeers(ctx context.Context) (map[*compare.DeployedObject]rollout.Problem, error) {
-	survey := peerSurvey{planner: c.planner, needsReadyPod: true, runs: func(_ string, d compare.Difference) bool {
+func (c *copyCheck) readRecipients(ctx context.Context) (map[*compare.DeployedObject]rollout.Problem, error) {
+	survey := recipientSurvey{planner: c.planner, needsReadyPod: true, runs: func(_ string, d compare.Difference) bool {
 		return hasOnlyWrites(d, func(w diff.Write) bool { return w.IsRestart })
 	}}
 	objects, configs := slices.Clone(c.missedAnywhere), map[*compare.DeployedObject][]*compare.DeployedObject{}
@@ -148,7 +148,7 @@ func (c *peerCheck) readPeers(ctx context.Context) (map[*compare.DeployedObject]
 	if err != nil {
 		return nil, err
 	}
-	// Read this last, because the agent of a peer may have revealed the restore.
+	// Read this last, because the agent of a recipient may have revealed the restore.
 	restoredAt, err := c.Comparer.DesiredState.RestoredAt(ctx)
 	problems := map[*compare.DeployedObject]rollout.Problem{}
 	for _, o := range c.missedAnywhere {
@@ -171,7 +171,7 @@ func (c *peerCheck) readPeers(ctx context.Context) (map[*compare.DeployedObject]
 }
 
 // skipUnconfirmed skips the items of one member whose application has an object that must not be copied.
-func (c *peerCheck) skipUnconfirmed(ctx context.Context, account string, items []*item) error {
+func (c *copyCheck) skipUnconfirmed(ctx context.Context, account string, items []*item) error {
 	problems, err := c.findProblems(ctx, account)
 	if err != nil {
 		return err
@@ -192,8 +192,8 @@ func (c *peerCheck) skipUnconfirmed(ctx context.Context, account string, items [
 	return nil
 }
 
-// findMemberObstacle returns why a member must not get an object that its peers run.
-func (c *peerCheck) findMemberObstacle(ctx context.Context, account string,
+// findMemberObstacle returns why a member must not get an object that its recipients run.
+func (c *copyCheck) findMemberObstacle(ctx context.Context, account string,
 	o *compare.DeployedObject) rollout.Problem {
 	gap := c.gaps[account][o.Key]
 	if _, isClaimed := c.claim.gaps[account][o.Key]; !isClaimed && gap.Kind == delivery.Missed &&
