@@ -32,7 +32,8 @@ type Lag struct {
 func addLag(lags []Lag, lag Lag, account string) []Lag {
 	i := slices.IndexFunc(lags, func(l Lag) bool { return l.Reason == lag.Reason && l.Fix == lag.Fix })
 	if i < 0 {
-		i, lags = len(lags), append(lags, lag)
+		i = len(lags)
+		lags = append(lags, lag)
 	}
 	lags[i].Accounts = append(lags[i].Accounts, account)
 	return lags
@@ -73,47 +74,81 @@ func (m *Monitor) newAdvisor(spec *groupspec.Spec, restoredAt int64) advisor {
 // explain describes the gaps of a member, and reports whether any of them can be synced automatically now.
 func (a advisor) explain(ctx context.Context, record *cachedRecord, account call.Account,
 	gaps []delivery.Gap) (lag Lag, isDue bool) {
-	r := record.Record
-	isUnknown := func(gap delivery.Gap) bool { return gap.Kind == delivery.Unknown }
-	if known := slices.DeleteFunc(slices.Clone(gaps), isUnknown); len(known) > 0 {
+	known := slices.DeleteFunc(slices.Clone(gaps), func(gap delivery.Gap) bool { return gap.Kind == delivery.Unknown })
+	if len(known) > 0 {
 		gaps = known
 	}
-	// Name the gap that explains the most: a cause before its effects, and what a sync can repair before the rest.
-	rank := func(gap delivery.Gap) int {
-		return slices.Index([]bool{gap.Blocker.Code != "" && gap.Blocker.Code != reasoncode.Blocked && !gap.IsOutdated,
-			!gap.IsOutdated && gap.Kind != delivery.MissedDelete, true}, true)
-	}
-	first := slices.MinFunc(gaps, func(x, y delivery.Gap) int { return rank(x) - rank(y) })
-	lag, wait := a.findObstacle(r, account, first), a.findDelay(account)
-	const retryAdvice = `it is retried automatically; see "fairlead audit list"`
-	switch postponedBy := r.PostponedBy(desired.ClusterOf(account)); {
-	case lag.Code == reasoncode.Behind && wait.Code == reasoncode.Disconnected:
+	first := slices.MinFunc(gaps, func(x, y delivery.Gap) int { return explanationRank(x) - explanationRank(y) })
+
+	lag = a.findObstacle(record.Record, account, first)
+	wait := a.findDelay(account)
+	if lag.Code == "" {
+		lag = a.explainPendingSync(ctx, record, account, gaps, wait)
+	} else if lag.Code == reasoncode.Behind && wait.Code == reasoncode.Disconnected {
 		lag.Fix = "reconnect the agent, then " + lag.Fix
-	case lag.Code != "":
-	case wait.Code != "":
-		lag = a.explainWait(ctx, record, gaps, wait)
-	case postponedBy == reasoncode.NoMemberAvailable:
-		lag = a.explainBlocker(delivery.Blocker{Code: postponedBy}, r.Claim)
-		lag.Fix = retryAdvice
-	case postponedBy != "":
-		lag = Lag{Code: reasoncode.Interrupted, Reason: "an automatic sync could not finish", Fix: retryAdvice}
-	default:
-		lag = a.explainWait(ctx, record, gaps, Lag{Code: reasoncode.WaitingForRollout,
-			Fix: "an automatic sync starts when no rollout of the group is running"})
 	}
-	subject := map[delivery.GapKind]string{delivery.Missed: "missed ", delivery.MissedPatch: "missed a patch of ",
-		delivery.MissedDelete: "missed the deletion of ", delivery.Unknown: "no record of which clusters received ",
-	}[first.Kind]
-	if first.Kind == delivery.Missed && first.Blocker.Jobs != "" {
-		subject = "has not passed the verification of "
-	}
-	subject += english.AndMore(formatKey(first.Key), len(gaps)-1)
+
+	subject := describeGap(first) + english.AndMore(formatKey(first.Key), len(gaps)-1)
 	if lag.Reason != "" {
 		subject += "; " + lag.Reason
 	}
-	lag.Reason, lag.IsUnknown = subject, isUnknown(first)
-	return lag, a.spec.SyncOnConnect && wait.Code == "" &&
-		slices.ContainsFunc(gaps, func(gap delivery.Gap) bool { return a.findObstacle(r, account, gap).Code == "" })
+	lag.Reason = subject
+	lag.IsUnknown = first.Kind == delivery.Unknown
+
+	hasNoObstacle := func(gap delivery.Gap) bool { return a.findObstacle(record.Record, account, gap).Code == "" }
+	isDue = a.spec.SyncOnConnect && wait.Code == "" && slices.ContainsFunc(gaps, hasNoObstacle)
+	return lag, isDue
+}
+
+// explanationRank is lower for a gap that explains more: a cause before its effects, and what a sync can repair before
+// the rest.
+func explanationRank(gap delivery.Gap) int {
+	hasOwnCause := gap.Blocker.Code != "" && gap.Blocker.Code != reasoncode.Blocked
+	switch {
+	case gap.IsOutdated:
+		return 2
+	case hasOwnCause:
+		return 0
+	case gap.Kind == delivery.MissedDelete:
+		return 2
+	}
+	return 1
+}
+
+// describeGap returns the words that precede the key of a gap's object.
+func describeGap(gap delivery.Gap) string {
+	switch {
+	case gap.Kind == delivery.MissedPatch:
+		return "missed a patch of "
+	case gap.Kind == delivery.MissedDelete:
+		return "missed the deletion of "
+	case gap.Kind == delivery.Unknown:
+		return "no record of which clusters received "
+	case gap.Blocker.Jobs != "":
+		return "has not passed the verification of "
+	}
+	return "missed "
+}
+
+// explainPendingSync describes a member that an automatic sync may update. wait is the result of findDelay.
+func (a advisor) explainPendingSync(ctx context.Context, record *cachedRecord, account call.Account,
+	gaps []delivery.Gap, wait Lag) Lag {
+	if wait.Code != "" {
+		return a.explainWait(ctx, record, gaps, wait)
+	}
+
+	const retryAdvice = `it is retried automatically; see "fairlead audit list"`
+	switch record.PostponedBy(desired.ClusterOf(account)) {
+	case "":
+		return a.explainWait(ctx, record, gaps, Lag{Code: reasoncode.WaitingForRollout,
+			Fix: "an automatic sync starts when no rollout of the group is running"})
+	case reasoncode.NoMemberAvailable:
+		lag := a.explainBlocker(delivery.Blocker{Code: reasoncode.NoMemberAvailable}, record.Claim)
+		lag.Fix = retryAdvice
+		return lag
+	default:
+		return Lag{Code: reasoncode.Interrupted, Reason: "an automatic sync could not finish", Fix: retryAdvice}
+	}
 }
 
 // findObstacle returns why no automatic sync may start for a gap, or a Lag without a code.
@@ -124,13 +159,7 @@ func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap deli
 	case gap.Kind == delivery.Unknown:
 		return Lag{Code: reasoncode.Unknown, Fix: "deploy again, or " + a.runSync}
 	case gap.Kind == delivery.MissedPatch || gap.IsOutdated:
-		reason := "a sync cannot repeat the resource's last change"
-		if delivery.IsFailedVerification(gap.Blocker.Code) {
-			reason = fmt.Sprintf("the last attempt did not succeed (%s), and %s", gap.Blocker.Code, reason)
-		}
-		return Lag{Code: reasoncode.Outdated, Reason: reason,
-			Fix: `see "fairlead group show ` + shell.Quote(a.spec.Name) + `"; unless a rollout is running, ` +
-				"deploy again or roll back the failed one"}
+		return a.explainOutdated(gap)
 	case gap.HasOtherVersion:
 		return Lag{Code: reasoncode.VersionConflict, Reason: "a sync would not disable the version that runs there",
 			Fix: "deploy the version that you want"}
@@ -146,23 +175,44 @@ func (a advisor) findObstacle(r *delivery.Record, account call.Account, gap deli
 		return Lag{Code: reasoncode.NotApproved,
 			Reason: "the cluster joined after the deploy, and the group does not select it by name",
 			Fix:    "if it belongs in the group, " + a.runSync}
-	}
-	for _, access := range r.Deployers[gap.DeployerID].PossibleAccess() {
-		if !registry.CanWrite(access, account.Declaration) {
-			return Lag{Code: reasoncode.PermissionDenied,
-				Reason: "the deployer is not known to have WRITE permission on the account",
-				Fix:    "deploy as a user who has that permission, or " + a.runSync}
-		}
-	}
-	if _, isKnown := a.hasRecipient[gap.Key]; !isKnown {
-		a.hasRecipient[gap.Key] = slices.ContainsFunc(a.connected(),
-			func(c delivery.Cluster) bool { return r.IsCurrent(c, gap.Key) })
-	}
-	if !a.hasRecipient[gap.Key] {
+	case !canWrite(r.Deployers[gap.DeployerID], account):
+		return Lag{Code: reasoncode.PermissionDenied,
+			Reason: "the deployer is not known to have WRITE permission on the account",
+			Fix:    "deploy as a user who has that permission, or " + a.runSync}
+	case !a.hasConnectedRecipient(r, gap.Key):
 		return Lag{Code: reasoncode.NoMemberAvailable, Reason: "no connected member is known to run it",
 			Fix: "reconnect a member that does, or " + a.runSync}
 	}
 	return Lag{}
+}
+
+// canWrite reports whether every access that a deployer may have had allows changes to an account.
+func canWrite(deployer delivery.Deployer, account call.Account) bool {
+	for _, access := range deployer.PossibleAccess() {
+		if !registry.CanWrite(access, account.Declaration) {
+			return false
+		}
+	}
+	return true
+}
+
+func (a advisor) hasConnectedRecipient(r *delivery.Record, key string) bool {
+	isCurrent, isCached := a.hasRecipient[key]
+	if !isCached {
+		isCurrent = slices.ContainsFunc(a.connected(), func(c delivery.Cluster) bool { return r.IsCurrent(c, key) })
+		a.hasRecipient[key] = isCurrent
+	}
+	return isCurrent
+}
+
+func (a advisor) explainOutdated(gap delivery.Gap) Lag {
+	reason := "a sync cannot repeat the resource's last change"
+	if delivery.IsFailedVerification(gap.Blocker.Code) {
+		reason = fmt.Sprintf("the last attempt did not succeed (%s), and %s", gap.Blocker.Code, reason)
+	}
+	return Lag{Code: reasoncode.Outdated, Reason: reason,
+		Fix: `see "fairlead group show ` + shell.Quote(a.spec.Name) + `"; unless a rollout is running, ` +
+			"deploy again or roll back the failed one"}
 }
 
 // explainRestore describes a member that was current at the time of a restored backup.
@@ -174,11 +224,13 @@ func (a advisor) explainRestore() Lag {
 }
 
 func (a advisor) explainBlocker(b delivery.Blocker, claim delivery.Claim) Lag {
+	group := shell.Quote(a.spec.Name)
 	lag := Lag{Code: b.Code, Reason: fmt.Sprintf("the last sync did not update it (%s)", b.Code),
 		Fix: `see "` + a.command + ` --dry-run", then sync or deploy again`}
-	switch group := shell.Quote(a.spec.Name); {
+	switch {
 	case b.Code == reasoncode.Progressing && b.RolloutID == claim.RolloutID:
-		lag.Reason, lag.Fix = "an automatic sync has started", `run "fairlead group status `+group+` --watch"`
+		lag.Reason = "an automatic sync has started"
+		lag.Fix = `run "fairlead group status ` + group + ` --watch"`
 	case b.Code == reasoncode.MembersDisagree:
 		lag.Reason = "other members no longer run that release"
 		lag.Fix = `see "fairlead group drift ` + group + `", and deploy the version that you want`
@@ -191,14 +243,16 @@ func (a advisor) explainBlocker(b delivery.Blocker, claim delivery.Claim) Lag {
 	case b.Code == reasoncode.FailedInOtherGroup:
 		lag.Reason = "the release failed its verification in another group"
 		lag.Fix = "deploy the version that you want, or rerun that verification and, if it passes, " + a.runSync
-	case b.RolloutID != "":
+	case b.RolloutID != "": // The rollout explains more than any of the remaining codes.
 		lag.Reason = fmt.Sprintf("the last attempt did not succeed (%s)", b.Code)
 		lag.Fix = fmt.Sprintf(`see "fairlead group show %s --rollout %s", fix the cause, and %s`, group, b.RolloutID,
 			a.runSync)
 	case b.Code == reasoncode.VersionConflict:
-		lag.Reason, lag.Fix = "a version of that name has other content there", "deploy again to create a new version"
+		lag.Reason = "a version of that name has other content there"
+		lag.Fix = "deploy again to create a new version"
 	case b.Code == reasoncode.ValuesNotDeployed:
-		lag.Reason, lag.Fix = "its values are not known to have been deployed", "to use the current values, "+a.runSync
+		lag.Reason = "its values are not known to have been deployed"
+		lag.Fix = "to use the current values, " + a.runSync
 	case b.Code == reasoncode.NoMemberAvailable:
 		lag.Reason = "no other member that runs it could be read, or none has a ready pod"
 	case b.Code == reasoncode.Outdated:
@@ -206,14 +260,17 @@ func (a advisor) explainBlocker(b delivery.Blocker, claim delivery.Claim) Lag {
 	case b.Code == reasoncode.Superseded:
 		lag.Reason = "another group or a direct deploy has changed the application since"
 	case b.Code == reasoncode.NotVerified:
-		lag.Reason, lag.Fix = "an older bridge did not store the verification Jobs", "deploy again"
+		lag.Reason = "an older bridge did not store the verification Jobs"
+		lag.Fix = "deploy again"
 	case b.Code == reasoncode.ConcurrentChange:
 		lag.Reason = "the resource was edited in the cluster"
 		lag.Fix = fmt.Sprintf(`see "fairlead group drift %s"; to discard edits, run "%s --overwrite"`, group, a.command)
 	case b.Code == reasoncode.Missing:
-		lag.Reason, lag.Fix = "the resource may have been deleted in the cluster", "to create it, "+a.runSync
+		lag.Reason = "the resource may have been deleted in the cluster"
+		lag.Fix = "to create it, " + a.runSync
 	case b.Code == reasoncode.RollbackIncomplete:
-		lag.Reason, lag.Fix = "it may have a version that was later rolled back", a.runSync
+		lag.Reason = "it may have a version that was later rolled back"
+		lag.Fix = a.runSync
 	}
 	return lag
 }
@@ -223,10 +280,12 @@ func (a advisor) findDelay(account call.Account) Lag {
 	waitUntil := func(code reasoncode.Code, event string) Lag {
 		return Lag{Code: code, Fix: "an automatic sync starts when " + event}
 	}
-	switch name := account.Declaration.GetName(); {
+	name := account.Declaration.GetName()
+	switch {
 	case len(a.pool.AgentProcessIDs(name)) == 0:
 		return waitUntil(reasoncode.Disconnected, "the agent reconnects")
 	case !a.spec.SyncOnConnect:
+		return Lag{}
 	case account.ClusterInfo.GetProblemCode() == string(reasoncode.Unreachable):
 		return waitUntil(reasoncode.Unreachable, "the agent reaches its API server")
 	case a.guard.DescribeFreeze(a.spec.Name) != "" || a.guard.DescribeFreeze(name) != "":

@@ -30,9 +30,10 @@ const (
 	retryDelay = time.Minute
 	// autoSyncTimeout allows for the comparisons before and after the longest rollout.
 	autoSyncTimeout = 90 * time.Minute
-	// maxAutoSyncs limits the groups that one bridge syncs at the same time. maxAutoSyncMembers is the concurrency of
-	// each sync, unless its group sets one.
-	maxAutoSyncs, maxAutoSyncMembers = 4, 10
+	// maxAutoSyncs limits the groups that one bridge syncs at the same time.
+	maxAutoSyncs = 4
+	// maxAutoSyncMembers is the concurrency of each sync, unless its group sets one.
+	maxAutoSyncMembers = 10
 )
 
 // AuditStore is the audit log. It is implemented by store.Store.
@@ -67,18 +68,15 @@ func (s *AutoSyncer) Run(ctx context.Context) error {
 			continue
 		}
 		s.Monitor.setGauge(statuses)
+
 		for group, status := range statuses {
-			var work func() error
-			switch {
-			case status.claim.RolloutID != "":
-				work = func() error { return s.endAbandonedClaim(ctx, group, status.claim) }
-			case status.isDue && !time.Now().Before(status.claim.ExpiresAt) && s.isIdle(ctx, group):
-				work = func() error { return s.syncGroup(ctx, group) }
-			default:
+			work := s.findWork(ctx, group, status)
+			if work == nil {
 				continue
 			}
 			workers.TryGo(func() error {
-				if err := work(); err != nil && ctx.Err() == nil {
+				err := work()
+				if err != nil && ctx.Err() == nil {
 					s.Log.Warn("an automatic sync failed", "group", group, "error", err)
 				}
 				return nil
@@ -86,6 +84,18 @@ func (s *AutoSyncer) Run(ctx context.Context) error {
 		}
 	}
 	return workers.Wait()
+}
+
+// findWork returns what the bridge must do for a group now, or nil.
+func (s *AutoSyncer) findWork(ctx context.Context, group string, status GroupStatus) func() error {
+	if status.claim.RolloutID != "" {
+		return func() error { return s.endAbandonedClaim(ctx, group, status.claim) }
+	}
+	isDelayed := time.Now().Before(status.claim.ExpiresAt)
+	if status.isDue && !isDelayed && s.isIdle(ctx, group) {
+		return func() error { return s.syncGroup(ctx, group) }
+	}
+	return nil
 }
 
 // isIdle reports whether a group is known to accept a rollout, and to run none.
@@ -104,6 +114,7 @@ func (s *AutoSyncer) syncGroup(ctx context.Context, group string) error {
 	if err != nil || len(c.gaps) == 0 {
 		return err
 	}
+
 	ctx = call.WithCaller(ctx, call.Caller{User: c.deployer.User, DisplayName: journal.AutoSyncActor,
 		Access: c.deployer.PossibleAccess()[0], IsTeam: c.deployer.IsTeam})
 	request := Request{Group: group, Accounts: slices.Sorted(maps.Keys(c.gaps)), claim: &c}
@@ -113,17 +124,20 @@ func (s *AutoSyncer) syncGroup(ctx context.Context, group string) error {
 		hasStarted = true
 		s.audit(ctx, request, id, "")
 	})
-	code := reasoncode.Interrupted
+
 	if !hasStarted {
 		problem := findFirstProblem(result, err)
 		s.audit(ctx, request, "", problem.Reason)
-		if code = reasoncode.NotStarted; problem.ReasonCode == reasoncode.NoMemberAvailable {
+		code := reasoncode.NotStarted
+		if problem.ReasonCode == reasoncode.NoMemberAvailable {
 			code = problem.ReasonCode
 		}
-	} else if err != nil && !c.isRecorded { // Only the journal shows whether the sync may be retried.
-		return err
+		return cmp.Or(err, s.endClaim(ctx, group, c.rolloutID, code, true))
 	}
-	return cmp.Or(err, s.endClaim(ctx, group, c.rolloutID, code, true))
+	if err != nil && !c.isRecorded {
+		return err // Only the journal shows whether the sync may be retried, so endAbandonedClaim ends the claim.
+	}
+	return cmp.Or(err, s.endClaim(ctx, group, c.rolloutID, reasoncode.Interrupted, true))
 }
 
 // findFirstProblem returns the first problem of a sync, or the zero Problem.
@@ -150,8 +164,10 @@ func (s *AutoSyncer) audit(ctx context.Context, r Request, rolloutID, failure st
 		Action: "group.sync", Target: r.Group, Detail: truncate.Text(detail, 2048), Outcome: "ok",
 		OutcomeCode: reasoncode.Succeeded, NoWait: true, RolloutID: rolloutID}
 	if failure != "" {
-		entry.Outcome, entry.OutcomeCode = truncate.Text(failure, 1024), reasoncode.Failed
+		entry.Outcome = truncate.Text(failure, 1024)
+		entry.OutcomeCode = reasoncode.Failed
 	}
+
 	s.Log.Info("audit", "actor", entry.Actor, "action", entry.Action, "target", entry.Target, "detail", entry.Detail,
 		"outcome", entry.Outcome)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), journal.QueryTimeout)
@@ -192,19 +208,22 @@ func (s *AutoSyncer) claimGaps(ctx context.Context, group string) (c claim, err 
 	if err != nil {
 		return c, err
 	}
-	inUse, a := map[string]bool{}, s.Monitor.newAdvisor(spec, restoredAt)
-	for _, o := range objects {
-		inUse[o.Key] = true
-	}
+
+	inUse := keysOf(objects)
+	a := s.Monitor.newAdvisor(spec, restoredAt)
 	ready := slices.DeleteFunc(s.Directory.Members(spec), func(account call.Account) bool {
 		return a.findDelay(account).Code != ""
 	})
 	a.connected() // The update must not wait for the locks of other packages.
+
 	err = s.Comparer.DesiredState.UpdateDeliveries(ctx, group, func(r *delivery.Record) {
+		// The update can run again, with another record.
 		clear(a.hasRecipient)
-		if c = (claim{}); r.Claim.RolloutID != "" || time.Now().Before(r.Claim.ExpiresAt) {
+		c = claim{}
+		if r.Claim.RolloutID != "" || time.Now().Before(r.Claim.ExpiresAt) {
 			return
 		}
+
 		c = a.selectGaps(r, ready, inUse)
 		for account, gaps := range c.gaps {
 			r.Claim = delivery.Claim{RolloutID: c.rolloutID, ExpiresAt: time.Now().Add(claimTTL)}
@@ -220,24 +239,43 @@ func (s *AutoSyncer) claimGaps(ctx context.Context, group string) (c claim, err 
 // that the sync failed or was aborted.
 func (s *AutoSyncer) endAbandonedClaim(ctx context.Context, group string, c delivery.Claim) error {
 	r, err := s.Journal.FindRecord(ctx, c.RolloutID)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case r == nil && time.Now().Before(c.ExpiresAt):
+	}
+	if !isAbandoned(c, r) {
 		return nil
-	case r != nil && r.Row.State != journal.StateInterrupted &&
-		(r.Row.State == string(rollout.Running) || r.Row.HeartbeatAge < claimTTL): // The bridge may still be working.
-		return nil
-	case r == nil || r.State.Outcome.Succeeded() || journal.IsInterruptedSync(r.Row):
+	}
+
+	mayRetry := r == nil || r.State.Outcome.Succeeded() || journal.IsInterruptedSync(r.Row)
+	if mayRetry {
 		return s.endClaim(ctx, group, c.RolloutID, reasoncode.Interrupted, true)
 	}
-	return s.endClaim(ctx, group, c.RolloutID,
-		cmp.Or(journal.StopRequest(r.Row.StopCode, r.Row.StopReason).ReasonCode, reasoncode.Failed), false)
+	code := cmp.Or(journal.StopRequest(r.Row.StopCode, r.Row.StopReason).ReasonCode, reasoncode.Failed)
+	return s.endClaim(ctx, group, c.RolloutID, code, false)
 }
 
+// isAbandoned reports whether the bridge that made a claim has stopped working on it. r is the claim's rollout, or nil
+// if that has not started.
+func isAbandoned(c delivery.Claim, r *journal.Record) bool {
+	switch {
+	case r == nil:
+		return !time.Now().Before(c.ExpiresAt)
+	case r.Row.State == journal.StateInterrupted:
+		return true
+	case r.Row.State == string(rollout.Running):
+		return false
+	}
+	return r.Row.HeartbeatAge >= claimTTL // The bridge compares the members again after the rollout.
+}
+
+// endClaim ends a claim if it is still the group's, and delays the next sync if some of its gaps have no result.
 func (s *AutoSyncer) endClaim(ctx context.Context, group, rolloutID string, code reasoncode.Code, mayRetry bool) error {
 	return s.Comparer.DesiredState.UpdateDeliveries(context.WithoutCancel(ctx), group, func(r *delivery.Record) {
-		if r.Claim.RolloutID == rolloutID && r.EndClaim(code, mayRetry) {
+		if r.Claim.RolloutID != rolloutID {
+			return
+		}
+		hadGaps := r.EndClaim(code, mayRetry)
+		if hadGaps {
 			r.Claim.ExpiresAt = time.Now().Add(retryDelay)
 		}
 	})
@@ -245,31 +283,42 @@ func (s *AutoSyncer) endClaim(ctx context.Context, group, rolloutID string, code
 
 // selectGaps returns the gaps without an obstacle that belong to the deployer whose objects must be applied first.
 func (a advisor) selectGaps(r *delivery.Record, members []call.Account, inUse map[string]bool) claim {
-	c, byKey := claim{rolloutID: rand.Text(), gaps: map[string]map[string]delivery.Gap{}}, map[string]delivery.Gap{}
+	byMember := map[string]map[string]delivery.Gap{}
+	byKey := map[string]delivery.Gap{}
 	for _, account := range members {
 		gaps := map[string]delivery.Gap{}
 		for _, gap := range r.Gaps(desired.ClusterOf(account), inUse) {
 			if a.findObstacle(r, account, gap).Code == "" {
-				gaps[gap.Key], byKey[gap.Key] = gap, gap
+				gaps[gap.Key] = gap
+				byKey[gap.Key] = gap
 			}
 		}
-		c.gaps[account.Declaration.GetName()] = gaps
+		byMember[account.Declaration.GetName()] = gaps
 	}
 	if len(byKey) == 0 {
 		return claim{}
 	}
-	rank := func(gap delivery.Gap) int {
-		ref := history.RefOf(gap.Key)
-		return slices.Index([]bool{ref.HasKind("namespace", "customResourceDefinition"),
-			ref.HasKind("configMap", "secret", "serviceAccount"), true}, true)
-	}
-	id := slices.MinFunc(slices.Collect(maps.Values(byKey)), func(x, y delivery.Gap) int {
-		return cmp.Or(rank(x)-rank(y), cmp.Compare(x.DeployedAt, y.DeployedAt))
-	}).DeployerID
-	c.deployer = r.Deployers[id]
-	maps.DeleteFunc(c.gaps, func(_ string, gaps map[string]delivery.Gap) bool {
-		maps.DeleteFunc(gaps, func(_ string, gap delivery.Gap) bool { return gap.DeployerID != id })
-		return len(gaps) == 0
+
+	first := slices.MinFunc(slices.Collect(maps.Values(byKey)), func(x, y delivery.Gap) int {
+		return cmp.Or(applyRank(x)-applyRank(y), cmp.Compare(x.DeployedAt, y.DeployedAt))
 	})
-	return c
+	for name, gaps := range byMember {
+		maps.DeleteFunc(gaps, func(_ string, gap delivery.Gap) bool { return gap.DeployerID != first.DeployerID })
+		if len(gaps) == 0 {
+			delete(byMember, name)
+		}
+	}
+	return claim{rolloutID: rand.Text(), deployer: r.Deployers[first.DeployerID], gaps: byMember}
+}
+
+// applyRank is lower for an object that others may need.
+func applyRank(gap delivery.Gap) int {
+	ref := history.RefOf(gap.Key)
+	switch {
+	case ref.HasKind("namespace", "customResourceDefinition"):
+		return 0
+	case ref.HasKind("configMap", "secret", "serviceAccount"):
+		return 1
+	}
+	return 2
 }

@@ -43,26 +43,35 @@ type copyCheckResult struct {
 // applyCopyCheck skips the items that must not be copied, and returns the function that repeats the check.
 func (p *planner) applyCopyCheck(ctx context.Context, accounts []string,
 	items [][]*item) (admit func(context.Context, string) rollout.Problem, err error) {
+	c := p.newCopyCheck()
+	for i, account := range accounts {
+		if err := c.skipUnconfirmed(ctx, account, items[i]); err != nil {
+			return nil, err
+		}
+	}
+	return func(ctx context.Context, account string) rollout.Problem {
+		return c.admit(ctx, account, items[slices.Index(accounts, account)])
+	}, nil
+}
+
+func (p *planner) newCopyCheck() *copyCheck {
+	c := &copyCheck{planner: p, missed: map[string][]*compare.DeployedObject{}}
 	objects := slices.Concat(p.objects, p.outdated)
-	c, isMissed := &copyCheck{planner: p, missed: map[string][]*compare.DeployedObject{}}, map[string]bool{}
+	isMissed := map[string]bool{}
 	for account := range p.claim.gaps {
 		isCovered := map[string]bool{}
 		for _, o := range p.objectsOf(account) {
 			isCovered[applicationOf(o)] = true
 		}
 		for _, o := range objects {
-			if _, hasGap := p.gaps[account][o.Key]; hasGap && isCovered[applicationOf(o)] {
-				c.missed[account], isMissed[o.Key] = append(c.missed[account], o), true
+			if p.hasMissed(account, o) && isCovered[applicationOf(o)] {
+				c.missed[account] = append(c.missed[account], o)
+				isMissed[o.Key] = true
 			}
 		}
 	}
 	c.missedAnywhere = slices.DeleteFunc(objects, func(o *compare.DeployedObject) bool { return !isMissed[o.Key] })
-	for i := 0; i < len(accounts) && err == nil; i++ {
-		err = c.skipUnconfirmed(ctx, accounts[i], items[i])
-	}
-	return func(ctx context.Context, account string) rollout.Problem {
-		return c.admit(ctx, account, items[slices.Index(accounts, account)])
-	}, err
+	return c
 }
 
 // findUncheckable returns why the desired state does not show what the recipients should run.
@@ -79,24 +88,29 @@ func findUncheckable(o *compare.DeployedObject) rollout.Problem {
 
 // findProblems returns why a member must not get an application, by application.
 func (c *copyCheck) findProblems(ctx context.Context, account string) (map[string]rollout.Problem, error) {
-	_, err, _ := c.refresh.Do("", func() (any, error) {
-		if last := c.latest.Load(); last != nil && time.Now().Before(last.expiresAt) {
-			return nil, nil
-		}
-		problems, err := c.readRecipients(ctx)
-		if err == nil {
-			c.latest.Store(&copyCheckResult{problems: problems, expiresAt: time.Now().Add(copyCheckTTL)})
-		}
-		return nil, err
-	})
+	_, err, _ := c.refresh.Do("", func() (any, error) { return nil, c.refreshIfExpired(ctx) })
 	if err != nil {
 		return nil, err
 	}
-	problems, result := map[string]rollout.Problem{}, c.latest.Load()
+
+	result := c.latest.Load()
+	problems := map[string]rollout.Problem{}
 	for _, o := range c.missed[account] {
 		problems[applicationOf(o)] = cmp.Or(problems[applicationOf(o)], result.problems[o])
 	}
 	return problems, nil
+}
+
+func (c *copyCheck) refreshIfExpired(ctx context.Context) error {
+	if last := c.latest.Load(); last != nil && time.Now().Before(last.expiresAt) {
+		return nil
+	}
+	problems, err := c.readRecipients(ctx)
+	if err != nil {
+		return err
+	}
+	c.latest.Store(&copyCheckResult{problems: problems, expiresAt: time.Now().Add(copyCheckTTL)})
+	return nil
 }
 
 // admit implements deploy.SyncRequest.Admit, because a release can be withdrawn while an earlier wave soaks.
@@ -106,7 +120,8 @@ func (c *copyCheck) admit(ctx context.Context, account string, items []*item) ro
 		return rollout.Problemf(reasoncode.NoMemberAvailable, "the other members cannot be checked: %s", err)
 	}
 	for _, it := range items {
-		if problem := problems[applicationOf(it.Object)]; it.problem.ReasonCode == "" && problem.ReasonCode != "" {
+		problem := problems[applicationOf(it.Object)]
+		if !it.hasProblem() && problem.ReasonCode != "" {
 			return problem
 		}
 	}
@@ -124,50 +139,78 @@ func (c *copyCheck) findConfigs(o *compare.DeployedObject) []*compare.DeployedOb
 	})
 }
 
-// readRecipients confirms each object that at least one recipient runs, and that no readable recipient lacks or has changed. A recipient
-// that has changed a workload's configuration does not run that workload either.
+// readRecipients returns why each missed object must not be copied, or the zero Problem if it is confirmed.
 func (c *copyCheck) readRecipients(ctx context.Context) (map[*compare.DeployedObject]rollout.Problem, error) {
-	survey := recipientSurvey{planner: c.planner, needsReadyPod: true, runs: func(_ string, d compare.Difference) bool {
-		return hasOnlyWrites(d, func(w diff.Write) bool { return w.IsRestart })
-	}}
-	objects, configs := slices.Clone(c.missedAnywhere), map[*compare.DeployedObject][]*compare.DeployedObject{}
+	objects := slices.Clone(c.missedAnywhere)
+	e := copyEvidence{configs: map[*compare.DeployedObject][]*compare.DeployedObject{}}
 	for _, o := range c.missedAnywhere {
-		configs[o] = c.findConfigs(o)
-		for _, config := range configs[o] {
+		e.configs[o] = c.findConfigs(o)
+		for _, config := range e.configs[o] {
 			if !slices.Contains(objects, config) {
 				objects = append(objects, config)
 			}
 		}
 	}
-	if err := survey.read(ctx, slices.DeleteFunc(objects, func(o *compare.DeployedObject) bool {
+	objects = slices.DeleteFunc(objects, func(o *compare.DeployedObject) bool {
 		return findUncheckable(o).ReasonCode != ""
-	})); err != nil {
-		return nil, err
-	}
-	hasFailedElsewhere, err := c.findFailuresOfOtherGroups(ctx)
+	})
+
+	e.survey = &recipientSurvey{planner: c.planner, needsReadyPod: true, runs: func(_ string, d compare.Difference) bool {
+		return hasOnlyWrites(d, func(w diff.Write) bool { return w.IsRestart })
+	}}
+	err := e.survey.read(ctx, objects)
 	if err != nil {
 		return nil, err
 	}
-	// Read this last, because the agent of a recipient may have revealed the restore.
-	restoredAt, err := c.Comparer.DesiredState.RestoredAt(ctx)
+	e.hasFailedElsewhere, err = c.findFailuresOfOtherGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// Read this last, because the agent of a recipient may have revealed a database restore.
+	e.restoredAt, err = c.Comparer.DesiredState.RestoredAt(ctx)
+	if err != nil {
+		return nil, err
+	}
+
 	problems := map[*compare.DeployedObject]rollout.Problem{}
 	for _, o := range c.missedAnywhere {
-		problem := survey.findDisagreement(o, configs[o]...)
-		switch name := formatKey(o.Key); {
-		case c.record.HasFailedEverywhere(o.Key):
-			problem = rollout.Problemf(reasoncode.ReleaseFailed, "no member has passed the checks of %s", name)
-		case c.record.PredatesRestore(o.Version(), restoredAt):
-			problem = rollout.Problemf(reasoncode.DatabaseRestored, "the database was restored after the deploy of %s",
-				name)
-		case problem.ReasonCode == "" && hasFailedElsewhere[o]:
-			problem = rollout.Problemf(reasoncode.FailedInOtherGroup, "%s failed its checks in another group", name)
-		case problem.ReasonCode == "" && !survey.isConfirmed[o]:
-			problem = rollout.Problemf(reasoncode.NoMemberAvailable,
-				"no other member that runs %s can be read, or none has a ready pod", name)
-		}
-		problems[o] = cmp.Or(findUncheckable(o), problem)
+		problems[o] = c.findReasonNotToCopy(o, e)
 	}
-	return problems, err
+	return problems, nil
+}
+
+// copyEvidence is what one check has read.
+type copyEvidence struct {
+	survey *recipientSurvey
+	// configs has the ConfigMaps and Secrets that each workload uses.
+	configs            map[*compare.DeployedObject][]*compare.DeployedObject
+	hasFailedElsewhere map[*compare.DeployedObject]bool
+	restoredAt         int64
+}
+
+// findReasonNotToCopy returns the zero Problem only if at least one recipient runs an object, and no readable one
+// lacks it or has changed it. A member that has changed a workload's configuration does not run that workload either.
+func (c *copyCheck) findReasonNotToCopy(o *compare.DeployedObject, e copyEvidence) rollout.Problem {
+	if problem := findUncheckable(o); problem.ReasonCode != "" {
+		return problem
+	}
+
+	name := formatKey(o.Key)
+	disagreement := e.survey.findDisagreement(o, e.configs[o]...)
+	switch {
+	case c.record.HasFailedEverywhere(o.Key):
+		return rollout.Problemf(reasoncode.ReleaseFailed, "no member has passed the checks of %s", name)
+	case c.record.PredatesRestore(o.Version(), e.restoredAt):
+		return rollout.Problemf(reasoncode.DatabaseRestored, "the database was restored after the deploy of %s", name)
+	case disagreement.ReasonCode != "":
+		return disagreement
+	case e.hasFailedElsewhere[o]:
+		return rollout.Problemf(reasoncode.FailedInOtherGroup, "%s failed its checks in another group", name)
+	case !e.survey.isConfirmed[o]:
+		return rollout.Problemf(reasoncode.NoMemberAvailable,
+			"no other member that runs %s can be read, or none has a ready pod", name)
+	}
+	return rollout.Problem{}
 }
 
 // skipUnconfirmed skips the items of one member whose application has an object that must not be copied.
@@ -184,25 +227,32 @@ func (c *copyCheck) skipUnconfirmed(ctx context.Context, account string, items [
 		name := applicationOf(o)
 		problems[name] = cmp.Or(problems[name], superseded[o], c.findMemberObstacle(ctx, account, o))
 	}
+
 	for _, it := range items {
-		if problem := problems[applicationOf(it.Object)]; it.problem.ReasonCode == "" && problem.ReasonCode != "" {
-			it.problem, c.claim.skipReason = problem, cmp.Or(c.claim.skipReason, problem.Reason)
+		problem := problems[applicationOf(it.Object)]
+		if !it.hasProblem() && problem.ReasonCode != "" {
+			it.problem = problem
+			c.claim.skipReason = cmp.Or(c.claim.skipReason, problem.Reason)
 		}
 	}
 	return nil
 }
 
-// findMemberObstacle returns why a member must not get an object that its recipients run.
+// findMemberObstacle returns why a member must not get an object that the recipients run.
 func (c *copyCheck) findMemberObstacle(ctx context.Context, account string,
 	o *compare.DeployedObject) rollout.Problem {
 	gap := c.gaps[account][o.Key]
-	if _, isClaimed := c.claim.gaps[account][o.Key]; !isClaimed && gap.Kind == delivery.Missed &&
-		(gap.Blocker.Code != "" || gap.DeployerID == "") {
+	_, isClaimed := c.claim.gaps[account][o.Key]
+	needsManualSync := gap.Blocker.Code != "" || gap.DeployerID == ""
+	if !isClaimed && gap.Kind == delivery.Missed && needsManualSync {
 		return rollout.Problemf(reasoncode.Blocked, "%s of the same application is not synced", formatKey(o.Key))
 	}
+
 	// An override for a new member can be added only after the deploy, and the default may be wrong for that member.
-	if name := c.Comparer.DesiredState.FindNewOverride(ctx, c.spec, o.Object, account); name != "" && !gap.WasTargeted {
-		return rollout.Problemf(reasoncode.ValuesNotDeployed, "its override of the value %q has not been deployed", name)
+	name := c.Comparer.DesiredState.FindNewOverride(ctx, c.spec, o.Object, account)
+	if name != "" && !gap.WasTargeted {
+		return rollout.Problemf(reasoncode.ValuesNotDeployed, "its override of the value %q has not been deployed",
+			name)
 	}
 	return rollout.Problem{}
 }

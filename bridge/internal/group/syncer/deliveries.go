@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/deploy"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
@@ -42,39 +43,25 @@ func (p *planner) recordDeliveries(ctx context.Context, req deploy.SyncRequest, 
 // confirmsDesiredState reports whether a user has synced the whole group, and all members that could be read now have
 // the desired state. A large group always has a disconnected member.
 func (p *planner) confirmsDesiredState(items [][]*item) bool {
-	isSynced := func(member []*item) bool {
-		return !slices.ContainsFunc(member, func(it *item) bool { return it.problem.ReasonCode != "" })
+	if p.isAutomatic() || len(items) != len(p.members) {
+		return false
 	}
-	return p.claim == nil && len(items) == len(p.members) && slices.ContainsFunc(items, isSynced) &&
-		!slices.ContainsFunc(slices.Concat(items...), func(it *item) bool {
-			return it.problem.ReasonCode != "" && it.Action != diff.Unknown
-		})
+	isSynced := func(member []*item) bool { return !slices.ContainsFunc(member, (*item).hasProblem) }
+	isKnownOutOfSync := func(it *item) bool { return it.hasProblem() && it.Action != diff.Unknown }
+	return slices.ContainsFunc(items, isSynced) && !slices.ContainsFunc(slices.Concat(items...), isKnownOutOfSync)
 }
 
 // memberResults returns a result for each object that the sync covered in a member.
 func (p *planner) memberResults(req deploy.SyncRequest, account string, items []*item,
 	outcome deploy.SyncOutcome) (results []delivery.SyncResult) {
-	m, byKey := findMember(outcome, account), map[string]*item{}
+	m := findMember(outcome, account)
+	byKey := map[string]*item{}
 	for _, it := range items {
 		byKey[it.Object.Key] = it
 	}
+
 	for _, o := range p.objectsOf(account) {
-		result, it := delivery.SyncResult{Version: o.Version(), Member: account, Key: o.Key}, byKey[o.Key]
-		switch planned := req.Plans[account]; {
-		case planned.PlanningFailed(): // The comparison may have ended before this object.
-			result.Blocker.Code = planned.Problem.ReasonCode
-		case it == nil:
-			result.IsCurrent = true
-		case it.problem.ReasonCode == "":
-			result.IsCurrent, result.WrittenAt = true, time.Now().UnixMilli()
-		default:
-			result.Differs = it.Action != diff.Unknown
-			result.MayExist = it.Action == diff.Updated || it.Action == diff.Unchanged
-			if result.Blocker.Code = it.problem.ReasonCode; planned.FindManifestStep(o.Key).Op != nil {
-				result.Blocker.RolloutID, result.MayExist = req.ID, result.MayExist || m.Changed
-				result.MayBeApplied, result.IsUnverified = m.Changed, m.Changed && o.HasJobs()
-			}
-		}
+		result := objectResult(req, account, o, byKey[o.Key], m.Changed)
 		if isPostponed(result.Blocker, m, outcome) {
 			result.Blocker = delivery.Blocker{}
 		} else if result.Blocker.RolloutID != "" && outcome.ReasonCode == reasoncode.Aborted {
@@ -85,14 +72,52 @@ func (p *planner) memberResults(req deploy.SyncRequest, account string, items []
 	return results
 }
 
+// objectResult returns the result for one object in one member. it is nil if the comparison found no difference.
+func objectResult(req deploy.SyncRequest, account string, o *compare.DeployedObject, it *item,
+	isMemberChanged bool) delivery.SyncResult {
+	result := delivery.SyncResult{Version: o.Version(), Member: account, Key: o.Key}
+	planned := req.Plans[account]
+	if planned.PlanningFailed() { // The comparison may have ended before this object.
+		result.Blocker.Code = planned.Problem.ReasonCode
+		return result
+	}
+	if it == nil {
+		result.IsCurrent = true
+		return result
+	}
+	if !it.hasProblem() {
+		result.IsCurrent = true
+		result.WrittenAt = time.Now().UnixMilli()
+		return result
+	}
+
+	result.Differs = it.Action != diff.Unknown
+	result.MayExist = it.Action == diff.Updated || it.Action == diff.Unchanged
+	result.Blocker.Code = it.problem.ReasonCode
+	if planned.FindManifestStep(o.Key).Op == nil {
+		return result // The object was skipped before the rollout.
+	}
+
+	result.Blocker.RolloutID = req.ID
+	if isMemberChanged {
+		result.MayExist = true
+		result.MayBeApplied = true
+		result.IsUnverified = o.HasJobs()
+	}
+	return result
+}
+
 // isPostponed reports whether an object is out of sync only because the sync could not run or finish in its member.
 func isPostponed(b delivery.Blocker, m rollout.Member, outcome deploy.SyncOutcome) bool {
-	switch {
-	case b.RolloutID == "":
+	if b.RolloutID == "" {
 		return rollout.Problem{ReasonCode: b.Code}.IsTransient()
-	case m.Phase == rollout.Failed || m.Phase == rollout.Skipped:
-		return m.IsTransient() && (!m.Changed || outcome.WasInterrupted())
-	default: // Another member's dry run says nothing about this member, but a failed canary or an abort does.
+	}
+	if m.Phase != rollout.Failed && m.Phase != rollout.Skipped {
+		// Another member's dry run says nothing about this member, but a failed canary or an abort does.
 		return outcome.WasInterrupted() || outcome.OutcomeCode() == reasoncode.PreflightFailed
 	}
+	if !m.IsTransient() {
+		return false
+	}
+	return !m.Changed || outcome.WasInterrupted()
 }

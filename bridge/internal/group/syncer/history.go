@@ -21,27 +21,25 @@ func (it *item) object() history.Object {
 // loadHistory sets the changes and the release of each item.
 func (p *planner) loadHistory(ctx context.Context, items []*item) error {
 	var objects []history.Object
-	byMember, releases := map[string][]*item{}, map[*compare.DeployedObject]*history.Release{}
+	byMember := map[string][]*item{}
+	releases := map[*compare.DeployedObject]*history.Release{}
 	for _, it := range items {
 		if releases[it.Object] == nil {
 			releases[it.Object] = &history.Release{Group: p.spec.Name, Object: history.Object{Ref: it.Object.Step.Ref},
 				StoredAt: it.Object.DeployedAt}
 		}
 		it.stored = releases[it.Object]
-		objects, byMember[it.account] = append(objects, it.object()), append(byMember[it.account], it)
+		objects = append(objects, it.object())
+		byMember[it.account] = append(byMember[it.account], it)
 	}
 	addChanges := func(e *history.Event) {
 		for _, m := range e.State.Members {
 			for _, it := range byMember[m.Name] {
-				if c, _ := e.Change(m.Name, it.object()); c.IsWritten {
-					// Keep only the last repetition of an operation, such as a scheduled scale.
-					it.changes = append(slices.DeleteFunc(it.changes, func(older history.Change) bool {
-						return c.Group == "" && older.Action == c.Action && older.Key == c.Key
-					}), c)
-				}
+				it.addChange(e)
 			}
 		}
 	}
+
 	for account, own := range byMember {
 		oldest := slices.MinFunc(own, func(a, b *item) int { return a.Object.DeployedAt.Compare(b.Object.DeployedAt) })
 		// Include the second of the deploy, within which managed fields show no order.
@@ -51,7 +49,9 @@ func (p *planner) loadHistory(ctx context.Context, items []*item) error {
 		}
 	}
 	err := p.Journal.VisitRollouts(ctx, p.spec.Name, objects, func(e *history.Event) {
-		if e.Description += " of group " + e.Group; !registry.CanViewMembers(p.visible, e.State.Members) {
+		if registry.CanViewMembers(p.visible, e.State.Members) {
+			e.Description += " of group " + e.Group
+		} else {
 			e.Description = "another rollout"
 		}
 		for _, r := range releases {
@@ -59,25 +59,48 @@ func (p *planner) loadHistory(ctx context.Context, items []*item) error {
 		}
 		addChanges(e)
 	})
+
 	for _, it := range items {
-		// A patch does not make an earlier hotfix of other fields part of the desired state.
-		it.changes = slices.DeleteFunc(it.stored.ChangesInEffect(it.changes), func(c history.Change) bool {
-			return !it.lacksOnlyPatch && it.stored.IsDesired(c) &&
-				slices.Contains([]history.Action{history.Modify, history.Enable, history.Disable}, c.Action)
-		})
+		it.changes = slices.DeleteFunc(it.stored.ChangesInEffect(it.changes), it.isPatchOfOtherFields)
 	}
 	return err
 }
 
+// addChange adds what an event may have written to the item's object.
+func (it *item) addChange(e *history.Event) {
+	c, _ := e.Change(it.account, it.object())
+	if !c.IsWritten {
+		return
+	}
+	if c.Group == "" { // Keep only the last repetition of an operation, such as a scheduled scale.
+		it.changes = slices.DeleteFunc(it.changes, func(older history.Change) bool {
+			return older.Action == c.Action && older.Key == c.Key
+		})
+	}
+	it.changes = append(it.changes, c)
+}
+
+// isPatchOfOtherFields reports whether a change is a patch of the desired state that does not cover the item's
+// difference. Such a patch does not make an earlier hotfix of other fields part of the desired state.
+func (it *item) isPatchOfOtherFields(c history.Change) bool {
+	isPatch := c.Action == history.Modify || c.Action == history.Enable || c.Action == history.Disable
+	return isPatch && it.stored.IsDesired(c) && !it.lacksOnlyPatch
+}
+
 // findInterrupted returns the last sync that changed each member that is behind, if that sync was interrupted.
 func (p *planner) findInterrupted(ctx context.Context) (map[string]capture.Attempt, error) {
-	syncs, err := p.Journal.ListSources(ctx, p.spec.Name, "")
-	syncs = slices.DeleteFunc(syncs, func(s *history.Source) bool { return s.Action != history.Sync })
-	if err != nil || !slices.ContainsFunc(syncs, func(s *history.Source) bool { return s.IsInterruptedSync }) {
+	sources, err := p.Journal.ListSources(ctx, p.spec.Name, "")
+	if err != nil {
 		return nil, err
 	}
-	attempts, isDecided := map[string]capture.Attempt{}, map[string]bool{}
-	return attempts, p.Journal.VisitSources(ctx, syncs, func(e *history.Event) bool {
+	syncs := slices.DeleteFunc(sources, func(s *history.Source) bool { return s.Action != history.Sync })
+	if !slices.ContainsFunc(syncs, func(s *history.Source) bool { return s.IsInterruptedSync }) {
+		return nil, nil
+	}
+
+	attempts := map[string]capture.Attempt{}
+	isDecided := map[string]bool{}
+	err = p.Journal.VisitSources(ctx, syncs, func(e *history.Event) bool {
 		for _, name := range e.State.ChangedNames() {
 			if e.IsInterruptedSync && !isDecided[name] {
 				attempts[name] = capture.Attempt{RolloutID: e.ID, Keys: map[string]bool{}}
@@ -89,4 +112,5 @@ func (p *planner) findInterrupted(ctx context.Context) (map[string]capture.Attem
 		}
 		return true
 	})
+	return attempts, err
 }

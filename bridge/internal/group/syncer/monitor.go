@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 )
@@ -73,10 +74,12 @@ func NewMonitor(state *desired.State, guard *registry.Guard, pool *member.Pool,
 
 // Check returns the status of each visible group that has a desired state.
 func (m *Monitor) Check(ctx context.Context, visible registry.Visibility) (map[string]GroupStatus, error) {
-	statuses, specs := map[string]GroupStatus{}, m.guard.Directory.Specs()
+	statuses := map[string]GroupStatus{}
+	specs := m.guard.Directory.Specs()
 	if len(specs) == 0 {
 		return statuses, nil
 	}
+
 	// List the accounts first, so that they cannot include a hidden member that joined after the visibility check.
 	all, complete := m.guard.Directory.Accounts.List()
 	if !complete {
@@ -86,6 +89,7 @@ func (m *Monitor) Check(ctx context.Context, visible registry.Visibility) (map[s
 	if visible.IsLimited() {
 		isVisible = m.guard.Directory.Visibilities(visible.Includes)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
 	revisions, err := m.desiredState.GroupDeliveryRevisions(ctx)
@@ -96,28 +100,44 @@ func (m *Monitor) Check(ctx context.Context, visible registry.Visibility) (map[s
 	if err != nil {
 		return nil, err
 	}
+	// Load all records, because a hidden group can also bring a member up to date.
+	records, err := m.loadRecords(ctx, specs, revisions)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, spec := range specs {
+		isHidden := visible.IsLimited() && !isVisible[spec.Name]
+		if records[spec.Name] == nil || isHidden {
+			continue
+		}
+		members := registry.MembersOf(&spec, all)
+		statuses[spec.Name] = m.newAdvisor(&spec, restoredAt).checkGroup(ctx, records, members)
+	}
+	return statuses, nil
+}
+
+// loadRecords returns the record of each group that has one, and removes the others from the cache.
+func (m *Monitor) loadRecords(ctx context.Context, specs []groupspec.Spec,
+	revisions map[string]string) (map[string]*cachedRecord, error) {
 	for name := range m.records.Range {
 		if group, _ := name.(string); revisions[group] == "" {
 			m.records.Delete(name)
 		}
 	}
-	// A hidden group can also bring a member up to date.
+
 	records := map[string]*cachedRecord{}
 	for _, spec := range specs {
 		if revisions[spec.Name] == "" {
 			continue
 		}
-		if records[spec.Name], err = m.loadRecord(ctx, spec.Name, revisions[spec.Name]); err != nil {
+		record, err := m.loadRecord(ctx, spec.Name, revisions[spec.Name])
+		if err != nil {
 			return nil, err
 		}
+		records[spec.Name] = record
 	}
-	for _, spec := range specs {
-		if records[spec.Name] != nil && (!visible.IsLimited() || isVisible[spec.Name]) {
-			members := registry.MembersOf(&spec, all)
-			statuses[spec.Name] = m.newAdvisor(&spec, restoredAt).checkGroup(ctx, records, members)
-		}
-	}
-	return statuses, nil
+	return records, nil
 }
 
 func (m *Monitor) loadRecord(ctx context.Context, group, revision string) (*cachedRecord, error) {
@@ -137,48 +157,68 @@ func (m *Monitor) loadRecord(ctx context.Context, group, revision string) (*cach
 
 func (a advisor) checkGroup(ctx context.Context, records map[string]*cachedRecord, members []call.Account) GroupStatus {
 	record := records[a.spec.Name]
-	status, isRestored := GroupStatus{claim: record.Claim}, record.HasRestoredObject(a.restoredAt)
-	status.MissedBy = map[ObjectVersion][]string{}
-	wasCurrent, current := *record.current.Load(), make(map[delivery.Cluster]bool, len(members))
+	status := GroupStatus{claim: record.Claim, MissedBy: map[ObjectVersion][]string{}}
+	isFromBackup := record.HasRestoredObject(a.restoredAt)
+	wasCurrent := *record.current.Load()
+	isCurrent := make(map[delivery.Cluster]bool, len(members))
 	for _, account := range members {
 		var gaps []delivery.Gap
 		cluster := desired.ClusterOf(account)
 		if !wasCurrent[cluster] {
 			gaps = record.Gaps(cluster, nil)
 		}
-		current[cluster] = len(gaps) == 0
-		if gaps = withoutReplaced(gaps, cluster, record, records); len(gaps) == 0 {
-			if isRestored {
-				status.Lags = addLag(status.Lags, a.explainRestore(), cluster.Name)
-			}
-			continue
+		isCurrent[cluster] = len(gaps) == 0
+
+		gaps = withoutReplaced(gaps, cluster, record, records)
+		if len(gaps) > 0 {
+			lag, isDue := a.explain(ctx, record, account, gaps)
+			status.addMember(cluster.Name, gaps, lag, isDue)
+		} else if isFromBackup {
+			status.Lags = addLag(status.Lags, a.explainRestore(), cluster.Name)
 		}
-		for _, gap := range gaps {
-			if version := (ObjectVersion{gap.Key, gap.DeployedAt}); gap.Kind != delivery.Unknown {
-				status.MissedBy[version] = append(status.MissedBy[version], cluster.Name)
-			}
-		}
-		lag, isDue := a.explain(ctx, record, account, gaps)
-		status.Lags, status.isDue = addLag(status.Lags, lag, cluster.Name), status.isDue || isDue
 	}
-	record.current.Store(&current)
-	for _, s := range record.FailedStages {
-		if s.Key != "" && !slices.ContainsFunc(members, func(m call.Account) bool {
-			return record.ReceivedVersion(desired.ClusterOf(m), s.Key).DeployedAt != s.DeployedAt
-		}) {
-			status.RepairedStages = append(status.RepairedStages, s.RolloutID)
+	record.current.Store(&isCurrent)
+
+	for _, stage := range record.FailedStages {
+		if isRepaired(stage, record.Record, members) {
+			status.RepairedStages = append(status.RepairedStages, stage.RolloutID)
 		}
 	}
 	return status
 }
 
-func (m *Monitor) setGauge(statuses map[string]GroupStatus) {
-	counts := map[bool]float64{}
-	for _, status := range statuses {
-		for _, lag := range status.Lags {
-			counts[lag.IsUnknown] += float64(len(lag.Accounts))
+// addMember adds a member that has gaps.
+func (s *GroupStatus) addMember(name string, gaps []delivery.Gap, lag Lag, isDue bool) {
+	for _, gap := range gaps {
+		if gap.Kind != delivery.Unknown {
+			version := ObjectVersion{gap.Key, gap.DeployedAt}
+			s.MissedBy[version] = append(s.MissedBy[version], name)
 		}
 	}
-	m.gauge.WithLabelValues("behind").Set(counts[false])
-	m.gauge.WithLabelValues("unknown").Set(counts[true])
+	s.Lags = addLag(s.Lags, lag, name)
+	if isDue {
+		s.isDue = true
+	}
+}
+
+// isRepaired reports whether every member is current for the version that a failed stage has tested.
+func isRepaired(stage delivery.FailedStage, r *delivery.Record, members []call.Account) bool {
+	return stage.Key != "" && !slices.ContainsFunc(members, func(m call.Account) bool {
+		return r.ReceivedVersion(desired.ClusterOf(m), stage.Key).DeployedAt != stage.DeployedAt
+	})
+}
+
+func (m *Monitor) setGauge(statuses map[string]GroupStatus) {
+	var behind, unknown int
+	for _, status := range statuses {
+		for _, lag := range status.Lags {
+			if lag.IsUnknown {
+				unknown += len(lag.Accounts)
+			} else {
+				behind += len(lag.Accounts)
+			}
+		}
+	}
+	m.gauge.WithLabelValues("behind").Set(float64(behind))
+	m.gauge.WithLabelValues("unknown").Set(float64(unknown))
 }

@@ -14,35 +14,89 @@ import (
 
 // findNewerChange returns why the object is or may be newer than the desired state, or "" if it is older.
 func (it *item) findNewerChange() (_ reasoncode.Code, reason string) {
-	// cutoff is when the desired manifest was stored, or when a sync or a patch last wrote it to the member.
-	cutoff, wasReceived := it.Object.DeployedAt, false
-	for _, c := range it.changes {
-		if it.stored.IsDesired(c) && c.Action != history.Scale {
-			if wasReceived = true; c.Action != history.Deploy {
-				cutoff = c.EndedAt
-			}
-			break
-		}
-		if !it.stored.IsDesired(c) && it.isExplainedBy(c) && c.IsAfter(cutoff) {
+	receipt, changesSince := it.findReceipt()
+	for _, c := range changesSince {
+		if it.isSupersededBy(c) {
 			return reasoncode.Superseded, "changed later by " + c.Description
 		}
 	}
-	// If a deployed value is old, the member missed a deploy, which also explains the absent fields.
-	missedDeploy := !wasReceived && (it.stored.RolloutID != "" ||
-		slices.ContainsFunc(it.Writes, func(w diff.Write) bool {
-			return !w.IsEdit && !w.MayBeRemoval
-		}))
+
+	// No recorded change is newer, so look at the managed fields.
 	for _, w := range it.Writes {
-		isOlder := it.isBefore(w, cutoff)
-		switch {
-		case w.IsRestart, it.isRecorded(w):
-		case w.IsEdit && (wasReceived || !isOlder), w.Time.After(cutoff), wasReceived && !it.HasEarlierValues:
+		if w.IsRestart || it.isRecorded(w) {
+			continue
+		}
+		if it.isCertainlyNewer(w, receipt) {
 			return reasoncode.ConcurrentChange, "changed in the cluster: " + w.Field
-		case !isOlder, w.MayBeRemoval && !missedDeploy:
+		}
+		if !it.isCertainlyOlder(w, receipt) {
 			return reasoncode.Unverified, "may have been changed after the last deploy: " + w.Field
 		}
 	}
 	return "", ""
+}
+
+// receipt describes whether and when a member got the desired manifest.
+type receipt struct {
+	wasReceived bool
+	// cutoff is when the manifest was stored, or when a sync or a patch last wrote it to the member.
+	cutoff time.Time
+}
+
+// findReceipt returns the last time that the member got the desired manifest, and the recorded changes since. If it
+// never did, those are all of its changes.
+func (it *item) findReceipt() (_ receipt, changesSince []history.Change) {
+	for i, c := range it.changes {
+		if !it.stored.IsDesired(c) || c.Action == history.Scale { // A scale writes no manifest.
+			continue
+		}
+		if c.Action == history.Deploy {
+			return receipt{wasReceived: true, cutoff: it.Object.DeployedAt}, it.changes[:i]
+		}
+		return receipt{wasReceived: true, cutoff: c.EndedAt}, it.changes[:i]
+	}
+	return receipt{cutoff: it.Object.DeployedAt}, it.changes
+}
+
+// isSupersededBy reports whether a change is newer than the desired state, is no part of it, and can be the cause of
+// the difference.
+func (it *item) isSupersededBy(c history.Change) bool {
+	return !it.stored.IsDesired(c) && it.isExplainedBy(c) && c.IsAfter(it.Object.DeployedAt)
+}
+
+// isCertainlyNewer reports whether a write that no rollout explains counts as a change after the desired state.
+func (it *item) isCertainlyNewer(w diff.Write, r receipt) bool {
+	if w.Time.After(r.cutoff) {
+		return true
+	}
+	if r.wasReceived {
+		// The member had the manifest, so someone has changed it since, unless only the group's values have changed.
+		return w.IsEdit || !it.HasEarlierValues
+	}
+	return w.IsEdit && !it.isBefore(w, r.cutoff)
+}
+
+// isCertainlyOlder reports whether a write is known to precede the desired state.
+func (it *item) isCertainlyOlder(w diff.Write, r receipt) bool {
+	if !it.isBefore(w, r.cutoff) {
+		return false
+	}
+	if w.MayBeRemoval { // Managed fields do not record a removal, so only a missed deploy explains an absent field.
+		return it.hasMissedDeploy(r)
+	}
+	return true
+}
+
+// hasMissedDeploy reports whether the member is known not to have got the desired manifest.
+func (it *item) hasMissedDeploy(r receipt) bool {
+	if r.wasReceived {
+		return false
+	}
+	if it.stored.RolloutID != "" {
+		return true // The journal still has the deploy, and would show that the member got it.
+	}
+	// Without the journal, the evidence is a field that has the value of another deploy.
+	return slices.ContainsFunc(it.Writes, func(w diff.Write) bool { return !w.IsEdit && !w.MayBeRemoval })
 }
 
 // findManualChange returns why an automatic sync must skip an object that is older than the desired state, or "". It
@@ -51,18 +105,28 @@ func (it *item) findManualChange(gap delivery.Gap) (_ reasoncode.Code, reason st
 	if it.Action == diff.Missing && gap.WasReceived {
 		return reasoncode.Missing, "deleted in the cluster"
 	}
-	// A manual "kubectl apply" has the field manager of a deploy, so only its time or the last rollout's result reveals
-	// it.
-	hasResult := len(it.changes) > 0 && it.changes[0].FingerprintAfter != nil
+
 	for _, w := range it.Writes {
-		isComparable := hasResult && !w.IsMetadata &&
-			(it.LiveRef.IsController() || it.LiveRef.HasKind("configMap", "secret"))
-		isLater := w.Time.After(time.UnixMilli(gap.WrittenAt))
-		if (w.IsEdit || isComparable || isLater) && !w.IsRestart && !it.isRecorded(w) {
+		if w.IsRestart || it.isRecorded(w) {
+			continue
+		}
+		// A manual "kubectl apply" has the field manager of a deploy, so only its time or the last rollout's result
+		// reveals it.
+		isAfterGroupWrite := w.Time.After(time.UnixMilli(gap.WrittenAt))
+		if w.IsEdit || isAfterGroupWrite || it.isCoveredByLastResult(w) {
 			return reasoncode.ConcurrentChange, "changed in the cluster: " + w.Field
 		}
 	}
 	return "", ""
+}
+
+// isCoveredByLastResult reports whether the fingerprint that the last rollout left can show a change of a field.
+func (it *item) isCoveredByLastResult(w diff.Write) bool {
+	hasResult := len(it.changes) > 0 && it.changes[0].FingerprintAfter != nil
+	if !hasResult || w.IsMetadata {
+		return false
+	}
+	return it.LiveRef.IsController() || it.LiveRef.HasKind("configMap", "secret")
 }
 
 // isExplainedBy reports whether a change can be the cause of the difference.
@@ -83,21 +147,31 @@ func (it *item) isExplainedBy(c history.Change) bool {
 // isRecorded reports whether a field is still as the last rollout left it, of the rollouts that are no newer than the
 // desired state. Unlike the time of the field's manager, this does not change if a later rollout is rolled back.
 func (it *item) isRecorded(w diff.Write) bool {
-	i := slices.IndexFunc(it.changes, func(c history.Change) bool {
-		return !c.IsAfter(it.Object.DeployedAt) ||
-			it.stored.IsDesired(c) && (w.IsReplicas || c.Action != history.Scale)
-	})
+	i := slices.IndexFunc(it.changes, func(c history.Change) bool { return it.isNoNewerThanDesired(c, w) })
 	if i < 0 || it.changes[i].FingerprintAfter == nil {
 		return false
 	}
-	switch result, live := it.changes[i].FingerprintAfter, it.Fingerprint; {
+
+	result := it.changes[i].FingerprintAfter
+	switch {
 	case w.IsReplicas:
-		return it.LiveRef.IsController() && result.Replicas == live.Replicas
+		return it.LiveRef.IsController() && result.Replicas == it.Fingerprint.Replicas
 	case it.LiveRef.IsController() && !w.IsMetadata:
-		return result.Matches(live)
+		return result.Matches(it.Fingerprint)
 	default:
-		return result.FullHash == live.FullHash
+		return result.FullHash == it.Fingerprint.FullHash
 	}
+}
+
+// isNoNewerThanDesired reports whether a change has left the field of a write as in the desired state, or older.
+func (it *item) isNoNewerThanDesired(c history.Change, w diff.Write) bool {
+	if !c.IsAfter(it.Object.DeployedAt) {
+		return true
+	}
+	if c.Action == history.Scale && !w.IsReplicas {
+		return false // The result of a scale includes whichever edits the other fields had.
+	}
+	return it.stored.IsDesired(c)
 }
 
 // isBefore reports whether managed fields show that a write precedes the cutoff. They have whole seconds, so a write in
@@ -106,8 +180,17 @@ func (it *item) isBefore(w diff.Write, cutoff time.Time) bool {
 	if !w.Time.Equal(cutoff.Truncate(time.Second)) {
 		return !w.Time.IsZero() && w.Time.Before(cutoff)
 	}
-	return !w.IsEdit && (it.stored.RolloutID == "" || slices.ContainsFunc(it.changes, func(c history.Change) bool {
-		return (it.stored.IsDesired(c) || c.FingerprintAfter == nil) && !c.StartedAt.After(cutoff) &&
-			!c.EndedAt.Before(w.Time)
-	}))
+	if w.IsEdit {
+		return false
+	}
+	if it.stored.RolloutID == "" {
+		return true
+	}
+
+	return slices.ContainsFunc(it.changes, func(c history.Change) bool {
+		// isRecorded has already compared any other change that has a result.
+		mayExplain := it.stored.IsDesired(c) || c.FingerprintAfter == nil
+		wasRunning := !c.StartedAt.After(cutoff) && !c.EndedAt.Before(w.Time)
+		return mayExplain && wasRunning
+	})
 }

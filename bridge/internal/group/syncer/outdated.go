@@ -29,72 +29,102 @@ type unrepeatableChanges struct {
 // checkUnrepeatable returns a result for each account.
 func (p *planner) checkUnrepeatable(ctx context.Context, accounts []string) ([]unrepeatableChanges, error) {
 	results := make([]unrepeatableChanges, len(accounts))
-	if p.claim == nil && len(p.outdated) > 0 {
+	if !p.isAutomatic() && len(p.outdated) > 0 {
 		if err := p.checkOutdated(ctx, accounts, results); err != nil {
 			return nil, err
 		}
 	}
-	return results, p.Comparer.CheckEach(ctx, p.spec, accounts, func(i int) (objects []*compare.DeployedObject) {
-		for _, key := range slices.Sorted(maps.Keys(p.gaps[accounts[i]])) {
-			if kind := p.gaps[accounts[i]][key].Kind; kind == delivery.MissedPatch || kind == delivery.MissedDelete {
-				objects = append(objects, compare.NewDeletedObject(key))
-			}
-		}
-		return objects
-	}, func(i int, d compare.Difference) {
-		switch r, key := &results[i], d.Object.Key; {
-		case d.Action == diff.Unchanged:
+
+	objectsOf := func(i int) []*compare.DeployedObject { return p.strandedObjects(accounts[i]) }
+	err := p.Comparer.CheckEach(ctx, p.spec, accounts, objectsOf, func(i int, d compare.Difference) {
+		r := &results[i]
+		key := d.Object.Key
+		if d.Action == diff.Unchanged { // The object does not exist.
 			r.absentKeys = append(r.absentKeys, key)
-		case p.gaps[accounts[i]][key].Kind == delivery.MissedDelete:
+		} else if p.gaps[accounts[i]][key].Kind == delivery.MissedDelete {
 			r.outOfSync = append(r.outOfSync, OutOfSyncObject{Key: key, Differs: d.Action == diff.Updated,
 				ProblemCode: reasoncode.NotDeleted,
 				Problem:     "missed its deletion; " + missedDeleteAdvice + "sync again"})
 		}
 	})
+	return results, err
+}
+
+// strandedObjects returns the objects whose patch or delete a member has missed, as objects that must not exist.
+func (p *planner) strandedObjects(account string) (objects []*compare.DeployedObject) {
+	for _, key := range slices.Sorted(maps.Keys(p.gaps[account])) {
+		kind := p.gaps[account][key].Kind
+		if kind == delivery.MissedPatch || kind == delivery.MissedDelete {
+			objects = append(objects, compare.NewDeletedObject(key))
+		}
+	}
+	return objects
 }
 
 const missedDeleteAdvice = "repeat the Delete stage, or delete the resource in the cluster and "
 
 // checkOutdated adds the first outdated object that an account is not known to share with the others to its result.
 func (p *planner) checkOutdated(ctx context.Context, accounts []string, results []unrepeatableChanges) error {
+	variants, err := p.readVariants(ctx, accounts)
+	if err != nil {
+		return err
+	}
+
+	for _, o := range p.outdated {
+		count, areSame := compareVariants(variants, o.Key)
+		for i := range accounts {
+			_, hasVariant := variants[i][o.Key]
+			isShared := hasVariant && areSame
+			if isShared && count == len(p.members) {
+				results[i].shared = append(results[i].shared, o)
+			}
+			if !isShared && len(results[i].outOfSync) == 0 {
+				results[i].outOfSync = []OutOfSyncObject{{Key: o.Key, ProblemCode: reasoncode.Outdated,
+					Problem: "skipped: its stored state is outdated"}}
+			}
+		}
+	}
+	return nil
+}
+
+// readVariants returns, for each account, the outdated objects that it has and is not known to lack a change of.
+func (p *planner) readVariants(ctx context.Context, accounts []string) ([]map[string]variant, error) {
 	var patched []*compare.DeployedObject
 	for _, o := range p.outdated {
 		if o.MayBeCurrent {
 			patched = append(patched, &compare.DeployedObject{Object: o.Object})
 		}
 	}
-	// variants has an entry for each object that an account has and is not known to lack a change of.
 	variants := make([]map[string]variant, len(accounts))
 	for i := range variants {
 		variants[i] = map[string]variant{}
 	}
-	err := p.Comparer.CheckEach(ctx, p.spec, accounts, func(int) []*compare.DeployedObject { return patched },
-		func(i int, d compare.Difference) {
-			gap, hasGap := p.gaps[accounts[i]][d.Object.Key]
-			if (d.Action == diff.Unchanged || d.Action == diff.Updated) && (!hasGap || gap.Kind == delivery.Unknown) {
-				variants[i][d.Object.Key] = newVariant(d.Changes, p.valueReplacer(ctx, accounts[i]))
-			}
-		})
-	for _, o := range p.outdated {
-		literals, templates, count := map[digest]bool{}, map[digest]bool{}, 0
-		for i := range accounts {
-			if v, found := variants[i][o.Key]; found {
-				literals[v.literal], templates[v.template], count = true, true, count+1
-			}
+
+	objectsOf := func(int) []*compare.DeployedObject { return patched }
+	err := p.Comparer.CheckEach(ctx, p.spec, accounts, objectsOf, func(i int, d compare.Difference) {
+		gap, hasGap := p.gaps[accounts[i]][d.Object.Key]
+		exists := d.Action == diff.Unchanged || d.Action == diff.Updated
+		isKnownBehind := hasGap && gap.Kind != delivery.Unknown
+		if exists && !isKnownBehind {
+			variants[i][d.Object.Key] = newVariant(d.Changes, p.valueReplacer(ctx, accounts[i]))
 		}
-		for i := range accounts {
-			switch _, found := variants[i][o.Key]; {
-			case !found || len(literals) > 1 && len(templates) > 1:
-				if len(results[i].outOfSync) == 0 {
-					results[i].outOfSync = []OutOfSyncObject{{Key: o.Key, ProblemCode: reasoncode.Outdated,
-						Problem: "skipped: its stored state is outdated"}}
-				}
-			case count == len(p.members):
-				results[i].shared = append(results[i].shared, o)
-			}
+	})
+	return variants, err
+}
+
+// compareVariants returns how many accounts have a variant of an object, and whether those are the same, either
+// literally or apart from each member's values.
+func compareVariants(variants []map[string]variant, key string) (count int, areSame bool) {
+	literals := map[digest]bool{}
+	templates := map[digest]bool{}
+	for _, byKey := range variants {
+		if v, found := byKey[key]; found {
+			literals[v.literal] = true
+			templates[v.template] = true
+			count++
 		}
 	}
-	return err
+	return count, len(literals) <= 1 || len(templates) <= 1
 }
 
 type digest = [sha256.Size]byte

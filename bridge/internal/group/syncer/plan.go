@@ -48,6 +48,8 @@ type planner struct {
 	restoredAt int64
 }
 
+func (p *planner) isAutomatic() bool { return p.claim != nil }
+
 // load reads the desired state, and what the given members have missed of it.
 func (p *planner) load(ctx context.Context, accounts []string) error {
 	state := p.Comparer.DesiredState
@@ -55,12 +57,13 @@ func (p *planner) load(ctx context.Context, accounts []string) error {
 	if err != nil {
 		return err
 	}
-	if p.record, err = state.LoadDeliveries(ctx, p.spec.Name); err != nil {
+	p.record, err = state.LoadDeliveries(ctx, p.spec.Name)
+	if err != nil {
 		return err
 	}
-	inUse := map[string]bool{}
+
 	for _, o := range all {
-		if inUse[o.Key] = true; p.claim != nil {
+		if p.isAutomatic() {
 			o.UseDeployedValues()
 		}
 		if o.Problem == "" {
@@ -69,26 +72,50 @@ func (p *planner) load(ctx context.Context, accounts []string) error {
 			p.outdated = append(p.outdated, o)
 		}
 	}
-	p.clusters, p.gaps = state.ClustersOf(p.spec), map[string]map[string]delivery.Gap{}
-	for _, cluster := range p.clusters {
-		if !slices.Contains(accounts, cluster.Name) {
-			continue
-		}
-		p.gaps[cluster.Name] = map[string]delivery.Gap{}
-		for _, gap := range p.record.Gaps(cluster, inUse) {
-			p.gaps[cluster.Name][gap.Key] = gap
-		}
-	}
-	if p.interrupted, err = p.findInterrupted(ctx); err != nil {
+	p.clusters = state.ClustersOf(p.spec)
+	p.gaps = p.findGaps(accounts, keysOf(all))
+
+	p.interrupted, err = p.findInterrupted(ctx)
+	if err != nil {
 		return err
 	}
 	p.restoredAt, err = state.RestoredAt(ctx)
 	return err
 }
 
-// objectsOf returns the objects that the sync covers in a member.
+// findGaps returns the gaps of the given members, by member and key.
+func (p *planner) findGaps(accounts []string, inUse map[string]bool) map[string]map[string]delivery.Gap {
+	gaps := map[string]map[string]delivery.Gap{}
+	for _, cluster := range p.clusters {
+		if !slices.Contains(accounts, cluster.Name) {
+			continue
+		}
+		gaps[cluster.Name] = map[string]delivery.Gap{}
+		for _, gap := range p.record.Gaps(cluster, inUse) {
+			gaps[cluster.Name][gap.Key] = gap
+		}
+	}
+	return gaps
+}
+
+// hasMissed reports whether a synced member has a gap of any kind for an object.
+func (p *planner) hasMissed(account string, o *compare.DeployedObject) bool {
+	_, hasGap := p.gaps[account][o.Key]
+	return hasGap
+}
+
+func keysOf(objects []*compare.DeployedObject) map[string]bool {
+	keys := map[string]bool{}
+	for _, o := range objects {
+		keys[o.Key] = true
+	}
+	return keys
+}
+
+// objectsOf returns the objects that the sync covers in a member. An automatic sync covers only the versions that it
+// has claimed.
 func (p *planner) objectsOf(account string) []*compare.DeployedObject {
-	if p.claim == nil {
+	if !p.isAutomatic() {
 		return p.objects
 	}
 	return slices.DeleteFunc(slices.Clone(p.objects), func(o *compare.DeployedObject) bool {
@@ -114,26 +141,24 @@ type item struct {
 	problem rollout.Problem
 }
 
+// hasProblem reports whether the item stays out of sync. The sync applies all other items.
+func (it *item) hasProblem() bool { return it.problem.ReasonCode != "" }
+
 // findItems returns the items of each account, in the order in which they can be applied.
 func (p *planner) findItems(ctx context.Context, accounts []string) ([][]*item, error) {
-	items := make([][]*item, len(accounts))
-	err := p.Comparer.CheckEach(ctx, p.spec, accounts,
-		func(i int) []*compare.DeployedObject { return p.objectsOf(accounts[i]) },
-		func(i int, d compare.Difference) {
-			lacksOnlyPatch := d.Object.HasPatched(d.Changes)
-			if d.Changes = nil; d.Action != diff.Unchanged || p.needsChecks(accounts[i], d.Object) {
-				items[i] = append(items[i], &item{Difference: d, account: accounts[i], problem: findObstacle(d),
-					stored: &history.Release{}, lacksOnlyPatch: lacksOnlyPatch})
-			}
-		})
+	items, err := p.compareMembers(ctx, accounts)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.loadHistory(ctx, slices.DeleteFunc(slices.Concat(items...), func(it *item) bool {
-		return it.problem.ReasonCode != "" || p.overwrite
-	})); err != nil {
+
+	var toOrder []*item // A sync that overwrites does not care which change is newer.
+	if !p.overwrite {
+		toOrder = slices.DeleteFunc(slices.Concat(items...), (*item).hasProblem)
+	}
+	if err := p.loadHistory(ctx, toOrder); err != nil {
 		return nil, err
 	}
+
 	for i, account := range accounts {
 		for _, it := range items[i] {
 			it.problem = cmp.Or(it.problem, p.findUnknownJobs(it))
@@ -144,6 +169,22 @@ func (p *planner) findItems(ctx context.Context, accounts []string) ([][]*item, 
 		}
 	}
 	return items, nil
+}
+
+// compareMembers returns an item for each object that differs in a member, or has yet to pass its checks there.
+func (p *planner) compareMembers(ctx context.Context, accounts []string) ([][]*item, error) {
+	items := make([][]*item, len(accounts))
+	objectsOf := func(i int) []*compare.DeployedObject { return p.objectsOf(accounts[i]) }
+	err := p.Comparer.CheckEach(ctx, p.spec, accounts, objectsOf, func(i int, d compare.Difference) {
+		if d.Action == diff.Unchanged && !p.needsChecks(accounts[i], d.Object) {
+			return
+		}
+		lacksOnlyPatch := d.Object.HasPatched(d.Changes)
+		d.Changes = nil
+		items[i] = append(items[i], &item{Difference: d, account: accounts[i], problem: findObstacle(d),
+			stored: &history.Release{}, lacksOnlyPatch: lacksOnlyPatch})
+	})
+	return items, err
 }
 
 // findObstacle returns why not even a sync that overwrites can apply an object.
@@ -173,8 +214,11 @@ func unrepairedProblem(field string) rollout.Problem {
 // skipUsersOfOtherVersions skips the items of one member that would use a version with the wrong content.
 func skipUsersOfOtherVersions(items []*item) {
 	for _, version := range items {
-		for i := 0; version.IsOtherVersion && i < len(items); i++ {
-			if it := items[i]; it.uses(version) {
+		if !version.IsOtherVersion {
+			continue
+		}
+		for _, it := range items {
+			if it.uses(version) {
 				it.problem = cmp.Or(it.problem, rollout.Problemf(reasoncode.Blocked,
 					"skipped: it uses %s; deploy again", formatKey(version.Object.Key)))
 			}
@@ -185,34 +229,52 @@ func skipUsersOfOtherVersions(items []*item) {
 // skipNewer skips the items of one member that may be newer than the desired state. It also skips the updates of the
 // same release, because the newer object may depend on their current versions.
 func (p *planner) skipNewer(items []*item, gaps map[string]delivery.Gap) {
-	skipped := map[string]string{}
+	skippedKeys := map[string]string{} // By release.
 	for _, it := range items {
-		if it.problem.ReasonCode != "" || it.Action == diff.Unchanged {
+		if it.hasProblem() || it.Action == diff.Unchanged {
 			continue
 		}
-		code, reason := it.findNewerChange()
-		switch gap, hasGap := gaps[it.Object.Key]; {
-		case code != "":
-		case it.Action == diff.Missing && !hasGap && p.record.PredatesRestore(it.Object.Version(), p.restoredAt):
-			code, reason = reasoncode.DatabaseRestored, "the restored database may lack its deletion or rollback "+
-				"(if so, delete it through the group)"
-		case gap.HasOtherVersion && gap.Kind == delivery.Missed && it.Action == diff.Missing:
-			code, reason = reasoncode.VersionConflict, "it would run next to an earlier version, which no sync disables"
-		case p.claim != nil, gap.Blocker.Code == reasoncode.ConcurrentChange && it.Action == diff.Updated:
-			// With that blocker, the status says that only --overwrite discards the edit.
-			code, reason = it.findManualChange(gap)
-		}
-		if code != "" {
+		if code, reason := p.findReasonToKeep(it, gaps); code != "" {
 			it.problem = rollout.Problemf(code, "skipped: %s; %s", reason, overwriteAdvice)
-			skipped[it.release()] = it.Object.Key
+			skippedKeys[it.release()] = it.Object.Key
 		}
 	}
+
 	for _, it := range items {
-		if key := skipped[it.release()]; key != "" && it.problem.ReasonCode == "" && it.Action == diff.Updated {
+		if it.hasProblem() || it.Action != diff.Updated {
+			continue
+		}
+		if key := skippedKeys[it.release()]; key != "" {
 			it.problem = rollout.Problemf(reasoncode.Blocked, "skipped with %s of the same release; %s", formatKey(key),
 				overwriteAdvice)
 		}
 	}
+}
+
+// findReasonToKeep returns why only a sync that overwrites may update or create the object of an item, or "".
+func (p *planner) findReasonToKeep(it *item, gaps map[string]delivery.Gap) (_ reasoncode.Code, reason string) {
+	if code, reason := it.findNewerChange(); code != "" {
+		return code, reason
+	}
+
+	gap, hasGap := gaps[it.Object.Key]
+	if it.Action == diff.Missing {
+		// The member had the object at the time of the backup.
+		if !hasGap && p.record.PredatesRestore(it.Object.Version(), p.restoredAt) {
+			return reasoncode.DatabaseRestored, "the restored database may lack its deletion or rollback " +
+				"(if so, delete it through the group)"
+		}
+		if gap.HasOtherVersion && gap.Kind == delivery.Missed {
+			return reasoncode.VersionConflict, "it would run next to an earlier version, which no sync disables"
+		}
+	}
+
+	// After an edit has stopped an automatic sync, the status says that only --overwrite discards that edit.
+	hasReportedEdit := gap.Blocker.Code == reasoncode.ConcurrentChange && it.Action == diff.Updated
+	if p.isAutomatic() || hasReportedEdit {
+		return it.findManualChange(gap)
+	}
+	return "", ""
 }
 
 // release identifies the objects that were deployed together. Without the journal, only their application is known.
@@ -224,18 +286,20 @@ func (it *item) release() string {
 func (p *planner) planMember(ctx context.Context, items []*item, id string) (planset.MemberPlan, error) {
 	var commands []*linkv1.Operation
 	for _, it := range items {
-		switch code := it.problem.ReasonCode; {
-		case code == "":
-			more, err := p.commands(ctx, it)
-			if err != nil {
-				return planset.MemberPlan{}, err
-			}
-			commands = append(commands, more...)
-		case it.Action == diff.Unknown && code != reasoncode.OutOfScope && !it.isRejected:
-			return planset.MemberPlan{
-				Problem: rollout.Problemf(code, "%s: %s", formatKey(it.Object.Key), it.problem.Reason)}, nil
+		if it.failsMember() {
+			problem := rollout.Problemf(it.problem.ReasonCode, "%s: %s", formatKey(it.Object.Key), it.problem.Reason)
+			return planset.MemberPlan{Problem: problem}, nil
 		}
+		if it.hasProblem() {
+			continue
+		}
+		more, err := p.commands(ctx, it)
+		if err != nil {
+			return planset.MemberPlan{}, err
+		}
+		commands = append(commands, more...)
 	}
+
 	jobs, err := p.verificationCommands(ctx, items)
 	if err != nil {
 		return planset.MemberPlan{Problem: rollout.Problemf(reasoncode.SubstitutionFailed, "%s", err)}, nil
@@ -244,28 +308,39 @@ func (p *planner) planMember(ctx context.Context, items []*item, id string) (pla
 	return planset.MemberPlan{Plan: steps}, err
 }
 
+// failsMember reports whether the item keeps the sync out of its whole member, because it could not be compared.
+func (it *item) failsMember() bool {
+	if !it.hasProblem() || it.Action != diff.Unknown {
+		return false
+	}
+	return it.problem.ReasonCode != reasoncode.OutOfScope && !it.isRejected
+}
+
 // commands returns the operations that deploy the object, with the Spinnaker strategy of its original deploy.
 func (p *planner) commands(ctx context.Context, it *item) (commands []*linkv1.Operation, err error) {
-	op, ref := it.Step.Op, it.Step.Ref
+	op := it.Step.Op
 	if it.Manifest != nil {
-		if op, err = plan.WithManifest(op, it.Manifest); err != nil {
+		op, err = plan.WithManifest(op, it.Manifest)
+		if err != nil {
 			return nil, err
 		}
 	}
-	// The fields of an edit or a scale belong to another manager.
-	if op.GetApply().GetServerSide() && it.Action == diff.Updated &&
-		(p.overwrite || slices.ContainsFunc(it.Writes, func(w diff.Write) bool { return w.IsEdit })) {
+	if op.GetApply().GetServerSide() && p.replacesOtherManager(it) {
 		op = proto.CloneOf(op)
 		op.GetApply().ForceConflicts = true
 	}
+
+	ref := it.Step.Ref
 	if diff.HasStrategy(it.Step.Manifest, "recreate") && it.Action == diff.Updated {
 		commands = append(commands, &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{
 			Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name, IgnoreNotFound: true, Wait: true,
 			GracePeriodSeconds: -1,
 		}}})
 	}
+	commands = append(commands, op)
+
 	patch, err := p.Comparer.DesiredState.LastAppliedPatch(ctx, p.spec, it.Object.Object, it.account)
-	if commands = append(commands, op); patch != nil {
+	if patch != nil {
 		commands = append(commands, patch)
 	}
 	if it.Replicas != nil {
@@ -274,4 +349,12 @@ func (p *planner) commands(ctx context.Context, it *item) (commands []*linkv1.Op
 		}}})
 	}
 	return commands, err
+}
+
+// replacesOtherManager reports whether the sync may write fields that belong to the manager of an edit or a scale.
+func (p *planner) replacesOtherManager(it *item) bool {
+	if it.Action != diff.Updated {
+		return false
+	}
+	return p.overwrite || slices.ContainsFunc(it.Writes, func(w diff.Write) bool { return w.IsEdit })
 }

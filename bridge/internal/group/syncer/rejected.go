@@ -16,58 +16,94 @@ import (
 
 // planMembers sets the plans of a request. While they cover several applications, it dry-runs them and skips what is
 // rejected, because one rejection fails the preflight of the whole rollout.
-func (p *planner) planMembers(ctx context.Context, req deploy.SyncRequest, items [][]*item) (err error) {
+func (p *planner) planMembers(ctx context.Context, req deploy.SyncRequest, items [][]*item) error {
 	req.DryRun = true
-	for hasSkipped := true; hasSkipped; {
-		if p.claim == nil && !p.overwrite { // A recipient whose repair was just skipped no longer confirms a release.
+	for {
+		// Repeat this check each time, because a member whose repair was just skipped no longer confirms a release.
+		if !p.isAutomatic() && !p.overwrite {
 			if err := p.skipWithdrawn(ctx, items); err != nil {
 				return err
 			}
 		}
 		for i, account := range req.Members {
-			if req.Plans[account], err = p.planMember(ctx, items[i], req.ID); err != nil {
+			memberPlan, err := p.planMember(ctx, items[i], req.ID)
+			if err != nil {
 				return err
 			}
+			req.Plans[account] = memberPlan
 		}
-		pending := slices.DeleteFunc(slices.Concat(items...), func(it *item) bool {
-			return it.problem.ReasonCode != "" && !it.isUnreadable()
-		})
-		if !slices.ContainsFunc(pending, func(it *item) bool { return !it.isRelatedTo(pending[0]) }) {
+		if !hasUnrelatedItems(items) {
 			return nil
 		}
+
 		outcome, err := p.Deployer.RunSync(ctx, req)
 		if err != nil {
 			return err
 		}
-		hasSkipped = false
+		skipCount := 0
 		for i, account := range req.Members {
-			m, key := findMember(outcome, account), outcome.FailedObjectByMember[account]
-			for _, it := range items[i] {
-				isFailed := it.problem.ReasonCode == "" && (it.Object.Key == key ||
-					slices.ContainsFunc(it.jobKeys, func(job string) bool { return strings.HasPrefix(key, job) }))
-				if m.Phase == rollout.Failed && !m.IsTransient() && (isFailed || it.isUnreadable()) {
-					problem := rollout.Problemf(cmp.Or(m.ReasonCode, reasoncode.Failed), "%s", m.Reason)
-					it.isRejected, it.problem, hasSkipped = true, cmp.Or(it.problem, problem), true
-					p.skipDependents(items[i], it)
-				}
-			}
+			skipCount += p.skipRejected(items[i], findMember(outcome, account), outcome.FailedObjectByMember[account])
+		}
+		if skipCount == 0 {
+			return nil
 		}
 	}
-	return nil
 }
 
-// skipDependents skips the items of one member that may need a skipped item. An automatic sync copies only whole
-// applications.
+// hasUnrelatedItems reports whether the rejection of one item could keep the sync from applying an unrelated one.
+func hasUnrelatedItems(items [][]*item) bool {
+	pending := slices.DeleteFunc(slices.Concat(items...), func(it *item) bool {
+		return it.hasProblem() && !it.isUnreadable()
+	})
+	return slices.ContainsFunc(pending, func(it *item) bool { return !it.isRelatedTo(pending[0]) })
+}
+
+// skipRejected skips the items that have failed the dry run of one member, and returns their number.
+func (p *planner) skipRejected(items []*item, m rollout.Member, failedKey string) (count int) {
+	if m.Phase != rollout.Failed || m.IsTransient() {
+		return 0
+	}
+	for _, it := range items {
+		hasFailed := !it.hasProblem() && it.ownsKey(failedKey)
+		if !hasFailed && !it.isUnreadable() {
+			continue
+		}
+		it.isRejected = true
+		it.problem = cmp.Or(it.problem, rollout.Problemf(cmp.Or(m.ReasonCode, reasoncode.Failed), "%s", m.Reason))
+		p.skipDependents(items, it)
+		count++
+	}
+	return count
+}
+
+// ownsKey reports whether a key is that of the item's object or of one of its verification Jobs.
+func (it *item) ownsKey(key string) bool {
+	return it.Object.Key == key ||
+		slices.ContainsFunc(it.jobKeys, func(job string) bool { return strings.HasPrefix(key, job) })
+}
+
+// skipDependents skips the items of one member that may need a skipped item.
 func (p *planner) skipDependents(items []*item, skipped *item) {
 	for _, it := range items {
-		if it.problem.ReasonCode == "" && (it.isRelatedTo(skipped) || it.uses(skipped) ||
-			p.claim != nil && applicationOf(it.Object) == applicationOf(skipped.Object)) {
-			if it.problem = skipped.problem; skipped.isRejected {
-				it.problem = blockedBy(skipped.Object.Key)
-			}
-			p.skipDependents(items, it)
+		if it.hasProblem() || !p.mayNeed(it, skipped) {
+			continue
 		}
+		if skipped.isRejected {
+			it.problem = blockedBy(skipped.Object.Key)
+		} else {
+			it.problem = skipped.problem // That problem names the rejected object.
+		}
+		p.skipDependents(items, it)
 	}
+}
+
+// mayNeed reports whether the sync must not apply an item without another item.
+func (p *planner) mayNeed(it, other *item) bool {
+	if it.isRelatedTo(other) || it.uses(other) {
+		return true
+	}
+	// An automatic sync copies only whole applications.
+	return p.isAutomatic() && applicationOf(it.Object) == applicationOf(other.Object)
 }
 
 func blockedBy(key string) rollout.Problem {
@@ -76,15 +112,19 @@ func blockedBy(key string) rollout.Problem {
 
 // isUnreadable reports whether the item has yet to be skipped because only its own comparison has failed.
 func (it *item) isUnreadable() bool {
-	return it.Action == diff.Unknown && !it.isRejected &&
-		(it.ReasonCode == reasoncode.Forbidden || it.ReasonCode == reasoncode.SubstitutionFailed)
+	if it.Action != diff.Unknown || it.isRejected {
+		return false
+	}
+	return it.ReasonCode == reasoncode.Forbidden || it.ReasonCode == reasoncode.SubstitutionFailed
 }
 
 // isRelatedTo reports whether two objects are from one deploy, or from one application and namespace.
 func (it *item) isRelatedTo(other *item) bool {
-	a, b := it.Object, other.Object
-	return a.RolloutID() != "" && a.RolloutID() == b.RolloutID() ||
-		applicationOf(a) == applicationOf(b) && a.Step.Ref.Namespace == b.Step.Ref.Namespace
+	if it.Object.RolloutID() != "" && it.Object.RolloutID() == other.Object.RolloutID() {
+		return true
+	}
+	return applicationOf(it.Object) == applicationOf(other.Object) &&
+		it.Object.Step.Ref.Namespace == other.Object.Step.Ref.Namespace
 }
 
 // uses reports whether the item's manifest names another object of its namespace.

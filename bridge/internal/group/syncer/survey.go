@@ -9,13 +9,14 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file finds out whether the recipients of an object still run it. They are the connected members that have received
-// it. A recipient that cannot be read is ignored.
+// This file finds out whether the recipients of an object still run it. They are the connected members that have
+// received the stored version and passed its checks. A recipient that cannot be read is ignored.
 
 // recipientSurvey compares objects with the live objects of their recipients.
 type recipientSurvey struct {
@@ -35,34 +36,50 @@ type recipientSurvey struct {
 }
 
 func (s *recipientSurvey) read(ctx context.Context, objects []*compare.DeployedObject) error {
-	s.isConfirmed, s.differing = map[*compare.DeployedObject]bool{}, map[*compare.DeployedObject][]string{}
+	s.isConfirmed = map[*compare.DeployedObject]bool{}
+	s.differing = map[*compare.DeployedObject][]string{}
 	names := make([]string, len(s.clusters))
 	for i, cluster := range s.clusters {
 		names[i] = cluster.Name
 	}
-	return s.Comparer.CheckEach(ctx, s.spec, names, func(i int) []*compare.DeployedObject {
-		if len(s.Comparer.Pool.AgentProcessIDs(names[i])) == 0 {
-			return nil
-		}
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return slices.DeleteFunc(slices.Clone(objects), func(o *compare.DeployedObject) bool {
-			return s.needsOneRecipient && s.isConfirmed[o] || !s.record.IsCurrent(s.clusters[i], o.Key)
-		})
-	}, func(i int, d compare.Difference) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		switch {
-		case d.Action == diff.Unknown:
-		case s.runs(names[i], d):
-			s.isConfirmed[d.Object] = s.isConfirmed[d.Object] || !s.needsReadyPod || !d.HasNoReadyPod
-		default:
-			s.differing[d.Object] = append(s.differing[d.Object], names[i])
-		}
+	return s.Comparer.CheckEach(ctx, s.spec, names,
+		func(i int) []*compare.DeployedObject { return s.objectsToRead(s.clusters[i], objects) },
+		func(i int, d compare.Difference) { s.add(names[i], d) })
+}
+
+// objectsToRead returns the undecided objects of which a member is a recipient.
+func (s *recipientSurvey) objectsToRead(c delivery.Cluster,
+	objects []*compare.DeployedObject) []*compare.DeployedObject {
+	if len(s.Comparer.Pool.AgentProcessIDs(c.Name)) == 0 {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(objects), func(o *compare.DeployedObject) bool {
+		isDecided := s.needsOneRecipient && s.isConfirmed[o]
+		return isDecided || !s.record.IsCurrent(c, o.Key)
 	})
 }
 
-// findDisagreement returns a problem if a recipient of an object has changed or deleted that object, or one that it uses.
+// add records whether a recipient runs an object.
+func (s *recipientSurvey) add(name string, d compare.Difference) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if d.Action == diff.Unknown {
+		return // A member that cannot be read neither confirms nor contradicts.
+	}
+	if !s.runs(name, d) {
+		s.differing[d.Object] = append(s.differing[d.Object], name)
+		return
+	}
+	if s.needsReadyPod && d.HasNoReadyPod {
+		return
+	}
+	s.isConfirmed[d.Object] = true
+}
+
+// findDisagreement returns a problem if a recipient of an object has changed or deleted that object, or one that
+// it uses.
 func (s *recipientSurvey) findDisagreement(o *compare.DeployedObject, used ...*compare.DeployedObject) rollout.Problem {
 	for _, changed := range append([]*compare.DeployedObject{o}, used...) {
 		names := slices.DeleteFunc(slices.Clone(s.differing[changed]), func(name string) bool {
@@ -79,50 +96,80 @@ func (s *recipientSurvey) findDisagreement(o *compare.DeployedObject, used ...*c
 // hasOnlyWrites reports whether a live object has its manifest and nothing more, apart from the writes that isHarmless
 // accepts.
 func hasOnlyWrites(d compare.Difference, isHarmless func(diff.Write) bool) bool {
-	return !d.HasAdditions && (d.Action == diff.Unchanged || d.Action == diff.Updated && len(d.Writes) > 0 &&
-		!slices.ContainsFunc(d.Writes, func(w diff.Write) bool { return !isHarmless(w) }))
+	if d.HasAdditions {
+		return false
+	}
+	if d.Action == diff.Unchanged {
+		return true
+	}
+	if d.Action != diff.Updated || len(d.Writes) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(d.Writes, func(w diff.Write) bool { return !isHarmless(w) })
 }
 
 // applicationOf identifies the objects that are copied either together or not at all. An object that was deployed
 // without Spinnaker has no application, and belongs with the other objects of its deploy.
 func applicationOf(o *compare.DeployedObject) string { return cmp.Or(o.Application(), o.RolloutID()) }
 
-// skipWithdrawn skips what a member has missed of each application with an object that no recipient would run after the
-// sync. Unlike an automatic sync, a manual one proceeds if the recipients disagree with each other or cannot be read.
+// skipWithdrawn skips what a member has missed of each application with an object that no recipient would run
+// after the sync. Unlike an automatic sync, a manual one proceeds if those members disagree or cannot be read.
 func (p *planner) skipWithdrawn(ctx context.Context, items [][]*item) error {
-	type memberObject struct{ account, key string }
 	var missed []*item
-	isMissed, isRepaired := map[*compare.DeployedObject]bool{}, map[memberObject]bool{}
 	for _, it := range slices.Concat(items...) {
-		isRepaired[memberObject{it.account, it.Object.Key}] = it.problem.ReasonCode == ""
-		if _, hasGap := p.gaps[it.account][it.Object.Key]; hasGap && it.Action != diff.Unchanged {
-			missed, isMissed[it.Object] = append(missed, it), true
+		if p.hasMissed(it.account, it.Object) && it.Action != diff.Unchanged {
+			missed = append(missed, it)
 		}
 	}
 	if len(missed) == 0 {
 		return nil
 	}
-	survey := recipientSurvey{planner: p, needsOneRecipient: true, runs: func(name string, d compare.Difference) bool {
-		return isRepaired[memberObject{name, d.Object.Key}] || hasOnlyWrites(d, func(w diff.Write) bool {
-			return w.IsRestart || w.IsReplicas && d.Fingerprint.Replicas > 0 || d.MayHaveDeployedValues && !w.IsEdit
-		})
-	}}
-	if err := survey.read(ctx, slices.DeleteFunc(slices.Clone(p.objects), func(o *compare.DeployedObject) bool {
-		return !isMissed[o]
-	})); err != nil {
+	survey, err := p.surveyMissed(ctx, missed, items)
+	if err != nil {
 		return err
 	}
-	problems := map[memberObject]rollout.Problem{}
+
+	type memberApplication struct{ account, application string }
+	problems := map[memberApplication]rollout.Problem{}
 	for _, it := range missed {
-		if name := (memberObject{it.account, applicationOf(it.Object)}); !survey.isConfirmed[it.Object] {
-			problems[name] = cmp.Or(problems[name], survey.findDisagreement(it.Object))
+		if !survey.isConfirmed[it.Object] {
+			id := memberApplication{it.account, applicationOf(it.Object)}
+			problems[id] = cmp.Or(problems[id], survey.findDisagreement(it.Object))
 		}
 	}
+
 	for _, it := range missed {
-		if found := problems[memberObject{it.account, applicationOf(it.Object)}]; found.ReasonCode != "" {
+		found := problems[memberApplication{it.account, applicationOf(it.Object)}]
+		if found.ReasonCode != "" {
 			it.problem = cmp.Or(it.problem, rollout.Problemf(found.ReasonCode,
 				"skipped: %s, and no other member runs it; %s", found.Reason, overwriteAdvice))
 		}
 	}
 	return nil
+}
+
+// surveyMissed looks for one recipient that would run each missed object after the sync has applied its items.
+func (p *planner) surveyMissed(ctx context.Context, missed []*item, items [][]*item) (*recipientSurvey, error) {
+	isRepaired := map[history.MemberObject]bool{}
+	for _, it := range slices.Concat(items...) {
+		isRepaired[history.MemberObject{Member: it.account, Key: it.Object.Key}] = !it.hasProblem()
+	}
+	survey := &recipientSurvey{planner: p, needsOneRecipient: true, runs: func(name string, d compare.Difference) bool {
+		return isRepaired[history.MemberObject{Member: name, Key: d.Object.Key}] ||
+			hasOnlyWrites(d, func(w diff.Write) bool { return keepsRelease(d, w) })
+	}}
+
+	isMissed := map[*compare.DeployedObject]bool{}
+	for _, it := range missed {
+		isMissed[it.Object] = true
+	}
+	objects := slices.DeleteFunc(slices.Clone(p.objects), func(o *compare.DeployedObject) bool { return !isMissed[o] })
+	return survey, survey.read(ctx, objects)
+}
+
+// keepsRelease reports whether a member still runs the release of an object in spite of a write.
+func keepsRelease(d compare.Difference, w diff.Write) bool {
+	isScaleAboveZero := w.IsReplicas && d.Fingerprint.Replicas > 0
+	isEarlierValue := d.MayHaveDeployedValues && !w.IsEdit // The group's values have changed since the deploy.
+	return w.IsRestart || isScaleAboveZero || isEarlierValue
 }

@@ -49,6 +49,12 @@ type Request struct {
 	claim *claim
 }
 
+func (r Request) selectMembers(members []string) []string {
+	return slices.DeleteFunc(slices.Clone(members), func(account string) bool {
+		return len(r.Accounts) > 0 && !slices.Contains(r.Accounts, account)
+	})
+}
+
 // Result is the result of Sync.
 type Result struct {
 	Accounts []AccountResult
@@ -96,36 +102,22 @@ func (sy *Syncer) sync(ctx context.Context, visible registry.Visibility, r Reque
 		return Result{}, err
 	}
 	req := deploy.SyncRequest{Set: planset.New(spec, nil), ID: rand.Text(), RequestedAt: time.Now(), DryRun: r.DryRun}
-	if r.claim != nil { // One agent that disconnects again must not block the other members.
-		req.ID, spec.SkipDisconnected, spec.WaitForDisconnected = r.claim.rolloutID, true, 0
+	req.Members = r.selectMembers(members)
+	if r.claim != nil {
+		req.ID = r.claim.rolloutID
 		spec.MaxConcurrent = cmp.Or(spec.MaxConcurrent, maxAutoSyncMembers)
+		// One agent that disconnects again must not block the other members.
+		spec.SkipDisconnected = true
+		spec.WaitForDisconnected = 0
 	}
 	req.OnRecorded = func() { onStarted(req.ID) }
-	req.Members = slices.DeleteFunc(slices.Clone(members), func(account string) bool {
-		return len(r.Accounts) > 0 && !slices.Contains(r.Accounts, account)
-	})
+
 	p := &planner{Syncer: sy, spec: spec, members: members, visible: visible, overwrite: r.Overwrite, claim: r.claim}
-	if err := p.load(ctx, req.Members); err != nil {
-		return Result{}, err
-	}
-	req.Interrupted = p.interrupted
-	items, err := p.findItems(ctx, req.Members)
+	items, unrepeatable, err := p.plan(ctx, &req)
 	if err != nil {
 		return Result{}, err
 	}
-	if r.claim != nil {
-		req.Admit, err = p.applyCopyCheck(ctx, req.Members, items)
-	}
-	var unrepeatable []unrepeatableChanges
-	if err == nil {
-		unrepeatable, err = p.checkUnrepeatable(ctx, req.Members)
-	}
-	if err == nil {
-		err = p.planMembers(ctx, req, items)
-	}
-	if err != nil {
-		return Result{}, err
-	}
+
 	outcome, err := sy.Deployer.RunSync(ctx, req)
 	if err != nil {
 		return Result{}, err
@@ -133,26 +125,70 @@ func (sy *Syncer) sync(ctx context.Context, visible registry.Visibility, r Reque
 	for i, account := range req.Members {
 		setProblems(account, items[i], outcome)
 	}
-	if !r.DryRun && ctx.Err() == nil {
-		err = sy.checkApplied(ctx, req, items)
-	}
-	if !r.DryRun && err == nil {
-		if err = p.recordDeliveries(ctx, req, items, unrepeatable, outcome); err == nil && r.claim != nil {
-			r.claim.isRecorded = true
-		}
+
+	if !r.DryRun {
+		err = p.checkAndRecord(ctx, req, items, unrepeatable, outcome)
 	}
 	return p.newResult(req.Members, items, unrepeatable, outcome), cmp.Or(err, ctx.Err())
+}
+
+// plan applies every rule, and sets the plans of a request. Its results are in the order of req.Members.
+func (p *planner) plan(ctx context.Context, req *deploy.SyncRequest) ([][]*item, []unrepeatableChanges, error) {
+	if err := p.load(ctx, req.Members); err != nil {
+		return nil, nil, err
+	}
+	req.Interrupted = p.interrupted
+
+	items, err := p.findItems(ctx, req.Members)
+	if err != nil {
+		return nil, nil, err
+	}
+	if p.isAutomatic() {
+		req.Admit, err = p.applyCopyCheck(ctx, req.Members, items)
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+
+	unrepeatable, err := p.checkUnrepeatable(ctx, req.Members)
+	if err != nil {
+		return nil, nil, err
+	}
+	return items, unrepeatable, p.planMembers(ctx, *req, items)
+}
+
+// checkAndRecord checks the applied items, and records the result of the sync. A canceled sync records it unchecked.
+func (p *planner) checkAndRecord(ctx context.Context, req deploy.SyncRequest, items [][]*item,
+	unrepeatable []unrepeatableChanges, outcome deploy.SyncOutcome) error {
+	if ctx.Err() == nil {
+		if err := p.checkApplied(ctx, req, items); err != nil {
+			return err
+		}
+	}
+	if err := p.recordDeliveries(ctx, req, items, unrepeatable, outcome); err != nil {
+		return err
+	}
+	if p.isAutomatic() {
+		p.claim.isRecorded = true
+	}
+	return nil
 }
 
 // setProblems sets the problem of each item that the rollout did not repair. It uses the redacted reasons, because the
 // caller of a sync did not supply the manifests and must not see their content.
 func setProblems(account string, items []*item, outcome deploy.SyncOutcome) {
-	m, failedObject := findMember(outcome, account), outcome.FailedObjectByMember[account]
+	m := findMember(outcome, account)
+	failedObject := outcome.FailedObjectByMember[account]
+	// The failed object can also be a verification Job, whose failure concerns every item.
+	hasFailedItem := failedObject != "" &&
+		slices.ContainsFunc(items, func(it *item) bool { return it.Object.Key == failedObject })
+
 	for _, it := range items {
+		if it.hasProblem() {
+			continue
+		}
 		switch {
-		case it.problem.ReasonCode != "":
-		case m.HasSucceeded() && outcome.Outcome == rollout.Stopped && outcome.WasInterrupted() &&
-			m.Wave == outcome.StartedWaveCount: // The soak may not have ended.
+		case m.HasSucceeded() && wasWaveInterrupted(outcome, m.Wave): // The soak may not have ended.
 			it.problem = rollout.Problemf(reasoncode.Interrupted, "applied, but the sync stopped during its checks")
 		case m.HasSucceeded():
 			if len(it.Unrepaired) > 0 {
@@ -160,14 +196,18 @@ func setProblems(account string, items []*item, outcome deploy.SyncOutcome) {
 			}
 		case m.Phase == rollout.Pending:
 			it.problem = rollout.Problemf(reasoncode.NotStarted, "not started")
-		case failedObject == "" || failedObject == it.Object.Key || !slices.ContainsFunc(items,
-			func(it *item) bool { return it.Object.Key == failedObject }): // The key can be that of a Job.
+		case hasFailedItem && it.Object.Key != failedObject:
+			it.problem = blockedBy(failedObject)
+		default:
 			it.problem = rollout.Problemf(cmp.Or(m.ReasonCode, reasoncode.NotReady), "%s",
 				cmp.Or(m.Reason, "not healthy yet"))
-		default:
-			it.problem = blockedBy(failedObject)
 		}
 	}
+}
+
+// wasWaveInterrupted reports whether an interruption has stopped a sync during the given wave.
+func wasWaveInterrupted(outcome deploy.SyncOutcome, wave int) bool {
+	return outcome.Outcome == rollout.Stopped && outcome.WasInterrupted() && wave == outcome.StartedWaveCount
 }
 
 // findMember returns the state of an account in a sync's rollout. An account that took no part is pending.
@@ -180,14 +220,15 @@ func findMember(outcome deploy.SyncOutcome, account string) rollout.Member {
 
 // checkApplied checks the applied items again. A controller or an automatic rollback may have reverted them.
 func (sy *Syncer) checkApplied(ctx context.Context, req deploy.SyncRequest, items [][]*item) error {
-	return sy.Comparer.CheckEach(ctx, req.Spec, req.Members, func(i int) (applied []*compare.DeployedObject) {
+	appliedObjects := func(i int) (applied []*compare.DeployedObject) {
 		for _, it := range items[i] {
-			if it.problem.ReasonCode == "" {
+			if !it.hasProblem() {
 				applied = append(applied, it.Object)
 			}
 		}
 		return applied
-	}, func(i int, d compare.Difference) {
+	}
+	return sy.Comparer.CheckEach(ctx, req.Spec, req.Members, appliedObjects, func(i int, d compare.Difference) {
 		it := items[i][slices.IndexFunc(items[i], func(it *item) bool { return it.Object == d.Object })]
 		if d.Action == diff.Unknown {
 			it.problem = rollout.Problemf(d.ReasonCode, "applied, but not verified: %s", d.Note)
@@ -199,14 +240,17 @@ func (sy *Syncer) checkApplied(ctx context.Context, req deploy.SyncRequest, item
 
 func (p *planner) newResult(accounts []string, items [][]*item, unrepeatable []unrepeatableChanges,
 	outcome deploy.SyncOutcome) Result {
-	r := Result{ObjectCount: len(p.objects) + len(p.outdated), OutdatedCauses: map[string]string{}}
-	if r.Error = outcome.ErrorMessage; r.Error != "" {
+	r := Result{ObjectCount: len(p.objects) + len(p.outdated), OutdatedCauses: map[string]string{},
+		Error: outcome.ErrorMessage}
+	if r.Error != "" {
 		r.ErrorCode = outcome.OutcomeCode()
 	}
+
 	for _, o := range p.outdated {
 		r.OutdatedCauses[o.Key] = o.Problem
 	}
 	r.OutdatedKeys = slices.Sorted(maps.Keys(r.OutdatedCauses))
+
 	for i, account := range accounts {
 		var objects []OutOfSyncObject
 		for _, it := range items[i] {
@@ -252,21 +296,25 @@ func (sy *Syncer) Start(ctx context.Context, visible registry.Visibility, reques
 			}
 			cancel()
 		})
+
 		res, err := sy.sync(syncCtx, visible, request, func(id string) { reply(syncReply{rolloutID: id}) })
 		if err != nil {
 			sy.Log.Warn("a background sync failed", "group", request.Group, "error", err.Error())
 		}
 		reply(syncReply{result: res, err: err})
 	}
+
 	waitCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), syncStartTimeout)
 	defer cancel()
-	switch err := sy.Jobs.Submit(waitCtx, run); {
-	case errors.Is(err, job.ErrTooManyJobs):
+	err = sy.Jobs.Submit(waitCtx, run)
+	if errors.Is(err, job.ErrTooManyJobs) {
 		return "", Result{}, fmt.Errorf("the bridge already runs %d syncs; nothing was changed; "+
 			"retry when one of them has ended", job.MaxJobs)
-	case err != nil:
+	}
+	if err != nil {
 		return "", Result{}, errors.New("the bridge is starting or shutting down; nothing was changed")
 	}
+
 	// Wait even if the caller disconnects, because the audit log records the result. Every job replies: its operations
 	// have deadlines, and a shutdown cancels it.
 	r := <-replies

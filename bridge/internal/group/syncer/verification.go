@@ -16,12 +16,16 @@ import (
 // This file decides which checks a member must pass before it counts as current.
 
 // needsChecks reports whether a member that has an object's manifest is still behind until the object has passed its
-// checks. The sync applies such a manifest again, which changes nothing, so that its rollout runs those checks. A
-// retry includes every object of the interrupted attempt, so that a rollback restores them together.
+// checks. The sync applies such a manifest again, which changes nothing, so that its rollout runs those checks.
 func (p *planner) needsChecks(account string, o *compare.DeployedObject) bool {
 	gap, hasGap := p.gaps[account][o.Key]
-	return hasGap && gap.Kind == delivery.Missed &&
-		(o.Step.Ref.IsWorkload() || o.HasJobs() || lacksFailedJobs(o, gap.Blocker) || p.interrupted[account].Keys[o.Key])
+	if !hasGap || gap.Kind != delivery.Missed {
+		return false
+	}
+	if p.interrupted[account].Keys[o.Key] {
+		return true // A retry includes every object of the interrupted attempt, so that a rollback reverts them all.
+	}
+	return o.Step.Ref.IsWorkload() || o.HasJobs() || lacksFailedJobs(o, gap.Blocker)
 }
 
 // lacksFailedJobs reports whether a member has failed verification Jobs that an older bridge did not store.
@@ -33,40 +37,51 @@ func lacksFailedJobs(o *compare.DeployedObject, b delivery.Blocker) bool {
 // can still sync a member in which those Jobs never ran, as in the release that stored the object.
 func (p *planner) findUnknownJobs(it *item) rollout.Problem {
 	const reason = "an older bridge ran the deploy and did not store its verification Jobs; deploy again"
-	switch blocker := p.gaps[it.account][it.Object.Key].Blocker; {
-	case lacksFailedJobs(it.Object, blocker):
+	blocker := p.gaps[it.account][it.Object.Key].Blocker
+	if lacksFailedJobs(it.Object, blocker) {
 		return rollout.Problemf(blocker.Code, "its verification failed, and "+reason)
-	case it.stored.HadJobs && it.Object.RolloutID() == "" && p.claim != nil:
+	}
+	lacksJobs := it.stored.HadJobs && it.Object.RolloutID() == ""
+	if lacksJobs && p.isAutomatic() {
 		return rollout.Problemf(reasoncode.NotVerified, reason)
 	}
 	return rollout.Problem{}
 }
 
-// verificationCommands returns the distinct Jobs of the items that the sync applies. A later Job of the same name
-// replaces the Job of an object other than a workload, which may have tested a workload that the member does not get.
+// verificationCommands returns the distinct Jobs of the items that the sync applies, starting with the oldest deploy.
 func (p *planner) verificationCommands(ctx context.Context, items []*item) (commands []*linkv1.Operation, err error) {
 	items = slices.DeleteFunc(slices.Clone(items), func(it *item) bool {
-		return it.problem.ReasonCode != "" || !it.Object.HasJobs()
+		return it.hasProblem() || !it.Object.HasJobs()
 	})
 	slices.SortStableFunc(items, func(a, b *item) int { return b.Object.DeployedAt.Compare(a.Object.DeployedAt) })
-	hasName, hasManifest := map[string]bool{}, map[string]bool{}
+
+	hasName := map[string]bool{}
+	hasManifest := map[string]bool{}
 	for _, it := range items {
 		jobs, err := p.Comparer.DesiredState.JobsFor(ctx, p.spec, it.Object.Object, it.account)
 		if err != nil {
 			return nil, err
 		}
+
 		var own []*linkv1.Operation
-		known := maps.Clone(hasName)
+		hasLaterJob := maps.Clone(hasName)
 		for _, job := range jobs {
 			op, err := job.VerificationCommand()
 			if err != nil {
 				return nil, err
 			}
-			name, manifest := job.VerificationRef().Key(), string(plan.Manifests(op))
+			name := job.VerificationRef().Key()
+			manifest := string(plan.Manifests(op))
 			it.jobKeys = append(it.jobKeys, name)
-			if !hasManifest[manifest] && (it.Step.Ref.IsController() || !known[name]) {
-				own, hasName[name], hasManifest[manifest] = append(own, op), true, true
+
+			// The Job of an object other than a workload may have tested a workload that the member does not get.
+			isReplaced := hasLaterJob[name] && !it.Step.Ref.IsController()
+			if hasManifest[manifest] || isReplaced {
+				continue
 			}
+			own = append(own, op)
+			hasName[name] = true
+			hasManifest[manifest] = true
 		}
 		commands = append(own, commands...)
 	}
