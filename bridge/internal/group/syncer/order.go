@@ -7,10 +7,64 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file decides whether a member's object is older than the desired state. It does no I/O.
+
+const overwriteAdvice = `deploy the version that you want, or run "fairlead group sync" with --overwrite`
+
+// skipNewer skips the items of one member that may be newer than the desired state. It also skips the updates of the
+// same release, because the newer object may depend on their current versions.
+func (p *planner) skipNewer(items []*item, gaps map[string]delivery.Gap) {
+	skippedKeys := map[string]string{} // By release.
+	for _, it := range items {
+		if it.hasProblem() || it.Action == diff.Unchanged {
+			continue
+		}
+		if code, reason := p.findReasonToKeep(it, gaps); code != "" {
+			it.problem = rollout.Problemf(code, "skipped: %s; %s", reason, overwriteAdvice)
+			skippedKeys[it.release()] = it.Object.Key
+		}
+	}
+
+	for _, it := range items {
+		if it.hasProblem() || it.Action != diff.Updated {
+			continue
+		}
+		if key := skippedKeys[it.release()]; key != "" {
+			it.problem = rollout.Problemf(reasoncode.Blocked, "skipped with %s of the same release; %s", formatKey(key),
+				overwriteAdvice)
+		}
+	}
+}
+
+// findReasonToKeep returns why only a sync that overwrites may update or create the object of an item, or "".
+func (p *planner) findReasonToKeep(it *item, gaps map[string]delivery.Gap) (_ reasoncode.Code, reason string) {
+	if code, reason := it.findNewerChange(); code != "" {
+		return code, reason
+	}
+
+	gap, hasGap := gaps[it.Object.Key]
+	if it.Action == diff.Missing {
+		// The member had the object at the time of the backup.
+		if !hasGap && p.record.PredatesRestore(it.Object.Version(), p.restoredAt) {
+			return reasoncode.DatabaseRestored, "the restored database may lack its deletion or rollback " +
+				"(if so, delete it through the group)"
+		}
+		if gap.HasOtherVersion && gap.Kind == delivery.Missed {
+			return reasoncode.VersionConflict, "it would run next to an earlier version, which no sync disables"
+		}
+	}
+
+	// After an edit has stopped an automatic sync, the status says that only --overwrite discards that edit.
+	hasReportedEdit := gap.Blocker.Code == reasoncode.ConcurrentChange && it.Action == diff.Updated
+	if p.isAutomatic() || hasReportedEdit {
+		return it.findManualChange(gap)
+	}
+	return "", ""
+}
 
 // findNewerChange returns why the object is or may be newer than the desired state, or "" if it is older.
 func (it *item) findNewerChange() (_ reasoncode.Code, reason string) {
