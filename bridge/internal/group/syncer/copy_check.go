@@ -155,9 +155,10 @@ func (c *copyCheck) readRecipients(ctx context.Context) (map[*compare.DeployedOb
 		return findUncheckable(o).ReasonCode != ""
 	})
 
-	e.survey = &recipientSurvey{planner: c.planner, needsReadyPod: true, runs: func(_ string, d compare.Difference) bool {
+	isAtMostRestarted := func(_ string, d compare.Difference) bool {
 		return hasOnlyWrites(d, func(w diff.Write) bool { return w.IsRestart })
-	}}
+	}
+	e.survey = &recipientSurvey{planner: c.planner, needsReadyPod: true, runs: isAtMostRestarted}
 	err := e.survey.read(ctx, objects)
 	if err != nil {
 		return nil, err
