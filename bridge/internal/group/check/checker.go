@@ -81,55 +81,82 @@ func (o objectStatus) hasFailed() bool { return o.result != nil && o.result.Code
 
 func (o objectStatus) isHealthy() bool { return o.result != nil && o.result.Code == rollout.Success }
 
+// isProgressing is also true if the object could not be read.
+func (o objectStatus) isProgressing() bool { return o.result == nil }
+
 // failsBefore reports whether fail-after expires for the object before t. A zero t means never.
 func (o objectStatus) failsBefore(t time.Time) bool {
-	return !o.failsAt.IsZero() && (t.IsZero() || o.failsAt.Before(t))
+	if o.failsAt.IsZero() {
+		return false
+	}
+	return t.IsZero() || o.failsAt.Before(t)
 }
 
 // WaitUntilHealthy waits until every awaited object in a member is healthy and every object still has the rollout's
 // change.
 func (c *Checker) WaitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
-	report func(rollout.Problem)) (result rollout.Result) {
-	defer func() {
-		c.Detail.WasHealthy = c.Detail.WasHealthy || result.Code == rollout.Success
-		result.UptimeWasShortened = c.hasShortenedUptime()
-	}()
+	report func(rollout.Problem)) rollout.Result {
 	c.budget = a.Budget
 	if c.Detail.FirstCheckAt.IsZero() {
 		c.Detail.FirstCheckAt = time.Now()
 	}
-	p, timeout := c.Plan, a.Timeout
-	if p.PlanningFailed() {
-		return rollout.Result{Problem: p.Problem}
+
+	result := c.awaitObjects(ctx, a, report)
+	if result.Code == rollout.Success {
+		c.Detail.WasHealthy = true
 	}
-	c.steps = c.selectSteps(ctx, p.Steps)
+	result.UptimeWasShortened = c.hasShortenedUptime()
+	return result
+}
+
+func (c *Checker) awaitObjects(ctx context.Context, a rollout.HealthCheck,
+	report func(rollout.Problem)) rollout.Result {
+	if c.Plan.PlanningFailed() {
+		return rollout.Result{Problem: c.Plan.Problem}
+	}
+	c.steps = c.selectSteps(ctx, c.Plan.Steps)
+	timeout := a.Timeout
 	if slices.ContainsFunc(c.steps, func(s checkedStep) bool { return s.Ref.HasKind("job") }) {
 		timeout = max(timeout, minJobTimeout)
 	}
 	// Keep the reads out of the history, which already has the dry run and the change of each object.
 	c.Client = c.Client.ForPolling().WithRepeatedReads()
 	c.OnEarlyFailure = sync.OnceFunc(c.OnEarlyFailure) // Several concurrent reads can find a failure.
-	problem, since := rollout.Problemf(reasoncode.Timeout, "the resource could not be read"), time.Now()
-	for verify := a.VerifyAllObjects; ctx.Err() == nil && time.Since(since) < timeout; verify = true {
-		if r := c.checkObjects(ctx, since.Add(timeout), verify, func(p rollout.Problem) {
-			if p != problem {
-				problem = p
-				report(p)
-			}
-		}); r != nil {
-			return *r
-		}
-		for _, t := range c.Detail.Objects {
-			if c.ProgressResetsTimeout && t.ProgressedAt.After(since) {
-				since = t.ProgressedAt
-			}
+
+	problem := rollout.Problemf(reasoncode.Timeout, "the resource could not be read")
+	reportIfNew := func(p rollout.Problem) {
+		if p != problem {
+			problem = p
+			report(p)
 		}
 	}
+	verifyAll := a.VerifyAllObjects
+	since := time.Now()
+	for ctx.Err() == nil && time.Since(since) < timeout {
+		if result := c.checkObjects(ctx, since.Add(timeout), verifyAll, reportIfNew); result != nil {
+			return *result
+		}
+		verifyAll = true // Any object may have changed during the wait.
+		if c.ProgressResetsTimeout {
+			since = c.lastProgressSince(since)
+		}
+	}
+
 	prefix := "not healthy after " + timeout.String()
 	if c.ProgressResetsTimeout {
 		prefix += " without progress"
 	}
 	return rollout.Result{Problem: problem.WithPrefix(prefix + " (readinessTimeout): ")}
+}
+
+// lastProgressSince returns when any object last made progress, or the given time if that is later.
+func (c *Checker) lastProgressSince(last time.Time) time.Time {
+	for _, t := range c.Detail.Objects {
+		if t.ProgressedAt.After(last) {
+			last = t.ProgressedAt
+		}
+	}
+	return last
 }
 
 // checkObjects reads the objects, and watches the progressing ones in turn for up to WatchTimeout. It returns nil if
@@ -138,14 +165,21 @@ func (c *Checker) checkObjects(ctx context.Context, deadline time.Time, verifyAl
 	report func(rollout.Problem)) *rollout.Result {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	pending, o := c.readWorstStatus(ctx, slices.DeleteFunc(slices.Clone(c.steps), func(s checkedStep) bool {
-		return !verifyAll && !s.needsHealthCheck || c.Detail.Objects[s.Ref.Key()].RanToCompletion
-	}))
-	for until := time.Now().Add(WatchTimeout); o.result == nil && ctx.Err() == nil; {
-		if report(o.problem); !time.Now().Before(until) {
+	steps := slices.DeleteFunc(slices.Clone(c.steps), func(s checkedStep) bool {
+		isNeeded := verifyAll || s.needsHealthCheck
+		return !isNeeded || c.Detail.Objects[s.Ref.Key()].RanToCompletion
+	})
+	pending, o := c.readWorstStatus(ctx, steps)
+
+	until := time.Now().Add(WatchTimeout)
+	for o.isProgressing() && ctx.Err() == nil {
+		report(o.problem)
+		if !time.Now().Before(until) {
 			break
 		}
-		if o = c.awaitChange(ctx, pending[0].Step, o, until); o.isHealthy() {
+
+		o = c.awaitChange(ctx, pending[0].Step, o, until)
+		if o.isHealthy() {
 			pending, o = c.readWorstStatus(ctx, pending[1:])
 		}
 		if o.isHealthy() && len(c.steps) > 1 { // The other objects may have changed during the wait.
@@ -158,30 +192,39 @@ func (c *Checker) checkObjects(ctx context.Context, deadline time.Time, verifyAl
 // recordProgress records when a workload has more updated, available pods than ever before. A pod that becomes ready
 // again, or a new pod that crashes, is therefore not progress.
 func recordProgress(t *history.TrackedObject, live plan.Object) {
-	count := live.NestedObject("status").IntField
-	// No status has that number, so assume that all old pods are available.
-	pods := count("availableReplicas") - (count("replicas") - count("updatedReplicas"))
-	switch {
-	case live.UnobservedVersion() != "":
-		return
-	case t.Ref.HasKind("daemonSet"):
-		pods = count("numberAvailable") - (count("currentNumberScheduled") - count("updatedNumberScheduled"))
-	case t.Ref.HasKind("replicaSet", "job"): // They have no old pods.
-		pods = count("availableReplicas") + count("succeeded")
+	if live.UnobservedVersion() != "" {
+		return // The status describes an earlier generation.
 	}
+	pods := countUpdatedPods(t.Ref, live)
 	if t.MaxUpdatedPods == nil || pods > *t.MaxUpdatedPods {
-		t.MaxUpdatedPods, t.ProgressedAt = &pods, time.Now()
+		t.MaxUpdatedPods = &pods
+		t.ProgressedAt = time.Now()
 	}
+}
+
+// countUpdatedPods returns how many pods are both updated and available. No status has that number, so it assumes that
+// all old pods are available.
+func countUpdatedPods(ref plan.Ref, live plan.Object) int64 {
+	count := live.NestedObject("status").IntField
+	switch {
+	case ref.HasKind("daemonSet"):
+		return count("numberAvailable") - (count("currentNumberScheduled") - count("updatedNumberScheduled"))
+	case ref.HasKind("replicaSet", "job"): // They have no old pods.
+		return count("availableReplicas") + count("succeeded")
+	}
+	return count("availableReplicas") - (count("replicas") - count("updatedReplicas"))
 }
 
 // selectSteps returns the steps whose objects the health check reads.
 func (c *Checker) selectSteps(ctx context.Context, steps []plan.Step) []checkedStep {
 	var selected []checkedStep
 	for _, step := range steps {
-		if awaited := c.needsHealthCheck(ctx, step); awaited || plan.NeedsFingerprint(step) {
-			selected = slices.DeleteFunc(selected, func(s checkedStep) bool { return s.Ref.Key() == step.Ref.Key() })
-			selected = append(selected, checkedStep{Step: step, needsHealthCheck: awaited})
+		isAwaited := c.needsHealthCheck(ctx, step)
+		if !isAwaited && !plan.NeedsFingerprint(step) {
+			continue
 		}
+		selected = slices.DeleteFunc(selected, func(s checkedStep) bool { return s.Ref.Key() == step.Ref.Key() })
+		selected = append(selected, checkedStep{Step: step, needsHealthCheck: isAwaited})
 	}
 	return selected
 }
@@ -234,9 +277,11 @@ func (c *Checker) awaitChange(ctx context.Context, step plan.Step, last objectSt
 	if !last.healthyAt.IsZero() && last.healthyAt.Before(until) {
 		until = last.healthyAt
 	}
+
 	start := time.Now()
 	o := c.readHealth(ctx, step, last.resourceVersion, time.Until(until))
-	if o.result == nil && (o.resourceVersion == last.resourceVersion || o.resourceVersion == "") {
+	hasNewVersion := o.resourceVersion != "" && o.resourceVersion != last.resourceVersion
+	if o.isProgressing() && !hasNewVersion {
 		// Sleep to avoid a busy loop. The read returns immediately if the agent is disconnected or too old to support
 		// watching.
 		_ = backoff.Sleep(ctx, member.RetryInterval-time.Since(start)) // The caller checks ctx.
@@ -247,19 +292,28 @@ func (c *Checker) awaitChange(ctx context.Context, step plan.Step, last objectSt
 // readHealth is like readObjectStatus, but also compares the object with the time when its member became healthy.
 func (c *Checker) readHealth(ctx context.Context, step plan.Step, afterVersion string,
 	wait time.Duration) objectStatus {
-	key, o := step.Ref.Key(), c.readObjectStatus(ctx, step, afterVersion, wait)
-	switch isHealthy := o.isHealthy(); {
-	case o.live == nil || !isHealthy && (o.result != nil || !c.Detail.WasHealthy):
+	o := c.readObjectStatus(ctx, step, afterVersion, wait)
+	if o.live == nil || o.hasFailed() {
 		return o
-	case !c.Detail.WasHealthy: // A container may restart until all of the member's objects are healthy.
+	}
+	if o.isProgressing() && !c.Detail.WasHealthy {
+		return o
+	}
+
+	key := step.Ref.Key()
+	if !c.Detail.WasHealthy { // A container may restart until all of the member's objects are healthy.
 		c.updateSoak(key, func(s *history.SoakedObject) { s.Restarts = nil })
-	case !isHealthy && !o.problem.IsDegraded && isOnlyScaling(c.Detail.Objects[key].Soak, o.live):
+	}
+	// A workload that was healthy stays healthy while it is only being scaled.
+	if o.isProgressing() && !o.problem.IsDegraded && isOnlyScaling(c.Detail.Objects[key].Soak, o.live) {
 		o.result = &rollout.Result{Code: rollout.Success}
 	}
 	if !c.IsNewRevision(key) {
 		return o
 	}
-	switch r := c.checkRestarts(ctx, key, o); r.Code {
+
+	r := c.checkRestarts(ctx, key, o)
+	switch r.Code {
 	case rollout.Success:
 		return o
 	case rollout.Unknown:
@@ -274,96 +328,161 @@ func (c *Checker) readHealth(ctx context.Context, step plan.Step, afterVersion s
 func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVersion string,
 	wait time.Duration) objectStatus {
 	key := step.Ref.Key()
-	t, tracked := c.Detail.Objects[key]
-	if !tracked {
+	t, isTracked := c.Detail.Objects[key]
+	if !isTracked {
 		t.Ref = step.Ref
 	}
-	get := member.NewGet(t.Ref)
-	get.Diagnose, get.ManagedFields = t.Ref.IsWorkload(), !t.Ref.IsWorkload()
-	get.WaitAfterVersion = t.JobVersion
-	if afterVersion != "" && wait > 0 && (t.JobVersion != "" || !t.Ref.HasKind("job")) {
-		// Round up, so that the agent does not respond just before a fail-after limit expires.
-		get.WaitAfterVersion, get.WaitMs = afterVersion, uint32((wait + time.Millisecond - 1).Milliseconds())
-	}
-	live, a := c.Client.GetObject(ctx, c.MemberName, get)
+
+	live, a := c.Client.GetObject(ctx, c.MemberName, newStatusGet(t, afterVersion, wait))
 	if !a.OK() {
 		// Near the deadline, wait for ctx to end. The agent can abort the read slightly earlier, and that error must
 		// not replace the reason why the object is unhealthy.
-		if deadline, _ := ctx.Deadline(); time.Until(deadline) < member.RetryInterval {
+		deadline, _ := ctx.Deadline()
+		if time.Until(deadline) < member.RetryInterval {
 			<-ctx.Done()
 		}
 		reason := t.Ref.String() + ": " + a.ToProblem(nil, step.MayTouchSecret).Reason
 		return objectStatus{problem: rollout.Problem{ReasonCode: a.ReasonCode(), Reason: reason}}
 	}
-	defer func() { c.Detail.Objects[key] = t }()
-	current := a.Decoder.ContentFingerprint(live)
+
 	if t.FingerprintAfter == nil { // Release 0.2.0 stored no fingerprint after a change, so use the current one.
 		t.FingerprintAfter = new(live.Fingerprint())
 	}
-	finalResult := func(verdict rollout.ResultCode, format string, args ...any) objectStatus {
-		result := &rollout.Result{Code: verdict}
-		if verdict != rollout.Success {
-			result.Problem = rollout.Problemf(reasoncode.ConcurrentChange, format, args...)
-		}
-		return objectStatus{result: result, live: live, restartCount: a.Outcome.RestartCount}
+	o := c.assessObject(step, &t, live, a)
+	c.Detail.Objects[key] = t
+	return o
+}
+
+func newStatusGet(t history.TrackedObject, afterVersion string, wait time.Duration) *linkv1.Get {
+	get := member.NewGet(t.Ref)
+	get.Diagnose = t.Ref.IsWorkload()
+	get.ManagedFields = !t.Ref.IsWorkload()
+	get.WaitAfterVersion = t.JobVersion
+	if afterVersion == "" || wait <= 0 {
+		return get
 	}
-	switch {
-	case live == nil && t.Ref.IsJobOrPod():
-		return finalResult(rollout.Failure, "%s was deleted before its result was known", t.Ref)
-	case live == nil:
-		return finalResult(rollout.Conflict, "%s was deleted", t.Ref)
-	case !t.FingerprintAfter.Matches(current) && !c.isRoutine(key) && !diff.IsOnlyFilledIn(step.Manifest, live):
-		return finalResult(rollout.Conflict, "%s no longer has this change", t.Ref)
-	case current.Replicas < t.FingerprintAfter.Replicas && (current.Replicas == 0 || step.Op.GetScale() != nil):
-		// Treat a scale-down as a conflict, because a broken workload looks healthy once its pods are gone.
-		return finalResult(rollout.Conflict, "%s was scaled down to %d replicas", t.Ref, current.Replicas)
-	case step.Op.GetRolloutPause() != nil:
-		return finalResult(rollout.Success, "")
+	if t.Ref.HasKind("job") && t.JobVersion == "" {
+		return get // The agent could return the result of an earlier run.
 	}
-	recordProgress(&t, live)
-	// A cause that is older than the rollout gets the full fail-after limit, even if no pipeline started the rollout.
-	for _, cause := range a.Outcome.GetCauses() {
-		cause.AgeMs = min(cause.GetAgeMs(), uint64(time.Since(c.Detail.FirstCheckAt).Milliseconds()))
+
+	get.WaitAfterVersion = afterVersion
+	// Round up, so that the agent does not respond just before a fail-after limit expires.
+	get.WaitMs = uint32((wait + time.Millisecond - 1).Milliseconds())
+	return get
+}
+
+// assessObject returns the status of an object that was read, and updates t. live is nil if the object does not exist.
+func (c *Checker) assessObject(step plan.Step, t *history.TrackedObject, live plan.Object,
+	a member.Result) objectStatus {
+	o := objectStatus{live: live, restartCount: a.Outcome.RestartCount}
+	o.result = c.findConcurrentChange(step, *t, live, a.Decoder.ContentFingerprint(live))
+	if o.result != nil {
+		return o
 	}
-	status := c.Policy.For(c.MemberName).Assess(live, a.Outcome.GetCauses())
-	if status.TimeUntilHealthy > 0 {
-		status.TimeUntilHealthy = c.limitUptimeWait(&t, a.Outcome, status.TimeUntilHealthy)
-		if status.TimeUntilHealthy <= 0 {
-			status = c.Policy.For(c.MemberName).Assess(live, nil)
-		}
+	if step.Op.GetRolloutPause() != nil { // A paused workload makes no progress.
+		o.result = &rollout.Result{Code: rollout.Success}
+		return o
 	}
-	// The status of a custom resource and the causes of a workload can quote any part of the manifest.
-	mayQuoteSecret := step.MayTouchSecret && (!t.Ref.IsWorkload() || len(a.Outcome.GetCauses()) > 0)
-	if mayQuoteSecret && status.Reason != "" {
-		// Drop the end of a truncated reason, because it can start within a value, which redaction does not recognize.
-		status.Reason = redact.Text(step.Op, strings.SplitAfter(status.Reason, "…")[0])
-	}
-	problem := member.HealthProblem(status, mayQuoteSecret).WithPrefix(t.Ref.String() + ": ")
-	problem.IsDegraded = status.IsDegraded
+
+	recordProgress(t, live)
+	status := c.applyPolicy(t, live, a.Outcome)
+	problem := healthProblem(step, t.Ref, status, a.Outcome)
 	switch status.State {
 	case health.Healthy:
-		t.RanToCompletion = t.Ref.HasKind("job") || t.Ref.HasKind("pod") &&
-			live.NestedObject("status").StringField("phase") == "Succeeded"
+		t.RanToCompletion = hasCompleted(t.Ref, live)
 		t.Soak = withHealthyState(t.Soak, live)
-		return finalResult(rollout.Success, "")
+		o.result = &rollout.Result{Code: rollout.Success}
+		return o
 	case health.Failed:
 		if status.OverridesClouddriver {
 			c.OnEarlyFailure()
 		}
 		return objectStatus{result: &rollout.Result{Code: rollout.Failure, Problem: problem}}
 	}
-	o := objectStatus{live: live, problem: problem, restartCount: a.Outcome.RestartCount,
-		resourceVersion: live.ResourceVersion()}
-	if status.TimeUntilFailure > 0 {
-		o.failsAt = time.Now().Add(status.TimeUntilFailure)
-	}
+
+	o.problem = problem
+	o.resourceVersion = live.ResourceVersion()
 	o.namesProbe = slices.ContainsFunc(a.Outcome.GetCauses(), func(cause *linkv1.Cause) bool {
 		return cause.GetType() == linkv1.Cause_TYPE_PROBE_FAILURE
 	})
+	if status.TimeUntilFailure > 0 {
+		o.failsAt = time.Now().Add(status.TimeUntilFailure)
+	}
 	if status.TimeUntilHealthy > 0 {
 		o.healthyAt = time.Now().Add(status.TimeUntilHealthy)
 	}
 	return o
+}
+
+// findConcurrentChange returns a result if an object no longer is as the rollout left it, or else nil.
+func (c *Checker) findConcurrentChange(step plan.Step, t history.TrackedObject, live plan.Object,
+	current plan.Fingerprint) *rollout.Result {
+	result := func(code rollout.ResultCode, format string, args ...any) *rollout.Result {
+		return &rollout.Result{Code: code, Problem: rollout.Problemf(reasoncode.ConcurrentChange, format, args...)}
+	}
+	if live == nil && t.Ref.IsJobOrPod() {
+		return result(rollout.Failure, "%s was deleted before its result was known", t.Ref)
+	}
+	if live == nil {
+		return result(rollout.Conflict, "%s was deleted", t.Ref)
+	}
+
+	hasOtherVersion := !t.FingerprintAfter.Matches(current)
+	if hasOtherVersion && !c.isRoutine(step.Ref.Key()) && !diff.IsOnlyFilledIn(step.Manifest, live) {
+		return result(rollout.Conflict, "%s no longer has this change", t.Ref)
+	}
+
+	// An autoscaler may remove pods. But a broken workload looks healthy once all of its pods are gone, and a scale is
+	// about the number of pods.
+	hasFewerReplicas := current.Replicas < t.FingerprintAfter.Replicas
+	needsReplicas := current.Replicas == 0 || step.Op.GetScale() != nil
+	if hasFewerReplicas && needsReplicas {
+		return result(rollout.Conflict, "%s was scaled down to %d replicas", t.Ref, current.Replicas)
+	}
+	return nil
+}
+
+// applyPolicy assesses a live object with the member's policy.
+func (c *Checker) applyPolicy(t *history.TrackedObject, live plan.Object,
+	outcome *linkv1.Outcome) readiness.Assessment {
+	// A cause that is older than the rollout gets the full fail-after limit, even if no pipeline started the rollout.
+	for _, cause := range outcome.GetCauses() {
+		cause.AgeMs = min(cause.GetAgeMs(), uint64(time.Since(c.Detail.FirstCheckAt).Milliseconds()))
+	}
+	status := c.Policy.For(c.MemberName).Assess(live, outcome.GetCauses())
+	if status.TimeUntilHealthy <= 0 {
+		return status
+	}
+
+	status.TimeUntilHealthy = c.limitUptimeWait(t, outcome, status.TimeUntilHealthy)
+	if status.TimeUntilHealthy <= 0 { // The shortened wait has ended, and it was the only cause.
+		return c.Policy.For(c.MemberName).Assess(live, nil)
+	}
+	return status
+}
+
+// healthProblem describes a status without quoting a Secret.
+func healthProblem(step plan.Step, ref plan.Ref, status readiness.Assessment,
+	outcome *linkv1.Outcome) rollout.Problem {
+	// The status of a custom resource and the causes of a workload can quote any part of the manifest.
+	mayQuoteManifest := !ref.IsWorkload() || len(outcome.GetCauses()) > 0
+	mayQuoteSecret := step.MayTouchSecret && mayQuoteManifest
+	if mayQuoteSecret && status.Reason != "" {
+		// Drop the end of a truncated reason, because it can start within a value, which redaction does not recognize.
+		status.Reason = redact.Text(step.Op, strings.SplitAfter(status.Reason, "…")[0])
+	}
+
+	problem := member.HealthProblem(status, mayQuoteSecret).WithPrefix(ref.String() + ": ")
+	problem.IsDegraded = status.IsDegraded
+	return problem
+}
+
+// hasCompleted reports whether a healthy object has run to completion.
+func hasCompleted(ref plan.Ref, live plan.Object) bool {
+	if ref.HasKind("pod") {
+		return live.NestedObject("status").StringField("phase") == "Succeeded"
+	}
+	return ref.HasKind("job")
 }
 
 // isRoutine reports whether the plan only scales or restarts an object, so that its version may change meanwhile.

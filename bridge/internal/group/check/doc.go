@@ -1,6 +1,9 @@
-// Package check waits until one member is healthy, and verifies that it stays healthy.
+// Package check waits until one member is healthy (Checker.WaitUntilHealthy), and verifies that it stays healthy
+// (Checker.Soak).
 //   - Readiness does not prove health, because a container without a probe is ready until it exits. Restarts therefore
 //     count from the time when the member becomes healthy.
 //   - A member is healthy only while its objects still have the fingerprints that the rollout left.
+//   - An object that cannot be read is neither healthy nor failed. During a soak, the same is true of a workload that
+//     is only being scaled or drained.
 //   - Each member is assessed with its own policy. A check never requests container log lines.
 package check

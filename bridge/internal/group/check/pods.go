@@ -40,22 +40,29 @@ func (c *Checker) checkRestarts(ctx context.Context, key string, o objectStatus)
 // force is true, it does nothing if the pods were read recently and the agent has found no new restart.
 func (c *Checker) checkSoakedPods(ctx context.Context, key string, o objectStatus, force bool) rollout.Result {
 	t := c.Detail.Objects[key]
-	force = force || o.restartCount != nil && *o.restartCount > t.Soak.RestartCount()
-	if !force && time.Since(t.Soak.PodsListedAt) < podListInterval {
+	hasNewRestart := o.restartCount != nil && *o.restartCount > t.Soak.RestartCount()
+	wasListedRecently := time.Since(t.Soak.PodsListedAt) < podListInterval
+	if wasListedRecently && !force && !hasNewRestart {
 		return rollout.Result{Code: rollout.Success}
 	}
 	pods, r := c.readPods(ctx, key, o)
 	if r.Code != rollout.Success {
 		return r
 	}
+
 	ready := map[string]bool{}
 	for _, pod := range pods {
 		if pod.HasCondition("Ready") && !isDisrupted(pod) {
 			ready[pod.UID()] = true
 		}
 	}
-	c.updateSoak(key, func(s *history.SoakedObject) { s.ReadyPodUIDs, s.PodsListedAt = ready, time.Now() })
-	if pods != nil && len(t.Soak.ReadyPodUIDs) > 0 && countRemainingPods(t.Soak.ReadyPodUIDs, pods) == 0 {
+	c.updateSoak(key, func(s *history.SoakedObject) {
+		s.ReadyPodUIDs = ready
+		s.PodsListedAt = time.Now()
+	})
+
+	wereReady := t.Soak.ReadyPodUIDs
+	if pods != nil && len(wereReady) > 0 && countRemainingPods(wereReady, pods) == 0 {
 		r = unknownHealth(rollout.Problemf(reasoncode.PodsReplaced, "%s: all pods were replaced", t.Ref))
 		r.PodsWereReplaced = true
 	}
@@ -65,10 +72,13 @@ func (c *Checker) checkSoakedPods(ctx context.Context, key string, o objectStatu
 // readPods returns the pods of an object, or nil if it has no list of pods. It fails if a container has restarted since
 // the previous call, other than for an in-place resize.
 func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]plan.Object, rollout.Result) {
-	t, success := c.Detail.Objects[key], rollout.Result{Code: rollout.Success}
-	if t.RanToCompletion || !t.Ref.IsWorkload() && !plan.HasPodTemplate(o.live) {
+	t := c.Detail.Objects[key]
+	success := rollout.Result{Code: rollout.Success}
+	runsPods := t.Ref.IsWorkload() || plan.HasPodTemplate(o.live)
+	if t.RanToCompletion || !runsPods {
 		return nil, success
 	}
+
 	pods, a := c.listPods(ctx, o.live)
 	if a.FailedWith("Forbidden") || errors.Is(a.Err, member.ErrOutputTooLong) {
 		return nil, success // A retry cannot succeed, so rely on the workload's status, like every other health check.
@@ -77,31 +87,48 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]p
 		return nil, unknownHealth(rollout.Problemf(a.ReasonCode(), "%s: cannot list pods: %s", t.Ref,
 			a.ToProblem(nil, false).Reason))
 	}
+
 	restarts := map[string]int64{}
 	for _, pod := range pods {
-		resized, a := c.findResizes(ctx, key, pod)
+		isResized, a := c.findResizes(ctx, key, pod)
 		if a.IsTemporary() || a.IsTransient() {
 			return nil, unknownHealth(a.ToProblem(nil, false).WithPrefix(t.Ref.String() + ": cannot list events: "))
 		}
-		status := pod.NestedObject("status")
-		// A terminated pod may be left from an older revision, whose restarts the agent's count does not include.
-		isActive := status.StringField("phase") != "Failed" && status.StringField("phase") != "Succeeded"
-		for _, container := range slices.Concat(status.ListField("containerStatuses"), sidecarStatuses(pod)) {
-			id, count := pod.UID()+"/"+container.StringField("name"), container.IntField("restartCount")
-			switch hasRestarted := isActive && t.Soak.Restarts != nil && count > t.Soak.Restarts[id]; {
-			case resized[container.StringField("name")]:
-				restarts[id] = count
-			case hasRestarted && o.namesProbe: // The exit code would not show that a probe killed the container.
-				return nil, rollout.Result{Problem: o.problem}
-			case hasRestarted:
+		for _, container := range runningContainerStatuses(pod) {
+			name := container.StringField("name")
+			if !isResized[name] && hasRestarted(t.Soak, pod, container) {
+				if o.namesProbe { // The exit code would not show that a probe killed the container.
+					return nil, rollout.Result{Problem: o.problem}
+				}
 				return nil, rollout.Result{Problem: c.restartProblem(ctx, t.Ref, pod, container)}
-			case count > 0:
-				restarts[id] = count
+			}
+			if count := container.IntField("restartCount"); count > 0 || isResized[name] {
+				restarts[restartKey(pod, name)] = count
 			}
 		}
 	}
 	c.updateSoak(key, func(s *history.SoakedObject) { s.Restarts = restarts })
 	return pods, success
+}
+
+// restartKey returns the key of a container in history.SoakedObject.Restarts.
+func restartKey(pod plan.Object, container string) string { return pod.UID() + "/" + container }
+
+// hasRestarted reports whether a container has restarted since the pods were last read.
+func hasRestarted(soak history.SoakedObject, pod, container plan.Object) bool {
+	if soak.Restarts == nil {
+		return false // This is the first read.
+	}
+	// A terminated pod may be left from an older revision, whose restarts the agent's count does not include.
+	if phase := pod.NestedObject("status").StringField("phase"); phase == "Failed" || phase == "Succeeded" {
+		return false
+	}
+	return container.IntField("restartCount") > soak.Restarts[restartKey(pod, container.StringField("name"))]
+}
+
+// runningContainerStatuses returns the statuses of the containers that run for as long as their pod.
+func runningContainerStatuses(pod plan.Object) []plan.Object {
+	return slices.Concat(pod.NestedObject("status").ListField("containerStatuses"), sidecarStatuses(pod))
 }
 
 // WasOnlyResized reports whether in-place resizes explain all restarts of a workload since its rollout has ended.
@@ -116,9 +143,10 @@ func WasOnlyResized(ctx context.Context, client member.Client, account string, t
 // findResizes returns the containers of a pod that have restarted for an in-place resize. Like a drained pod, such a
 // pod need not stay ready.
 func (c *Checker) findResizes(ctx context.Context, key string, pod plan.Object) (map[string]bool, member.Result) {
-	soak, a := c.Detail.Objects[key].Soak, member.Success(c.MemberName)
+	soak := c.Detail.Objects[key].Soak
+	a := member.Success(c.MemberName)
 	found := podrestart.FindResizes(pod,
-		func(container string) int64 { return soak.Restarts[pod.UID()+"/"+container] },
+		func(container string) int64 { return soak.Restarts[restartKey(pod, container)] },
 		func(selector string) []byte {
 			a = c.listEvents(ctx, pod, selector)
 			return a.Output

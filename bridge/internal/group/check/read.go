@@ -23,13 +23,18 @@ func (c *Checker) readWorstStatus(ctx context.Context, steps []checkedStep) (pen
 			return o, !o.hasFailed()
 		})
 		for i, s := range batch {
-			switch o := statusOf(i); {
-			case o.hasFailed():
+			o := statusOf(i)
+			if o.hasFailed() {
 				return nil, o
-			case o.result != nil:
-			case worst.result != nil || o.failsBefore(worst.failsAt):
-				pending, worst = slices.Insert(pending, 0, s), o
-			default:
+			}
+			if o.isHealthy() {
+				continue
+			}
+
+			if worst.isHealthy() || o.failsBefore(worst.failsAt) {
+				pending = slices.Insert(pending, 0, s)
+				worst = o
+			} else {
 				pending = append(pending, s)
 			}
 		}
@@ -70,10 +75,13 @@ func readEach[R any](ctx context.Context, c *Checker, steps []checkedStep,
 
 // forObject returns a checker with its own copy of what the member's detail has for one object, which a read modifies.
 func (c *Checker) forObject(key string) *Checker {
-	own, detail := *c, *c.Detail
-	own.Detail, detail.Objects = &detail, map[string]history.TrackedObject{}
+	detail := *c.Detail
+	detail.Objects = map[string]history.TrackedObject{}
 	if t, tracked := c.Detail.Objects[key]; tracked {
 		detail.Objects[key] = t
 	}
+
+	own := *c
+	own.Detail = &detail
 	return &own
 }

@@ -32,10 +32,15 @@ func (c *Checker) restartProblem(ctx context.Context, workload plan.Ref, pod, co
 
 // failedLivenessProbe reports whether an event shows that a liveness probe caused a container's exit.
 func (c *Checker) failedLivenessProbe(ctx context.Context, pod plan.Object, container string, exit plan.Object) bool {
-	var state corev1.ContainerStateTerminated
-	if content, err := json.Marshal(exit); err != nil || json.Unmarshal(content, &state) != nil {
+	content, err := json.Marshal(exit)
+	if err != nil {
 		return false
 	}
+	var state corev1.ContainerStateTerminated
+	if err := json.Unmarshal(content, &state); err != nil {
+		return false
+	}
+
 	events := c.listEvents(ctx, pod, podrestart.EventSelector(pod.UID())).Output
 	message := " " + container + " failed liveness probe" // The rest of the message differs for a sidecar.
 	return podrestart.CausedExit(podrestart.LastKillTime(events, message), &state)

@@ -34,7 +34,10 @@ func withHealthyState(s history.SoakedObject, live plan.Object) history.SoakedOb
 // isOnlyScaling reports whether a progressing object has a new size, and has lost no ready pod that it still needs.
 func isOnlyScaling(s history.SoakedObject, live plan.Object) bool {
 	ready, desired := live.CountPods()
-	return desired != s.DesiredPods && (s.ReadyPods == nil || ready >= min(*s.ReadyPods, desired))
+	if desired == s.DesiredPods {
+		return false
+	}
+	return s.ReadyPods == nil || ready >= min(*s.ReadyPods, desired)
 }
 
 // Soak checks that the awaited objects of a member are healthy during all of a.Duration.
@@ -64,10 +67,35 @@ func (c *Checker) Soak(ctx context.Context, a rollout.SoakCheck) rollout.Result 
 // soakObjects watches the awaited objects concurrently, and then reads the objects that it could not watch. It returns
 // the worst result.
 func (c *Checker) soakObjects(ctx context.Context, a rollout.SoakCheck) rollout.Result {
+	watched, polled := c.splitSoaked(a.IsLast)
+	end := time.Now().Add(a.Duration)
+	result := c.watchObjects(ctx, watched, end, a.IsLast)
+	if result.Code != rollout.Success {
+		return result
+	}
+	if err := backoff.Sleep(ctx, time.Until(end)); err != nil {
+		return interruptedCheck()
+	}
+
+	for _, batch := range splitAwaited(polled) {
+		resultOf := readEach(ctx, c, batch, func(c *Checker, s checkedStep) (rollout.Result, bool) {
+			r := c.soakObject(ctx, s.Step, 0, a.IsLast)
+			return r, r.Code == rollout.Success
+		})
+		for i := range batch {
+			result = resultOf(i)
+			if result.Code != rollout.Success {
+				return result
+			}
+		}
+	}
+	return result
+}
+
+// splitSoaked returns the objects that one check of a soak watches, and those that it reads once.
+func (c *Checker) splitSoaked(isLast bool) (watched []plan.Step, polled []checkedStep) {
 	// Read the objects without a health check only at the end of the soak, unless they are the only objects.
-	readAll := a.IsLast || !slices.ContainsFunc(c.steps, func(s checkedStep) bool { return s.needsHealthCheck })
-	var watched []plan.Step
-	var polled []checkedStep
+	readAll := isLast || !slices.ContainsFunc(c.steps, func(s checkedStep) bool { return s.needsHealthCheck })
 	for _, s := range c.steps {
 		switch {
 		case s.needsHealthCheck && len(watched) < MaxSoakWatches:
@@ -76,52 +104,51 @@ func (c *Checker) soakObjects(ctx context.Context, a rollout.SoakCheck) rollout.
 			polled = append(polled, s)
 		}
 	}
-	end := time.Now().Add(a.Duration)
-	result := c.watchObjects(ctx, watched, end, a.IsLast)
-	if result.Code == rollout.Success && backoff.Sleep(ctx, time.Until(end)) != nil {
-		return unknownHealth(rollout.Problemf(reasoncode.Interrupted, "the check was interrupted"))
-	}
-	for _, batch := range splitAwaited(polled) {
-		if result.Code != rollout.Success {
-			break
-		}
-		resultOf := readEach(ctx, c, batch, func(c *Checker, s checkedStep) (rollout.Result, bool) {
-			r := c.soakObject(ctx, s.Step, 0, a.IsLast)
-			return r, r.Code == rollout.Success
-		})
-		for i := 0; i < len(batch) && result.Code == rollout.Success; i++ {
-			result = resultOf(i)
-		}
-	}
-	return result
+	return watched, polled
 }
 
-// watchObjects runs soakObject for all steps concurrently. A failure takes precedence over an unknown result.
+// watchObjects runs soakObject for all steps concurrently, and returns the worst result.
 func (c *Checker) watchObjects(ctx context.Context, steps []plan.Step, end time.Time,
 	isLast bool) rollout.Result {
-	results, checkers := make([]rollout.Result, len(steps)), make([]*Checker, len(steps))
+	results := make([]rollout.Result, len(steps))
+	checkers := make([]*Checker, len(steps))
 	var wg sync.WaitGroup
 	for i, step := range steps {
 		checkers[i] = c.forObject(step.Ref.Key())
 		wg.Go(func() { results[i] = checkers[i].soakObject(ctx, step, time.Until(end), isLast) })
 	}
 	wg.Wait()
+
 	worst := rollout.Result{Code: rollout.Success}
 	for i := range steps {
 		maps.Copy(c.Detail.Objects, checkers[i].Detail.Objects)
-		if r := results[i]; r.Code != rollout.Success && (worst.Code == rollout.Success ||
-			worst.Code == rollout.Unknown && (r.Code != rollout.Unknown || r.PodsWereReplaced)) {
-			worst = r
+		if isWorse(results[i], worst) {
+			worst = results[i]
 		}
 	}
 	return worst
+}
+
+// isWorse reports whether a result takes precedence over an earlier one. The order is the first failure, replaced pods,
+// any other unknown result, and success.
+func isWorse(r, earlier rollout.Result) bool {
+	switch {
+	case r.Code == rollout.Success:
+		return false
+	case earlier.Code == rollout.Success:
+		return true
+	case earlier.Code == rollout.Unknown:
+		return r.Code != rollout.Unknown || r.PodsWereReplaced
+	}
+	return false
 }
 
 // soakObject assesses every version of an object during the given time, or only the current version if that time is
 // zero. It then checks that the object's containers have not restarted.
 func (c *Checker) soakObject(ctx context.Context, step plan.Step, duration time.Duration,
 	isLast bool) rollout.Result {
-	key, end := step.Ref.Key(), time.Now().Add(duration)
+	key := step.Ref.Key()
+	end := time.Now().Add(duration)
 	version := c.Detail.Objects[key].Soak.HealthyVersion
 	c.updateSoak(key, func(s *history.SoakedObject) { s.HealthyVersion = "" })
 	for {
@@ -130,6 +157,7 @@ func (c *Checker) soakObject(ctx context.Context, step plan.Step, duration time.
 		if r := c.assessSoakStatus(ctx, key, o); r.Code != rollout.Success {
 			return r
 		}
+
 		previous := version
 		version = o.live.ResourceVersion()
 		done := !time.Now().Before(end) || c.Detail.Objects[key].RanToCompletion
@@ -140,20 +168,22 @@ func (c *Checker) soakObject(ctx context.Context, step plan.Step, duration time.
 			c.updateSoak(key, func(s *history.SoakedObject) { s.HealthyVersion = version })
 			return rollout.Result{Code: rollout.Success}
 		}
+
 		// Poll if the agent is too old to support watching, and therefore returned the same version immediately.
-		if version == previous &&
-			backoff.Sleep(ctx, min(member.RetryInterval-time.Since(start), time.Until(end))) != nil {
-			return unknownHealth(rollout.Problemf(reasoncode.Interrupted, "the check was interrupted"))
+		if version == previous {
+			if err := backoff.Sleep(ctx, min(member.RetryInterval-time.Since(start), time.Until(end))); err != nil {
+				return interruptedCheck()
+			}
 		}
 	}
 }
 
 // assessSoakStatus returns what the status of an object means for a soak.
 func (c *Checker) assessSoakStatus(ctx context.Context, key string, o objectStatus) rollout.Result {
-	switch {
-	case o.result != nil:
+	if !o.isProgressing() {
 		return *o.result
-	case o.live == nil:
+	}
+	if o.live == nil {
 		return unknownHealth(o.problem)
 	}
 	pods, r := c.readPods(ctx, key, o)
@@ -161,17 +191,30 @@ func (c *Checker) assessSoakStatus(ctx context.Context, key string, o objectStat
 		return r
 	}
 	c.updateSoak(key, func(s *history.SoakedObject) { s.PodsListedAt = time.Time{} })
-	// An autoscaler, a new node or a drain is neither a failure nor proof of health. In each case, the pods that were
-	// ready and still exist remain ready.
+
+	// An autoscaler, a new node or a drain is neither a failure nor proof of health.
 	s := c.Detail.Objects[key].Soak
-	ready, needed := o.live.CountPods()
-	if pods != nil {
-		needed = min(needed, countRemainingPods(s.ReadyPodUIDs, pods))
-	}
-	if isOnlyScaling(s, o.live) || s.ReadyPods != nil && ready >= min(*s.ReadyPods, needed) {
+	if isOnlyScaling(s, o.live) || keepsReadyPods(s, o.live, pods) {
 		return unknownHealth(o.problem)
 	}
 	return rollout.Result{Problem: o.problem}
+}
+
+// keepsReadyPods reports whether the pods that were ready, still exist and are still needed can all be ready. pods is
+// nil if they cannot be listed.
+func keepsReadyPods(s history.SoakedObject, live plan.Object, pods []plan.Object) bool {
+	if s.ReadyPods == nil {
+		return false
+	}
+	ready, needed := live.CountPods()
+	if pods != nil {
+		needed = min(needed, countRemainingPods(s.ReadyPodUIDs, pods))
+	}
+	return ready >= min(*s.ReadyPods, needed)
+}
+
+func interruptedCheck() rollout.Result {
+	return unknownHealth(rollout.Problemf(reasoncode.Interrupted, "the check was interrupted"))
 }
 
 func unknownHealth(problem rollout.Problem) rollout.Result {
