@@ -85,7 +85,7 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	group.Go(func() error { return scrub.Run(componentCtx, b.store, b.log) })
 	group.Go(func() error { return b.circuitBreaker.Run(componentCtx) })
 	group.Go(func() error { return b.groups.Supervisor.RunCleanup(componentCtx) })
-	group.Go(func() error { return b.groups.Restorer.Run(componentCtx) })
+	group.Go(func() error { return b.groups.Reverter.Run(componentCtx) })
 	group.Go(func() error { return b.groups.Syncer.Jobs.Run(componentCtx) })
 	group.Go(func() error { return b.groups.AutoSyncer.Run(activeCtx) })
 	group.Go(func() error { return b.agentUpgrader.Run(componentCtx) })

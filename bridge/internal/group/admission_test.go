@@ -8,7 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -66,7 +66,7 @@ func TestAdmission_RejectedRequestDoesNotStopOlderRollout(t *testing.T) {
 				expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "stopped in wave 3")
 				if obstruct == nil {
 					w.mustRollOut(t, deployStage(applyCommand(configMap("a", "1"))).inPipeline("p:1:1"))
-					expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+					expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 				} else if want != "circuit breaker" {
 					obstruct(w)
 				}
@@ -148,7 +148,7 @@ func TestAdmission_SkipsRemovedMember(t *testing.T) {
 			if m := list[0].Members[1]; m.Phase != rollout.Skipped || m.ReasonCode != reasoncode.MemberNotFound {
 				t.Errorf("got %+v, want a skipped member", m)
 			}
-			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 2 of 2")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 2 of 2")
 		})
 	}
 }

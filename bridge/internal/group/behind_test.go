@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -77,7 +77,7 @@ func TestBehind_IgnoresRunningRolloutAndFailedCanary(t *testing.T) {
 		w.expectBehind(t, "- Outdated -")
 		expectText(t, <-ended, "stopped in wave 1")
 		w.expectBehind(t, "- Outdated -")
-		w.rollBack(t, restore.RollbackOptions{})
+		w.rollBack(t, revert.RollbackOptions{})
 		w.expectBehind(t, "- Behind -")
 	})
 }
@@ -85,25 +85,25 @@ func TestBehind_IgnoresRunningRolloutAndFailedCanary(t *testing.T) {
 func TestBehind_FollowsRollbacks(t *testing.T) {
 	runWithFixture(t, "of the missed deploy", func(t *testing.T, w *fixture) {
 		w.leaveBehind(t)
-		w.rollBack(t, restore.RollbackOptions{})
+		w.rollBack(t, revert.RollbackOptions{})
 		w.expectBehind(t, "- - -")
 	})
 	runWithFixture(t, "of a later deploy", func(t *testing.T, w *fixture) {
 		w.leaveBehind(t)
 		w.mustRollOut(t, deployStage(applyWeb("3")))
-		w.rollBack(t, restore.RollbackOptions{})
+		w.rollBack(t, revert.RollbackOptions{})
 		w.expectBehind(t, "- Behind -")
 	})
 	runWithFixture(t, "of a delete", func(t *testing.T, w *fixture) {
 		w.leaveBehind(t)
 		w.rollOutWithout(t, "shop-02", newStage("Delete", inNamespace("delete deployment/web")))
-		w.rollBack(t, restore.RollbackOptions{})
+		w.rollBack(t, revert.RollbackOptions{})
 		w.expectBehind(t, "- Behind -")
 	})
 	runWithFixture(t, "of a sync", func(t *testing.T, w *fixture) {
 		w.leaveBehind(t)
 		w.sync(t)
-		w.rollBack(t, restore.RollbackOptions{RolloutID: w.newestRollout(t).ID})
+		w.rollBack(t, revert.RollbackOptions{RolloutID: w.newestRollout(t).ID})
 		w.syncAutomatically(t, time.Minute)
 		w.expectBehind(t, "- RolledBack -")
 	})
@@ -111,7 +111,7 @@ func TestBehind_FollowsRollbacks(t *testing.T) {
 		w.leaveBehind(t)
 		id := w.newestRollout(t).ID
 		w.sync(t)
-		w.rollBack(t, restore.RollbackOptions{RolloutID: id})
+		w.rollBack(t, revert.RollbackOptions{RolloutID: id})
 		w.expect(t, webKey, "1 2 1", imageField)
 		w.expectBehind(t, "- RollbackIncomplete -")
 		w.sync(t)
@@ -152,7 +152,7 @@ func TestBehind_CountsMissedDeleteOfResourceFromElsewhere(t *testing.T) {
 		w.rollOutWithout(t, "shop-02", newStage("Delete", inNamespace("delete deployment/web")))
 		w.expectBehind(t, "- - NotDeleted")
 		w.expectSync(t, "- - NotDeleted")
-		w.rollBack(t, restore.RollbackOptions{})
+		w.rollBack(t, revert.RollbackOptions{})
 		w.expect(t, webKey, "1 1 1", imageField)
 		w.expectBehind(t, "- - -")
 	})
@@ -240,8 +240,8 @@ func TestBehind_EndsWithDeleteThroughOtherGroup(t *testing.T) {
 			time.Sleep(24 * time.Hour)
 			w.rollOutToHotfixGroup(t, deployStage(applyCommand(configMap("other", "1"))))
 			w.expectBehind(t, "- - -")
-			_, err := w.groups().Restorer.RollBack(t.Context(), allVisible, "hotfix",
-				restore.RollbackOptions{RolloutID: s.id})
+			_, err := w.groups().Reverter.RollBack(t.Context(), allVisible, "hotfix",
+				revert.RollbackOptions{RolloutID: s.id})
 			must.NoError(t, err)
 			w.expectBehind(t, "- "+missed+" -")
 		})

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -112,7 +112,7 @@ func TestCircuitBreaker_AllowsRollback(t *testing.T) {
 		w.withLock(func() { w.changedAccounts, w.failingAccounts = 100, 21 })
 		time.Sleep(registry.BreakerPollInterval)
 		expectText(t, w.rollOut(t, deployStage(applyWeb("3"))), "the circuit breaker for groups is open")
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 		w.expect(t, webKey, "1 1 1", imageField)
 	})
 }

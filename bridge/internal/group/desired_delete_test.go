@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -66,7 +66,7 @@ func TestDesiredState_ForgetsContentsOfNamespace(t *testing.T) {
 	})
 	runWithPreview(t, "rolled back", func(t *testing.T, w *fixture) {
 		w.mustRollOut(t, deletePreview())
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "its data cannot be restored")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "its data cannot be restored")
 		w.expectBehind(t, "- - -")
 		w.expectSync(t, "- - -")
 	})

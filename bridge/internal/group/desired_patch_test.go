@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -33,7 +33,7 @@ func TestDesiredState_FollowsPatch(t *testing.T) {
 		w.expect(t, webKey, "3 3 3 3", imageField)
 		w.expect(t, webKey, "1 1 1 1", func(o plan.Object) any { return imageField(o.LastApplied()) })
 		w.expectBehind(t, "- - - -")
-		w.rollBack(t, restore.RollbackOptions{RolloutID: w.newestRollout(t).ID})
+		w.rollBack(t, revert.RollbackOptions{RolloutID: w.newestRollout(t).ID})
 		w.expect(t, webKey, "3 2 3 -", imageField)
 	})
 	run("stored once", func(t *testing.T, w *fixture) {
@@ -49,7 +49,7 @@ func TestDesiredState_FollowsPatch(t *testing.T) {
 	})
 	run("rolled back", func(t *testing.T, w *fixture) {
 		w.rollOutWithout(t, "shop-01", patchTemplate(`{"image":"2"}`))
-		w.rollBack(t, restore.RollbackOptions{})
+		w.rollBack(t, revert.RollbackOptions{})
 		w.expectBehind(t, "- - -")
 		w.addMember()
 		w.expectSync(t, "- - - ok")

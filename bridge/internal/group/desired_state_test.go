@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -30,7 +30,7 @@ func TestDesiredState_QueriesDoNotGrowWithObjects(t *testing.T) {
 				}
 				w.mustRollOut(t, s)
 			}
-			w.rollBack(t, restore.RollbackOptions{})
+			w.rollBack(t, revert.RollbackOptions{})
 			w.addMember()
 			w.sync(t)
 			w.expect(t, "configmap/n/c1", "1 1 1 1", dataField)
@@ -60,7 +60,7 @@ func TestDesiredState_SurvivesRolloutThatChangedNothing(t *testing.T) {
 		w.intercept = nil
 		w.expectBehind(t, "- - -")
 		w.expectIdleSync(t)
-		w.rollBack(t, restore.RollbackOptions{RolloutID: last.id})
+		w.rollBack(t, revert.RollbackOptions{RolloutID: last.id})
 		w.addMember()
 		w.expectSync(t, "- - - ok")
 		w.expect(t, webKey, "0 0 0 0", imageField)
@@ -76,7 +76,7 @@ func TestSyncOnConnect_RecreatesWhatWaitingRollbackRemoved(t *testing.T) {
 		w.mustRollOut(t, release("1", "v000"))
 		w.mustRollOut(t, release("2", "v001"))
 		w.setConnected("shop-02", false)
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "1 waiting")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "1 waiting")
 		w.mustRollOut(t, release("3", "v001"))
 		time.Sleep(time.Minute)
 		w.setConnected("shop-02", true)

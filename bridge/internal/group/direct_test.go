@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -61,7 +61,7 @@ func TestWaitingRollback_KeepsLaterDirectDeploy(t *testing.T) {
 			w.mustRollOut(t, deployStage(c.release("1")...))
 			w.mustRollOut(t, deployStage(c.release("2")...))
 			w.setOutage("shop-00", accountFrozen)
-			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "1 waiting")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "1 waiting")
 			w.setOutage("shop-00", noOutage)
 			w.runDirectly(t, "shop-00", applyCommand(c.direct))
 			w.runRollbacks(t, time.Minute)
@@ -101,7 +101,7 @@ func TestWaitingRollback_NamesWhatDirectDeployLeavesBehind(t *testing.T) {
 			w.mustRollOut(t, s)
 		}
 		w.setOutage("shop-00", accountFrozen)
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "1 waiting")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "1 waiting")
 		w.setOutage("shop-00", noOutage)
 		w.runDirectly(t, "shop-00", applyCommand(configMap("b", "2")))
 		w.runRollbacks(t, time.Minute)

@@ -4,7 +4,7 @@
 //
 //	syncer                      finds the members that are behind, and brings them to the desired state
 //	deploy                      runs a rollout; start here to follow a change
-//	restore, query, compare     run a rollback, merged reads, and diffs and drift checks
+//	revert, query, compare      run a rollback, merged reads, and diffs and drift checks
 //	supervise, check, capture   stop a rollout from outside, wait for health, and record previous states
 //	verify                      runs the verification Jobs in one member
 //	desired, rolloutstatus      the last deployed manifests, and the status that users see

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -24,7 +24,7 @@ func TestDrift_NamesCauseOfOutdatedState(t *testing.T) {
 		"patch and complete rollback": {func(t *testing.T, w *fixture) {
 			patch(t, w)
 			w.mustRollOut(t, deployStage(applyWeb("2")))
-			w.rollBack(t, restore.RollbackOptions{})
+			w.rollBack(t, revert.RollbackOptions{})
 		}, "(patch n/deployment web) changed it"},
 		"stopped rollout": {func(t *testing.T, w *fixture) {
 			expectText(t, w.rollOut(t, deployStage(applyWeb(crashingImage))), "not healthy")
@@ -32,7 +32,7 @@ func TestDrift_NamesCauseOfOutdatedState(t *testing.T) {
 		"incomplete rollback": {func(t *testing.T, w *fixture) {
 			w.mustRollOut(t, deployStage(applyWeb("2")))
 			w.kubectl("shop-01", applyWeb("hotfix"))
-			w.rollBack(t, restore.RollbackOptions{})
+			w.rollBack(t, revert.RollbackOptions{})
 		}, "its last rollback is incomplete in shop-01;"},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {

@@ -15,7 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/query"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
@@ -60,7 +60,7 @@ type Groups struct {
 	Statuses   *rolloutstatus.Reader
 	Reader     *query.Reader
 	Comparer   *compare.Comparer
-	Restorer   *restore.Restorer
+	Reverter   *revert.Reverter
 	Syncer     *syncer.Syncer
 	Monitor    *syncer.Monitor
 	AutoSyncer *syncer.AutoSyncer
@@ -90,11 +90,11 @@ func New(opts Options) *Groups {
 		Checker: checker, HealthPolicy: opts.HealthPolicy, Cache: opts.Cache}
 	g.Comparer = compare.New(compare.Options{Directory: g.Directory, Pool: g.pool, DesiredState: g.Desired},
 		opts.Metrics)
-	g.Restorer = restore.New(restore.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
+	g.Reverter = revert.New(revert.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
 		DesiredState: g.Desired, Supervisor: g.Supervisor, Statuses: g.Statuses, HealthPolicy: opts.HealthPolicy,
 		Log: opts.Log}, opts.Metrics)
 	g.deployer = deploy.New(deploy.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
-		DesiredState: g.Desired, Supervisor: g.Supervisor, Restorer: g.Restorer, Checker: checker,
+		DesiredState: g.Desired, Supervisor: g.Supervisor, Reverter: g.Reverter, Checker: checker,
 		HealthPolicy: opts.HealthPolicy, Log: opts.Log}, opts.Metrics)
 	g.Syncer = &syncer.Syncer{Directory: g.Directory, Comparer: g.Comparer, Journal: g.journal,
 		Deployer: g.deployer, Jobs: job.NewRunner(), Log: opts.Log}

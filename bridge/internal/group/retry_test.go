@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -62,7 +62,7 @@ func TestRetry_PatchesOnceAfterOtherEvents(t *testing.T) {
 		"no stored state": {func(_ *testing.T, w *fixture) { clear(w.previous) }, once, ""},
 		"partial rollback": {func(t *testing.T, w *fixture) {
 			w.setConnected("shop-01", false)
-			expectText(t, w.rollBack(t, restore.RollbackOptions{AllowPartial: true}), "1 of 2")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{AllowPartial: true}), "1 of 2")
 			w.setConnected("shop-01", true)
 		}, once, ""},
 		"attempt that skips a member": {func(t *testing.T, w *fixture) {
@@ -75,7 +75,7 @@ func TestRetry_PatchesOnceAfterOtherEvents(t *testing.T) {
 			w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 				if member == "shop-02" && op.GetRehearsal() != nil {
 					time.Sleep(time.Second)
-					expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 2 of 2")
+					expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 2 of 2")
 				}
 				return nil, "", nil
 			}
@@ -115,7 +115,7 @@ func TestRetry_RollbackIncludesEarlierAttempts(t *testing.T) {
 			if succeeds {
 				w.mustRollOut(t, newStage("Patch", appendArg()))
 			}
-			expectText(t, w.rollBack(t, restore.RollbackOptions{}), want)
+			expectText(t, w.rollBack(t, revert.RollbackOptions{}), want)
 			w.expect(t, webKey, "[a] [a] [a]", argsField)
 			w.mustRollOut(t, newStage("Patch", appendArg()))
 			w.expect(t, webKey, "[a x] [a x] [a x]", argsField)
@@ -183,7 +183,7 @@ func TestUndo_RejectsRestartedCanary(t *testing.T) {
 		w.failStageIn(t, "shop-00", deployStage(applyWeb("2")))
 		w.kubectl("shop-00", restartWeb())
 		expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), "nothing was changed", "group rollback")
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 1 of 1")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 1 of 1")
 		w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
 		w.expect(t, webKey, "1 1 1", imageField)
 	})

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -21,15 +21,15 @@ func TestRollBack_AdvisesDeployForMissingState(t *testing.T) {
 			if isEdited {
 				w.kubectl("shop-02", applyWeb("hotfix"))
 			}
-			expectText(t, w.rollBack(t, restore.RollbackOptions{}), advice, "--allow-partial")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{}), advice, "--allow-partial")
 
-			status, err := w.groups().Restorer.RollBack(t.Context(), allVisible, "shops",
-				restore.RollbackOptions{AllowPartial: true})
+			status, err := w.groups().Reverter.RollBack(t.Context(), allVisible, "shops",
+				revert.RollbackOptions{AllowPartial: true})
 			must.NoError(t, err)
 			drift, err := w.groups().Comparer.Drift(t.Context(), allVisible, "shops", nil)
 			must.NoError(t, err)
 			nextStep := status.Rollback.NextStep(rollback.Command("shops", second.id))
-			for _, got := range []string{nextStep, w.rollBack(t, restore.RollbackOptions{})} {
+			for _, got := range []string{nextStep, w.rollBack(t, revert.RollbackOptions{})} {
 				expectText(t, got, advice)
 				if strings.Contains(got, "--allow-partial") != isEdited || strings.Contains(got, "to retry") {
 					t.Errorf("got %q, want another rollback only if it can restore a cluster", got)

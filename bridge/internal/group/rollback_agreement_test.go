@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -25,14 +25,14 @@ func TestRollBack_IgnoresRoutineWrites(t *testing.T) {
 	runWithAutoRollback(t, "a direct restart", func(t *testing.T, w *fixture) {
 		w.mustRollOut(t, deployStage(applyWeb("2")))
 		w.kubectl("shop-01", restartWeb())
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 		w.expect(t, webKey, "1 1 1", imageField)
 	})
 	runWithAutoRollback(t, "a restart stage", func(t *testing.T, w *fixture) {
 		desired, release := fmt.Sprint(w.desired), deployStage(applyWeb("2"))
 		w.mustRollOut(t, release)
 		w.mustRollOut(t, newStage("RollingRestart", restartWeb()))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: release.id}), "rolled back 3 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: release.id}), "rolled back 3 of 3")
 		w.expect(t, webKey, "1 1 1", imageField)
 		expectText(t, fmt.Sprint(w.desired), desired)
 	})
@@ -83,7 +83,7 @@ func TestRollBack_ReportsSyncedMember(t *testing.T) {
 		for _, want := range []string{"shop-03: not restored (it got the change from a sync", "rolled back 3 of 3"} {
 			w.sync(t)
 			time.Sleep(time.Second)
-			expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: release.id}), want)
+			expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: release.id}), want)
 		}
 		w.expect(t, webKey, "1 1 1 1", imageField)
 	})
@@ -93,9 +93,9 @@ func TestRollBack_RestoresFormerMember(t *testing.T) {
 	runWithAutoRollback(t, "excluded", func(t *testing.T, w *fixture) {
 		w.mustRollOut(t, deployStage(applyWeb("2")))
 		w.specs[0].Except = []string{"shop-02"}
-		limited := restore.RollbackOptions{CanManage: func(account string) bool { return account != "shop-02" }}
+		limited := revert.RollbackOptions{CanManage: func(account string) bool { return account != "shop-02" }}
 		expectText(t, w.rollBack(t, limited), `"shop-02", which you may not manage`, "nothing was changed")
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 		w.expect(t, webKey, "1 1 1", imageField)
 	})
 }
@@ -105,7 +105,7 @@ func TestRollBack_ChangesNothingInBlockedCluster(t *testing.T) {
 		t.Helper()
 		before, desired := w.dump(), fmt.Sprint(w.desired)
 		for _, dryRun := range []bool{true, false} {
-			expectText(t, w.rollBack(t, restore.RollbackOptions{DryRun: dryRun}), "0 of 3", reason)
+			expectText(t, w.rollBack(t, revert.RollbackOptions{DryRun: dryRun}), "0 of 3", reason)
 			if w.expectDump(t, before); dryRun {
 				expectText(t, fmt.Sprint(w.desired), desired)
 			}
@@ -155,7 +155,7 @@ func TestRollBack_RestoresReplicasOfRemovedAutoscaler(t *testing.T) {
 				`"kind":"HorizontalPodAutoscaler","metadata":{"name":"web","namespace":"n"},`+
 				`"spec":{"scaleTargetRef":{"apiVersion":"apps/v1","kind":"Deployment","name":"web"}}}`)))
 			w.kubectl("*", inNamespace("scale deployment/web --replicas=1"))
-			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 			w.expectDump(t, before)
 		})
 	}
@@ -169,8 +169,8 @@ func TestRollBack_ReportsFailedRolloutBeforeSuccess(t *testing.T) {
 			w.failStageIn(t, "shop-00", failed)
 			w.kubectl("shop-00", restartWeb())
 			w.mustRollOut(t, deployStage(applyWeb(image)))
-			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "2 of 3", failed.id+" --yes")
-			expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: failed.id}), "rolled back 1 of 1")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "2 of 3", failed.id+" --yes")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: failed.id}), "rolled back 1 of 1")
 			w.expect(t, webKey, "1 1 1", imageField)
 			w.expectIdleSync(t)
 		})
@@ -194,7 +194,7 @@ func TestRollBack_IgnoresFailuresOfAcceptedChanges(t *testing.T) {
 			w.mustRollOut(t, deployStage(applyWeb("1")))
 			fail(t, w)
 			w.failStageIn(t, "shop-00", deployStage(applyWeb("2")))
-			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 1 of 1")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 1 of 1")
 		})
 	}
 }
@@ -204,6 +204,6 @@ func TestRollBack_NamesLaterRollout(t *testing.T) {
 		first, second := deployStage(applyWeb("2")), deployStage(applyWeb("3"))
 		w.mustRollOut(t, first)
 		w.mustRollOut(t, second)
-		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: first.id}), "0 of 3", "rollout "+second.id)
+		expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: first.id}), "0 of 3", "rollout "+second.id)
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -16,13 +16,13 @@ func TestRollBack_ReportsStartAfterCallerDisconnects(t *testing.T) {
 		g, result := w.groups(), make(chan error, 1)
 		ctx, disconnect := context.WithCancel(t.Context())
 		go func() {
-			_, err := g.Restorer.RollBack(ctx, allVisible, "shops", restore.RollbackOptions{NoWait: true})
+			_, err := g.Reverter.RollBack(ctx, allVisible, "shops", revert.RollbackOptions{NoWait: true})
 			result <- err
 		}()
 		synctest.Wait() // The request waits for the job runner.
 		disconnect()
 		synctest.Wait()
-		go func() { _ = g.Restorer.Run(t.Context()) }()
+		go func() { _ = g.Reverter.Run(t.Context()) }()
 		must.NoError(t, <-result)
 		time.Sleep(time.Minute)
 		w.expect(t, webKey, "- - -", imageField)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
@@ -121,8 +121,8 @@ func TestRollBack_ListsEveryDeletion(t *testing.T) {
 		w.deployWithPod(t)
 		for _, dryRun := range []bool{true, false} {
 			w.expectCanaryObjects(t, webKey, replicaSetKey, webPodKey)
-			status, err := w.groups().Restorer.RollBack(t.Context(), allVisible, "shops",
-				restore.RollbackOptions{DryRun: dryRun})
+			status, err := w.groups().Reverter.RollBack(t.Context(), allVisible, "shops",
+				revert.RollbackOptions{DryRun: dryRun})
 			must.NoError(t, err)
 			results := ""
 			for _, o := range status.Rollback.Members[0].Objects {
@@ -138,7 +138,7 @@ func TestRollBack_ListsEveryDeletion(t *testing.T) {
 func TestRollBack_KeepsWorkloadWithForeignDependent(t *testing.T) {
 	expectKept := func(t *testing.T, w *fixture, reason string, others ...string) {
 		t.Helper()
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 2 of 3", "1 resource kept",
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete: 2 of 3", "1 resource kept",
 			"kept deployment web (", reason)
 		w.expectCanaryObjects(t, append(others, webKey, replicaSetKey, webPodKey)...)
 	}
@@ -183,18 +183,18 @@ func TestRollBack_KeepsUnverifiedResourceUntilRetry(t *testing.T) {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.deployWithPod(t)
 			breakCheck(w)
-			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 2 of 3",
+			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete: 2 of 3",
 				"shop-00: kept deployment web (")
 			w.expectCanaryObjects(t, webKey, replicaSetKey, webPodKey)
 			w.intercept, w.clusters[canaryMember].capabilities = nil, []link.Capability{link.Current}
-			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3 changed clusters:")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3 changed clusters:")
 			w.expectCanaryObjects(t)
 		})
 	}
 	runWithFixture(t, "unknown users", func(t *testing.T, w *fixture) {
 		w.mustRollOut(t, deployStage(applyCommand(configMap("settings", "1"))))
 		w.failLists("cronJob", serverError("Forbidden", "denied"))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "incomplete", "cannot check whether a cronJob uses it")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "incomplete", "cannot check whether a cronJob uses it")
 		w.expectCanaryObjects(t, settingsKey)
 	})
 }
@@ -208,19 +208,19 @@ func TestRollBack_HandlesChangesAfterCheck(t *testing.T) {
 			w.addOwner(claim, webPodKey)
 			w.addObject("Pod", "web-h-2", replicaSetKey)
 		})
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "removed deployment web, 3 dependents")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "removed deployment web, 3 dependents")
 		w.expectCanaryObjects(t, pod, claim)
 	})
 	runWithFixture(t, "recreation", func(t *testing.T, w *fixture) {
 		w.deployWithPod(t)
 		w.beforeDelete("web", func() { w.kubectl(canaryMember, recreate("Deployment", "web", "1")...) })
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "shop-00: did not roll back deployment web")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "shop-00: did not roll back deployment web")
 		w.expectCanaryObjects(t, webKey)
 	})
 	runWithFixture(t, "orphaning by a user", func(t *testing.T, w *fixture) {
 		w.deployWithPod(t)
 		w.kubectl(canaryMember, inNamespace("delete deployment/web --cascade=orphan"))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "kept replicaSet web-h")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "kept replicaSet web-h")
 		w.expectCanaryObjects(t, replicaSetKey, webPodKey)
 	})
 }
@@ -230,9 +230,9 @@ func TestRollBack_RetriesFailedDeleteOfDependent(t *testing.T) {
 		w.interceptCanary(func(op *linkv1.Operation) *linkv1.Outcome {
 			return map[string]*linkv1.Outcome{"Pod": serverError("InternalError", "timeout")}[op.GetDelete().GetKind()]
 		})
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "incomplete", "its pod dependents may remain")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "incomplete", "its pod dependents may remain")
 		w.intercept = nil
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 	}
 	runWithFixture(t, "created", func(t *testing.T, w *fixture) {
 		w.deployWithPod(t)
@@ -253,12 +253,12 @@ func TestRollBack_StaysIncompleteIfOldAgentResumesDeletion(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.deployWithPod(t)
 		w.beforeDelete("web-h", func() { w.forbidDeletes("Pod") })
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete")
 		w.intercept, w.clusters[canaryMember].capabilities = nil, []link.Capability{link.DeletePreconditions - 1}
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete", "upgrade the agent")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete", "upgrade the agent")
 		w.expectCanaryObjects(t, webPodKey)
 		w.clusters[canaryMember].capabilities = []link.Capability{link.Current}
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 		w.expectCanaryObjects(t)
 	})
 }
@@ -271,10 +271,10 @@ func TestRollBack_DeletesDependentsAfterCrashAtEveryCall(t *testing.T) {
 			bridge, ctx := w.newCrashableBridge(t)
 			bridge.crashAfter = call
 			// The call fails if the bridge crashes.
-			_, _ = bridge.groups().Restorer.RollBack(ctx, allVisible, "shops", restore.RollbackOptions{})
+			_, _ = bridge.groups().Reverter.RollBack(ctx, allVisible, "shops", revert.RollbackOptions{})
 			w.runRollbacks(t, 10*time.Minute)
 			w.withLock(func() { crashed = bridge.dead })
-			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 			w.expectCanaryObjects(t, older)
 		})
 	}
@@ -290,7 +290,7 @@ func TestRollBack_RequiresEvidenceOfCreation(t *testing.T) {
 			return nil
 		})
 		w.mustRollOut(t, deployStage(settings))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "incomplete", "someone else created it")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "incomplete", "someone else created it")
 		w.expect(t, settingsKey, "1 - -", dataField)
 	})
 	runWithFixture(t, "reported as absent by an old agent", func(t *testing.T, w *fixture) {
@@ -307,7 +307,7 @@ func TestRollBack_RequiresEvidenceOfCreation(t *testing.T) {
 			return nil
 		})
 		w.mustRollOut(t, deployStage(settings))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 2 of 3",
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete: 2 of 3",
 			"kept configMap settings (its creation time is outside")
 		w.expect(t, settingsKey, "1 - -", dataField)
 	})
@@ -321,7 +321,7 @@ func TestRollBack_RequiresEvidenceOfCreation(t *testing.T) {
 		expectText(t, w.rollOut(t, deployStage(settings)), "rollout stopped")
 		time.Sleep(time.Minute)
 		w.kubectl(canaryMember, settings)
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "kept configMap settings (its creation time is outside")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "kept configMap settings (its creation time is outside")
 		w.expectCanaryObjects(t, settingsKey)
 	})
 }
@@ -337,7 +337,7 @@ func TestRollBack_KeepsResourceWithUnknownEffects(t *testing.T) {
 		runWithFixture(t, reason, func(t *testing.T, w *fixture) {
 			w.mustRollOut(t, deployStage(applyCommand(manifest)))
 			endpoints := w.addObject("Endpoints", "web", "")
-			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "kept", reason)
+			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "kept", reason)
 			w.expectCanaryObjects(t, endpoints, fromJSON(manifest).Ref().Key())
 		})
 	}
@@ -351,7 +351,7 @@ func TestRollBack_ReportsDependentsThatStay(t *testing.T) {
 			key := w.addObject(kind, "web-1", objectKey(owner, "n", "web"))
 			w.forbidDeletes("ControllerRevision")
 			for _, dryRun := range []bool{true, false} {
-				expectText(t, w.rollBack(t, restore.RollbackOptions{DryRun: dryRun}), "back 3 of 3",
+				expectText(t, w.rollBack(t, revert.RollbackOptions{DryRun: dryRun}), "back 3 of 3",
 					"kept "+plan.NormalizeKind(kind)+" web-1")
 			}
 			w.expectCanaryObjects(t, key)
@@ -364,7 +364,7 @@ func TestRollBack_DoesNotRestoreDeletedOwner(t *testing.T) {
 		w.addObject("ConfigMap", "settings", w.addObject("Secret", "owner", ""))
 		w.mustRollOut(t, deployStage(applyCommand(configMap("settings", "2"))))
 		w.kubectl(canaryMember, inNamespace("delete secret/owner"))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "its previous owner, secret owner, was deleted")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "its previous owner, secret owner, was deleted")
 		w.expect(t, settingsKey, "2 - -", dataField)
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -41,9 +41,9 @@ func withFinalizer(manifest string) string {
 // expectKeptRelease checks the dry run, the result, the advice and a retry of a rollback that keeps the release.
 func (w *fixture) expectKeptRelease(t *testing.T, reason string, keys ...string) {
 	t.Helper()
-	expectText(t, w.rollBack(t, restore.RollbackOptions{DryRun: true}), "would be incomplete: 0 of 1", reason)
+	expectText(t, w.rollBack(t, revert.RollbackOptions{DryRun: true}), "would be incomplete: 0 of 1", reason)
 	for range 2 {
-		status, err := w.groups().Restorer.RollBack(t.Context(), allVisible, "shops", restore.RollbackOptions{})
+		status, err := w.groups().Reverter.RollBack(t.Context(), allVisible, "shops", revert.RollbackOptions{})
 		must.NoError(t, err)
 		expectText(t, status.Rollback.Message(), "rollback incomplete: 0 of 1", reason)
 		const want = `the release is still deployed in shop-00; either deploy the version that you want, ` +
@@ -75,7 +75,7 @@ func TestRollBack_KeepsWhatKeptWorkloadNeeds(t *testing.T) {
 			w.expectIdleSync(t, slices.Sorted(slices.Values(stored))...)
 
 			w.edit(canaryMember, func(c *fakeCluster) { delete(c.objects, fromJSON(manifest).Ref().Key()) })
-			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 1 of 1")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 1 of 1")
 			w.expectCanaryObjects(t)
 			w.expectIdleSync(t)
 		})
@@ -121,8 +121,8 @@ func TestRollBack_LeavesKeptWorkloadToNewerRollout(t *testing.T) {
 		w.deployManifests(t, withFinalizer(workload("Deployment", "web", "1")))
 		id := w.newestRollout(t).ID
 		w.deployManifests(t, withFinalizer(workload("Deployment", "web", "1")))
-		status, err := w.groups().Restorer.RollBack(t.Context(), allVisible, "shops",
-			restore.RollbackOptions{RolloutID: id})
+		status, err := w.groups().Reverter.RollBack(t.Context(), allVisible, "shops",
+			revert.RollbackOptions{RolloutID: id})
 		must.NoError(t, err)
 		expectText(t, status.Rollback.NextStep("COMMAND"), "a rollback never overwrites a newer change")
 	})
@@ -132,7 +132,7 @@ func TestRollBack_ReportsManuallyCreatedJob(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.mustRollOut(t, deployStage(applyCommand(workload("CronJob", "web", "1"))))
 		job := w.addObject("Job", "manual", objectKey("CronJob", "n", "web"))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3", "kept job manual")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3", "kept job manual")
 		w.expectCanaryObjects(t, job)
 	})
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 )
 
 func TestAutoRollback_KeepsRolloutThatRanDuringRestoredBackup(t *testing.T) {
@@ -38,7 +38,7 @@ func TestWaitingRollback_NeedsUserAfterRestore(t *testing.T) {
 		s := deployStage(applyWeb("2"))
 		w.mustRollOut(t, s)
 		w.setOutage("shop-02", agentDisconnected)
-		w.rollBack(t, restore.RollbackOptions{})
+		w.rollBack(t, revert.RollbackOptions{})
 		restoreBackup := w.backUpDatabase()
 		w.setOutage("shop-02", noOutage)
 		w.runRollbacks(t, time.Minute)
@@ -51,14 +51,14 @@ func TestWaitingRollback_NeedsUserAfterRestore(t *testing.T) {
 		expectText(t, w.storedRollback(s.id).NextStep("retry"), "the database was restored", "deploy the version")
 
 		// The other members are recorded as restored, so a retry would change only this one.
-		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: s.id}), "error: ", "the database was restored")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: s.id}), "error: ", "the database was restored")
 		w.expect(t, webKey, "2 2 2", imageField)
 
 		w.mustRollOut(t, deployStage(applyWeb("3")))
 		w.runRollbacks(t, time.Minute)
 		w.expectIncomplete(t, 0, 0)
 		w.setOutage("shop-02", agentDisconnected)
-		w.rollBack(t, restore.RollbackOptions{})
+		w.rollBack(t, revert.RollbackOptions{})
 		w.setOutage("shop-02", noOutage)
 		w.runRollbacks(t, time.Minute)
 		w.expect(t, webKey, "2 2 2", imageField)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -111,7 +111,7 @@ func TestAutoRollback_NamesEarlierFailedRollout(t *testing.T) {
 			ended := w.start(t, deployStage(applyWeb(c.image)))
 			w.runRollbacks(t, 30*time.Second)
 			expectText(t, <-ended, "rollback incomplete: 0 of 1", `run "fairlead group rollback shops `+first.id)
-			expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: first.id}), "rolled back 1 of 1")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: first.id}), "rolled back 1 of 1")
 			w.expect(t, webKey, "1 1 1", imageField)
 			if n := w.desired[[2]string{"shops", webKey}].UntrackedChangeCount; n != 0 {
 				t.Errorf("the desired state has %d untracked changes", n)
@@ -140,7 +140,7 @@ func TestRollBack_KeepsServingVersion(t *testing.T) {
 		})
 	}
 	run("between two stages", func(t *testing.T, w *fixture, first, second *stage) {
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "removed deployment green")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "removed deployment green")
 		expectText(t, w.rollOut(t, second), first.id, "was rolled back", "nothing was changed")
 		w.expect(t, blue, "1 1 1", imageField)
 		w.mustRollOut(t, deployGreen())
@@ -151,7 +151,7 @@ func TestRollBack_KeepsServingVersion(t *testing.T) {
 		var started atomic.Bool
 		w.intercept = func(string, *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if started.CompareAndSwap(false, true) {
-				expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: first.id}), "removed deployment green")
+				expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: first.id}), "removed deployment green")
 			}
 			return nil, "", nil
 		}
@@ -161,7 +161,7 @@ func TestRollBack_KeepsServingVersion(t *testing.T) {
 	run("before the first wave", func(t *testing.T, w *fixture, first, second *stage) {
 		w.polls["task-"+second.id] = time.Now().Add(-time.Minute)
 		ended := w.start(t, second)
-		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: first.id}),
+		expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: first.id}),
 			"roll back the later rollout "+second.id)
 		w.pollTask(t, second, time.Hour)
 		expectText(t, <-ended, "")
@@ -169,11 +169,11 @@ func TestRollBack_KeepsServingVersion(t *testing.T) {
 	})
 	run("after the last stage", func(t *testing.T, w *fixture, first, second *stage) {
 		w.mustRollOut(t, second)
-		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: first.id}),
+		expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: first.id}),
 			"roll back the later rollout "+second.id)
 		w.expect(t, green, "2 2 2", imageField)
-		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: second.id}), "restored deployment blue")
-		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: first.id}), "removed deployment green")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: second.id}), "restored deployment blue")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: first.id}), "removed deployment green")
 		w.mustRollOut(t, deployGreen())
 	})
 }
@@ -185,10 +185,10 @@ func TestRollBack_KeepsCustomResourceWithFinalizers(t *testing.T) {
 	}
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.mustRollOut(t, deployStage(applyCommand(configMap("settings", "1")), topic("1")))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "orders (its finalizers may delete data)")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "orders (its finalizers may delete data)")
 		w.expect(t, settingsKey, "1 1 1", dataField)
 		w.mustRollOut(t, deployStage(inNamespace("delete Topic.example.com/orders --ignore-not-found=true"), topic("2")))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 0 of 3",
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete: 0 of 3",
 			"its finalizers may delete data")
 	})
 }
@@ -198,7 +198,7 @@ func TestRollBack_KeepsConfigurationInUse(t *testing.T) {
 		w.mustRollOut(t, deployVersion("1"))
 		w.mustRollOut(t, deployVersion("2"))
 		w.kubectl("shop-00", applyWeb("hotfix"))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "configMap settings (deployment web was not rolled back")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "configMap settings (deployment web was not rolled back")
 		w.expect(t, settingsKey, "2 1 1", dataField)
 	})
 	runWithFixture(t, "by pods", func(t *testing.T, w *fixture) {
@@ -214,7 +214,7 @@ func TestRollBack_KeepsConfigurationInUse(t *testing.T) {
 				`"spec":{"volumes":[{"configMap":{"name":"settings"}}]}}]}`,
 				strings.Repeat("x", 1<<20), owners[member], owners[member] != ""), nil
 		}
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3",
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3",
 			"kept configMap settings (pod p uses it)")
 		w.expect(t, settingsKey, "1 1 -", dataField)
 	})
@@ -226,7 +226,7 @@ func TestRollBack_UpdatesDesiredState(t *testing.T) {
 		manifest, second := string(w.desired[key].EncryptedManifest), deployStage(applyWeb("2"))
 		w.mustRollOut(t, second)
 		w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=5")))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: second.id}), "rolled back 3 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: second.id}), "rolled back 3 of 3")
 		if o := w.desired[key]; string(o.EncryptedManifest) != manifest || toJSON(o.Replicas) != "5" ||
 			o.UntrackedChangeCount != 0 {
 			t.Errorf("the desired state is %s", toJSON(o))
@@ -235,7 +235,7 @@ func TestRollBack_UpdatesDesiredState(t *testing.T) {
 	runWithAutoRollback(t, "after an incomplete rollback", func(t *testing.T, w *fixture) {
 		w.mustRollOut(t, deployStage(applyWeb("2")))
 		w.freeze("shop-02")
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 2 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete: 2 of 3")
 		if w.desired[key].UntrackedChangeCount == 0 {
 			t.Error("a sync would deploy the version that was rolled back")
 		}
@@ -252,7 +252,7 @@ func TestRollBack_RecreatesSafely(t *testing.T) {
 			}
 			return nil, "", nil
 		}
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 		w.expect(t, webKey, "1 1 1", imageField)
 	})
 	runWithFixture(t, "a forbidden Service", func(t *testing.T, w *fixture) {
@@ -264,7 +264,7 @@ func TestRollBack_RecreatesSafely(t *testing.T) {
 			}
 			return nil, "", nil
 		}
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 0 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete: 0 of 3")
 		w.expect(t, "service/n/web", "2 2 2", imageField)
 	})
 }
@@ -282,7 +282,7 @@ func TestRollBack_SkipsRolloutsOfOtherMembers(t *testing.T) {
 				EncryptedDetail: []byte("this detail must not be decoded")}}
 		}
 		w.kubectl("*", applyWeb("2"))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: target.id}), "rollout zz", "also deploys it")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: target.id}), "rollout zz", "also deploys it")
 	})
 }
 
@@ -309,7 +309,7 @@ func TestRollBack_DoesNotStartWaitingWriteAfterFreeze(t *testing.T) {
 			time.Sleep(time.Second)
 			return nil, "", nil
 		}
-		_, err := g.Restorer.RollBack(t.Context(), allVisible, "shops", restore.RollbackOptions{})
+		_, err := g.Reverter.RollBack(t.Context(), allVisible, "shops", revert.RollbackOptions{})
 		must.NoError(t, err)
 		others.Wait()
 		w.expect(t, webKey, "2 1 1", imageField)

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -14,13 +14,13 @@ import (
 func TestRollBack_DeniesTeamBeforeRecordingAnything(t *testing.T) {
 	for name, c := range map[string]struct {
 		limitedMembers int
-		opts           restore.RollbackOptions
+		opts           revert.RollbackOptions
 	}{
-		"every member":  {3, restore.RollbackOptions{}},
-		"one member":    {1, restore.RollbackOptions{}},
-		"dry run":       {3, restore.RollbackOptions{DryRun: true}},
-		"no wait":       {3, restore.RollbackOptions{NoWait: true}},
-		"allow partial": {1, restore.RollbackOptions{AllowPartial: true}},
+		"every member":  {3, revert.RollbackOptions{}},
+		"one member":    {1, revert.RollbackOptions{}},
+		"dry run":       {3, revert.RollbackOptions{DryRun: true}},
+		"no wait":       {3, revert.RollbackOptions{NoWait: true}},
+		"allow partial": {1, revert.RollbackOptions{AllowPartial: true}},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.mustRollOut(t, deployStage(applyCommand(manifestJSON("rbac.authorization.k8s.io/v1", "ClusterRole", ""))))
@@ -29,10 +29,10 @@ func TestRollBack_DeniesTeamBeforeRecordingAnything(t *testing.T) {
 				w.restrict(i, &linkv1.Account{Namespaces: []string{"n"}})
 			}
 			ctx := call.WithCaller(t.Context(), call.Caller{User: "team", IsTeam: true})
-			restorer := w.groups().Restorer
+			restorer := w.groups().Reverter
 			go func() { _ = restorer.Run(t.Context()) }()
 			_, err := restorer.RollBack(ctx, allVisible, "shops", c.opts)
-			if !errors.Is(err, restore.ErrCannotRollBack) {
+			if !errors.Is(err, revert.ErrCannotRollBack) {
 				t.Fatalf("got %v, want a denial", err)
 			}
 			expectText(t, err.Error(), "shop-00", "limits team roles", "ask an operator")
@@ -51,7 +51,7 @@ func TestRollBack_AllowsTeamWithinNamespaces(t *testing.T) {
 		w.mustRollOut(t, deployStage(applyWeb("2")))
 		w.restrict(0, &linkv1.Account{Namespaces: []string{"n"}})
 		ctx := call.WithCaller(t.Context(), call.Caller{User: "team", IsTeam: true})
-		_, err := w.groups().Restorer.RollBack(ctx, allVisible, "shops", restore.RollbackOptions{})
+		_, err := w.groups().Reverter.RollBack(ctx, allVisible, "shops", revert.RollbackOptions{})
 		must.NoError(t, err)
 		w.expect(t, webKey, "1 1 1", imageField)
 	})

@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -25,10 +25,10 @@ import (
 const settingsKey = "configmap/n/settings"
 
 // rollBack runs a manual rollback and returns its message, or its error.
-func (w *fixture) rollBack(t *testing.T, opts restore.RollbackOptions) string {
+func (w *fixture) rollBack(t *testing.T, opts revert.RollbackOptions) string {
 	t.Helper()
 	defer time.Sleep(time.Millisecond) // The journal orders rollouts by the millisecond.
-	status, err := w.groups().Restorer.RollBack(call.WithCaller(t.Context(), call.Caller{User: "bob"}), allVisible,
+	status, err := w.groups().Reverter.RollBack(call.WithCaller(t.Context(), call.Caller{User: "bob"}), allVisible,
 		"shops",
 		opts)
 	if err != nil {
@@ -84,7 +84,7 @@ func (w *fixture) runRollbacks(t *testing.T, d time.Duration) {
 	g := w.groups()
 	var tasks sync.WaitGroup
 	tasks.Go(func() { must.NoError(t, g.Supervisor.RunCleanup(ctx)) })
-	must.NoError(t, g.Restorer.Run(ctx))
+	must.NoError(t, g.Reverter.Run(ctx))
 	tasks.Wait()
 }
 
@@ -108,7 +108,7 @@ func TestAutoRollback_RestoresChangedMembers(t *testing.T) {
 			t.Errorf("got %+v", list)
 		}
 		expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), "")
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 2 of 2")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 2 of 2")
 		w.expectDump(t, before)
 	})
 }
@@ -169,10 +169,10 @@ func TestRollBack_UndoesEveryKindOfChange(t *testing.T) {
 			before, desired := w.dump(), fmt.Sprint(w.desired)
 			w.mustRollOut(t, deployStage(commands...))
 			after := w.dump()
-			expectText(t, w.rollBack(t, restore.RollbackOptions{DryRun: true}), "would roll back 3 of 3")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{DryRun: true}), "would roll back 3 of 3")
 			w.expectDump(t, after)
 			for range 2 {
-				expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+				expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 				w.expectDump(t, before)
 			}
 			if got := fmt.Sprint(w.desired); got != desired || after == before {
@@ -188,7 +188,7 @@ func TestRollBack_KeepsNewerChanges(t *testing.T) {
 		w.mustRollOut(t, deployVersion("2"))
 		w.kubectl("shop-00", applyWeb("hotfix"))
 		w.kubectl("shop-01", inNamespace("scale deployment/web --replicas=7"))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 2 of 3",
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete: 2 of 3",
 			"shop-00: did not roll back deployment web (it was changed after the rollout: template.image)",
 			"configMap flags-v002 (deployment web was not rolled back and may need it)")
 		w.expect(t, webKey, "hotfix 1 1", imageField)
@@ -199,7 +199,7 @@ func TestRollBack_KeepsNewerChanges(t *testing.T) {
 		w.mustRollOut(t, deployVersion("1"))
 		w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=5")))
 		w.kubectl("shop-01", inNamespace("scale deployment/web --replicas=7"))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 2 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete: 2 of 3")
 		w.expect(t, webKey, "2 7 2", replicasField)
 	})
 	runWithFixture(t, "a superseding rollout", func(t *testing.T, w *fixture) {
@@ -224,10 +224,10 @@ func TestRollBack_KeepsNewerChanges(t *testing.T) {
 		green := deployStage(applyCommand(versioned(workload("ReplicaSet", "web", "2"), "v002")))
 		w.mustRollOut(t, green)
 		w.mustRollOut(t, newStage("Delete", inNamespace("delete replicaSet/web-v001")))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: green.id}), "0 of 3",
+		expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: green.id}), "0 of 3",
 			"roll back the later rollout")
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "restored replicaSet web-v001")
-		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: green.id}), "removed replicaSet web-v002")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "restored replicaSet web-v001")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: green.id}), "removed replicaSet web-v002")
 	})
 }
 
@@ -237,13 +237,13 @@ func TestRollBack_YieldsToNewerRollout(t *testing.T) {
 		w.mustRollOut(t, deployStage(applyWeb("2")))
 		w.setBehavior("shop-02", crashingImage)
 		result := make(chan string)
-		go func() { result <- w.rollBack(t, restore.RollbackOptions{}) }()
+		go func() { result <- w.rollBack(t, revert.RollbackOptions{}) }()
 		time.Sleep(10 * time.Second)
 		newer := w.start(t, deployStage(applyWeb("3")))
 		expectText(t, <-result, "the rollback was stopped: superseded by the newer rollout")
 		w.setBehavior("shop-02", "")
 		expectText(t, <-newer, "")
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 		w.expect(t, webKey, "1 1 1", imageField)
 	})
 }
@@ -257,7 +257,7 @@ func TestRollBack_ReportsWhatItLeaves(t *testing.T) {
 		w.setConnected("shop-01", false)
 		w.freeze("shop-02")
 		w.withLock(func() { w.changedAccounts, w.failingAccounts = 10, 10 })
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 1 of 3 changed clusters restored, 1 not healthy",
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rollback incomplete: 1 of 3 changed clusters restored, 1 not healthy",
 			"shop-00: restored, but not healthy after 1m0s: deployment web", "kept namespace new (it can hold data)",
 			"kept job migrate", "shop-01: not restored (the agent is not connected)",
 			"shop-02: not restored (the account is frozen)")
@@ -265,7 +265,7 @@ func TestRollBack_ReportsWhatItLeaves(t *testing.T) {
 		w.setBehavior("shop-00", "")
 		w.setConnected("shop-01", true)
 		w.withLock(func() { clear(w.frozen) })
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3 changed clusters, 6 resources kept:")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3 changed clusters, 6 resources kept:")
 		w.expect(t, webKey, "1 1 1", imageField)
 		w.expect(t, "job/n/migrate", "1 1 1", imageField)
 	})
@@ -290,7 +290,7 @@ func TestRollBack_DecidesAgainAfterConflict(t *testing.T) {
 			reason := map[string]string{"shop-00": "Conflict", "shop-01": "Conflict"}[member]
 			return serverError(reason, "the object has been modified"), "", nil
 		}
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "2 of 3", "shop-01: did not roll back deployment web")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "2 of 3", "shop-01: did not roll back deployment web")
 		w.expect(t, webKey, "1 hotfix 1", imageField)
 	})
 }
@@ -307,7 +307,7 @@ func TestRollBack_DoesNotQuoteSecrets(t *testing.T) {
 			}
 			return nil, "", nil
 		}
-		if message := w.rollBack(t, restore.RollbackOptions{}); !strings.Contains(message,
+		if message := w.rollBack(t, revert.RollbackOptions{}); !strings.Contains(message,
 			"did not roll back secret login") ||
 			strings.Contains(message, secretValue) {
 			t.Errorf("got %q", message)
@@ -319,7 +319,7 @@ func TestRollBack_PreventsUndoToRolledBackVersion(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.mustRollOut(t, deployStage(applyWeb("2")))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 		w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
 		w.expect(t, webKey, "1 1 1", imageField)
 	})
@@ -339,8 +339,8 @@ func TestAutoRollback_RetryAppliesPatchOnce(t *testing.T) {
 
 func TestRollBack_RejectsMissingState(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		if _, err := w.groups().Restorer.RollBack(t.Context(), allVisible, "shops",
-			restore.RollbackOptions{}); !errors.Is(err, journal.ErrNoRollout) {
+		if _, err := w.groups().Reverter.RollBack(t.Context(), allVisible, "shops",
+			revert.RollbackOptions{}); !errors.Is(err, journal.ErrNoRollout) {
 			t.Errorf("got %v, want ErrNoRollout", err)
 		}
 		first, second := deployStage(applyWeb("1")), deployStage(applyWeb("2"))
@@ -348,10 +348,10 @@ func TestRollBack_RejectsMissingState(t *testing.T) {
 		w.mustRollOut(t, second)
 		delete(w.previous, store.PreviousState{RolloutID: first.id}.SecretName())
 		delete(w.previous, store.PreviousState{RolloutID: second.id, Account: "shop-01"}.SecretName())
-		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: first.id}), "has expired", "nothing was changed")
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "shop-01: the previous state was not stored", "nothing was changed")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{RolloutID: first.id}), "has expired", "nothing was changed")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "shop-01: the previous state was not stored", "nothing was changed")
 		w.expect(t, webKey, "2 2 2", imageField)
-		expectText(t, w.rollBack(t, restore.RollbackOptions{AllowPartial: true}), "2 of 3")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{AllowPartial: true}), "2 of 3")
 		w.expect(t, webKey, "1 2 1", imageField)
 	})
 }
@@ -369,7 +369,7 @@ func TestRollout_RequiresPreviousStateOnlyWithAutoRollback(t *testing.T) {
 		expectText(t, w.rollOut(t, deployStage(create)), "nothing was changed", "shop-02: cannot store the previous state")
 		w.specs[0].AutoRollback = false
 		w.mustRollOut(t, deployStage(create))
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "shop-02: the previous state was not stored")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "shop-02: the previous state was not stored")
 	})
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -77,7 +77,7 @@ func (w *fixture) storedRollback(id string) (report *rollback.Report) {
 func (w *fixture) expectIncomplete(t *testing.T, waiting, failed int) {
 	t.Helper()
 	metrics := prometheus.NewRegistry()
-	must.NoError(t, (&fakeBridge{fixture: w}).groupsWithMetrics(metrics).Restorer.Run(must.Context(t, time.Minute)))
+	must.NoError(t, (&fakeBridge{fixture: w}).groupsWithMetrics(metrics).Reverter.Run(must.Context(t, time.Minute)))
 	families, err := metrics.Gather()
 	must.NoError(t, err)
 	got := map[string]float64{}
@@ -98,7 +98,7 @@ func runWithWaitingRollback(t *testing.T, name string, o outage, test func(t *te
 		s := deployStage(applyWeb("2"))
 		w.mustRollOut(t, s)
 		w.setOutage("shop-00", o)
-		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "2 of 3 changed clusters restored, 1 waiting")
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "2 of 3 changed clusters restored, 1 waiting")
 		test(t, w, s.id)
 	})
 }
@@ -216,7 +216,7 @@ func TestRollBack_IsNotDelayedByDeadAgent(t *testing.T) {
 			w.setOutage("shop-00", o)
 			var running sync.WaitGroup
 			defer running.Wait()
-			running.Go(func() { w.rollBack(t, restore.RollbackOptions{}) })
+			running.Go(func() { w.rollBack(t, revert.RollbackOptions{}) })
 			time.Sleep(3 * time.Second)
 			expectText(t, w.storedRollback(s.id).Summary(), "rolling back: 2 of 3")
 			time.Sleep(27 * time.Second)
@@ -262,7 +262,7 @@ func TestWaitingRollback_SurvivesCrashAtEveryCall(t *testing.T) {
 			bridge, ctx := w.newCrashableBridge(t)
 			bridge.crashAfter = calls
 			defer time.AfterFunc(8*time.Second, bridge.cancel).Stop()
-			must.NoError(t, bridge.groups().Restorer.Run(ctx))
+			must.NoError(t, bridge.groups().Reverter.Run(ctx))
 			hasCrashed = bridge.dead
 			w.runRollbacks(t, 20*time.Second)
 			w.expect(t, webKey, "1 1 1", imageField)

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/testing/seed"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -44,7 +44,7 @@ func (s *rollbackSimulation) run() {
 	s.intercept = s.checkOperation
 	s.startOutage("shop-00")
 	s.startOutage("shop-01")
-	expectText(s.t, s.rollBack(s.t, restore.RollbackOptions{}), "2 waiting")
+	expectText(s.t, s.rollBack(s.t, revert.RollbackOptions{}), "2 waiting")
 	s.startBridge(0)
 	s.startBridge(1)
 	for step := range 12 {
@@ -106,7 +106,7 @@ func (s *rollbackSimulation) endFaults() {
 func (s *rollbackSimulation) startBridge(n int) {
 	bridge, ctx := s.newCrashableBridge(s.t)
 	var running sync.WaitGroup
-	running.Go(func() { must.NoError(s.t, bridge.groups().Restorer.Run(ctx)) })
+	running.Go(func() { must.NoError(s.t, bridge.groups().Reverter.Run(ctx)) })
 	s.crashes[n] = func() {
 		s.withLock(bridge.crash)
 		running.Wait()

@@ -42,7 +42,7 @@ func runInCanary(t *testing.T, name string, test func(t *testing.T, w *fixture, 
 		ctx, cancel := context.WithCancel(ctx)
 		defer time.Sleep(time.Minute)
 		defer cancel()
-		go func() { _ = w.groups().Restorer.Run(t.Context()) }()
+		go func() { _ = w.groups().Reverter.Run(t.Context()) }()
 		go func() { _ = w.groups().Supervisor.RunCleanup(t.Context()) }()
 		time.Sleep(time.Second)
 		w.setBehavior("shop-00", crashingImage)

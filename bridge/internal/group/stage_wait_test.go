@@ -23,7 +23,7 @@ func runAfterRollout(t *testing.T, name string, test func(t *testing.T, w *fixtu
 		w.specs[0].AutoRollback = true
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go func() { _ = w.groups().Restorer.Run(ctx) }()
+		go func() { _ = w.groups().Reverter.Run(ctx) }()
 		go func() { _ = w.groups().Supervisor.RunCleanup(ctx) }()
 		w.kubectl("*", applyWeb("0"))
 		s := deployStage(inApplication("shop", applyCommand(configMap("a", "1"))), inApplication("shop", applyWeb("1")))

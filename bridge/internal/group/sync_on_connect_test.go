@@ -10,7 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -55,7 +55,7 @@ func TestSyncOnConnect_RunsOnceOnOneBridge(t *testing.T) {
 		if r.User != journal.AutoSyncActor || r.ID != w.audit[0].RolloutID || len(w.changed) != 2 {
 			t.Errorf("changed %v in %+v, audited as %+v", w.changed, r, w.audit)
 		}
-		_, err := w.groups().Restorer.RollBack(t.Context(), allVisible, "shops", restore.RollbackOptions{})
+		_, err := w.groups().Reverter.RollBack(t.Context(), allVisible, "shops", revert.RollbackOptions{})
 		expectText(t, fmt.Sprint(err), "automatic sync "+r.ID)
 	})
 }

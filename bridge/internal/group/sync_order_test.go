@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -121,7 +121,7 @@ func TestSync_IgnoresRestartsAndRolledBackChanges(t *testing.T) {
 		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.deployWithout(t, "shop-01", applyWeb("2"))
 		w.mustRollOut(t, deployStage(applyWeb("3")))
-		w.rollBack(t, restore.RollbackOptions{})
+		w.rollBack(t, revert.RollbackOptions{})
 		time.Sleep(time.Minute)
 		w.rollOutToHotfixGroup(t, newStage("RollingRestart", inNamespace("rollout restart deployment/web")))
 		w.setImageManager("shop-01", "kubectl-client-side-apply", time.Now())

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -42,7 +42,7 @@ func TestSyncOnConnect_CopiesOnlyWhatOtherMembersRun(t *testing.T) {
 		{"hotfix and rollback", "fix fix -", "Outdated", func(t *testing.T, w *fixture) {
 			w.kubectl("shop-00", applyWeb("fix"))
 			w.kubectl("shop-01", applyWeb("fix"))
-			w.rollBack(t, restore.RollbackOptions{})
+			w.rollBack(t, revert.RollbackOptions{})
 		}},
 		{"hotfix in one member", "1 fix -", "MembersDisagree", func(_ *testing.T, w *fixture) {
 			w.kubectl("shop-01", applyWeb("fix"))
@@ -66,7 +66,7 @@ func TestSyncOnConnect_CopiesOnlyWhatOtherMembersRun(t *testing.T) {
 		}},
 		{"undetected restore", "- - -", "MembersDisagree", func(t *testing.T, w *fixture) {
 			defer w.backUpDatabase()()
-			w.rollBack(t, restore.RollbackOptions{})
+			w.rollBack(t, revert.RollbackOptions{})
 		}},
 	} {
 		runWithFixture(t, c.name, func(t *testing.T, w *fixture) {

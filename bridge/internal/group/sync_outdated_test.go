@@ -3,7 +3,7 @@ package group
 import (
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -13,7 +13,7 @@ func TestSync_NamesCauseOfOutdatedState(t *testing.T) {
 		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.mustRollOut(t, deployStage(applyWeb("2")))
 		w.kubectl("shop-01", applyWeb("hotfix"))
-		w.rollBack(t, restore.RollbackOptions{})
+		w.rollBack(t, revert.RollbackOptions{})
 		for _, dryRun := range []bool{true, false} {
 			result, err := w.groups().Syncer.Sync(t.Context(), allVisible,
 				syncer.Request{Group: "shops", DryRun: dryRun})

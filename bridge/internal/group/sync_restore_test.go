@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -67,7 +67,7 @@ func TestSync_RecreatesNothingFromRestoredStateWithoutOverwrite(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.deployWithout(t, "shop-02", applyWeb("1"))
 		restoreBackup := w.backUpDatabase()
-		w.rollBack(t, restore.RollbackOptions{})
+		w.rollBack(t, revert.RollbackOptions{})
 		restoreBackup()
 		w.restoredAt = time.Now().UnixMilli()
 		for range 2 {

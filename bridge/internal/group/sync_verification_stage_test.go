@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -101,7 +101,7 @@ func TestVerificationStage_FailureLastsUntilSameJobsPass(t *testing.T) {
 	})
 	runWithFixture(t, "the deploy is rolled back", func(t *testing.T, w *fixture) {
 		deployAndFail(t, w)
-		w.rollBack(t, restore.RollbackOptions{})
+		w.rollBack(t, revert.RollbackOptions{})
 		w.addMember()
 		w.syncAutomatically(t, time.Hour)
 		w.expect(t, webKey, "1 1 1 1", imageField)
@@ -156,7 +156,7 @@ func TestBehind_KeepsRolledBackReleaseOfFailedSync(t *testing.T) {
 		w.rollOutWithout(t, "shop-02", s)
 		w.failJobsIn("shop-02")
 		w.expectSync(t, "- - VerificationFailed")
-		w.rollBack(t, restore.RollbackOptions{RolloutID: s.id})
+		w.rollBack(t, revert.RollbackOptions{RolloutID: s.id})
 		w.expect(t, webKey, "1 1 2", imageField)
 		w.expectBehind(t, "- - RollbackIncomplete")
 	})

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -46,7 +46,7 @@ func TestSync_KeepsFailedVerificationUntilOnePasses(t *testing.T) {
 		w.expectSync(t, "- - ok")
 		w.expectBehind(t, "- - -")
 		w.expectSync(t, "- - -")
-		w.rollBack(t, restore.RollbackOptions{RolloutID: s.id})
+		w.rollBack(t, revert.RollbackOptions{RolloutID: s.id})
 		w.expect(t, webKey, "- - -", imageField)
 	})
 }
@@ -214,7 +214,7 @@ func TestBehind_ShowsReleaseThatWasRolledBackDuringSync(t *testing.T) {
 		w.mustRollOut(t, s)
 		w.addMember()
 		w.specs[0].Waves[0].Soak = 5 * time.Minute
-		time.AfterFunc(time.Minute, func() { w.rollBack(t, restore.RollbackOptions{RolloutID: s.id}) })
+		time.AfterFunc(time.Minute, func() { w.rollBack(t, revert.RollbackOptions{RolloutID: s.id}) })
 		w.syncAutomatically(t, time.Hour)
 		w.expect(t, webKey, "- - - 1", imageField)
 		w.expectBehind(t, "- - - NotDeleted")

@@ -8,7 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -234,7 +234,7 @@ func TestRollout_UnmatchedSelectorBlocksAllButRecovery(t *testing.T) {
 			w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
 			expectText(t, w.rollOut(t, deployStage(applyWeb("4"))), want, "matches no member", "nothing was changed")
 			w.expect(t, webKey, "2 2 2", imageField)
-			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 		})
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -147,7 +147,7 @@ func toConnectError(err error) error {
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	case errors.Is(err, registry.ErrDefinedInConfig), errors.Is(err, registry.ErrUnreadableDefinition),
 		errors.Is(err, compare.ErrNothingDeployed), errors.Is(err, compare.ErrEmptyGroup),
-		errors.Is(err, restore.ErrCannotRollBack):
+		errors.Is(err, revert.ErrCannotRollBack):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	case errors.Is(err, store.ErrRolloutRunning), errors.Is(err, store.ErrRollbackWaiting):
 		return connect.NewError(connect.CodeFailedPrecondition,

@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -149,8 +149,8 @@ func (g *GroupsHandler) RollBackRollout(ctx context.Context,
 		return nil, err
 	}
 	ctx = withCaller(ctx)
-	status, err := g.Groups.Restorer.RollBack(ctx, admin.VisibilityFromContext(ctx), m.GetGroup(),
-		restore.RollbackOptions{RolloutID: m.GetId(), DryRun: m.GetDryRun(), AllowPartial: m.GetAllowPartial(),
+	status, err := g.Groups.Reverter.RollBack(ctx, admin.VisibilityFromContext(ctx), m.GetGroup(),
+		revert.RollbackOptions{RolloutID: m.GetId(), DryRun: m.GetDryRun(), AllowPartial: m.GetAllowPartial(),
 			NoWait: m.GetNoWait(), CanManage: admin.CallerFromContext(ctx).CanManage})
 	if err != nil {
 		return nil, toConnectError(err)

@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
@@ -26,7 +26,7 @@ type Options struct {
 	Journal      *journal.Journal
 	DesiredState *desired.State
 	Supervisor   *supervise.Supervisor
-	Restorer     *restore.Restorer
+	Reverter     *revert.Reverter
 	Checker      *healthcheck.Checker
 	HealthPolicy readiness.PolicyFunc
 	Log          *slog.Logger

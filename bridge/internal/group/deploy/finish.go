@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/shell"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -157,11 +157,11 @@ func (c *coordinator) rollBackIfStopped(ctx context.Context, res executionResult
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-rollout.DeadlineMargin))
 		defer cancel()
 	}
-	report, err := c.Restorer.RollBackAutomatically(ctx, c.id, job.Progress{Group: c.Spec.Name, Send: c.onProgress})
+	report, err := c.Reverter.RollBackAutomatically(ctx, c.id, job.Progress{Group: c.Spec.Name, Send: c.onProgress})
 	switch group := shell.Quote(c.Spec.Name); {
 	case errors.Is(ctx.Err(), context.Canceled) && c.resumable:
 		return executionResult{}, ctx.Err()
-	case errors.Is(err, restore.ErrPredatesRestore):
+	case errors.Is(err, revert.ErrDatabaseRestored):
 		res.rollbackMessage = err.Error()
 	case err != nil:
 		res.rollbackMessage = fmt.Sprintf("the rollback has not finished (%s); a bridge will resume it; "+

@@ -1,5 +1,5 @@
 // Package rollback decides how the objects that a rollout changed in one member return to their previous state. It is
-// pure: it has no clock, network or goroutine. Package restore reads the objects and sends the operations.
+// pure: it has no clock, network or goroutine. Package revert reads the objects and sends the operations.
 //
 // A decision compares three versions of an object: before the rollout ([Entry]), as the rollout left it ([Outcome]),
 // and live. Read snapshot.go, decide.go, fields.go, infer.go, operation.go, deletion.go, cascade.go, order.go,

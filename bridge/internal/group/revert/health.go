@@ -1,4 +1,4 @@
-package restore
+package revert
 
 import (
 	"cmp"
@@ -14,17 +14,17 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file waits until the restored workloads of one member are healthy.
+// This file waits until the reverted workloads of one member are healthy.
 
 // unblockTimeout is how long a rollback watches a StatefulSet for blocking pods if the group has no health checks.
 const unblockTimeout = 30 * time.Second
 
-// awaitHealthy returns why a restored workload is not healthy once timeout has passed since startedAt, or "".
-func (r *memberRestorer) awaitHealthy(ctx context.Context, startedAt time.Time,
+// awaitHealthy returns why a reverted workload is not healthy once timeout has passed since startedAt, or "".
+func (r *memberReverter) awaitHealthy(ctx context.Context, startedAt time.Time,
 	timeout time.Duration) string {
 	waiter := *r
 	waiter.respondedAt = time.Now()
-	waiter.client = r.client.ForPolling().WithRepeatedReads() // The history already has the read before the restore.
+	waiter.client = r.client.ForPolling().WithRepeatedReads() // The history already has the read before the write.
 	// Wait briefly even after the deadline, because the member may have had to wait for its turn.
 	remaining := max(time.Until(startedAt.Add(cmp.Or(timeout, unblockTimeout))), 2*member.RetryInterval)
 	for deadline := time.Now().Add(remaining); r.isActive(ctx); {
@@ -46,9 +46,9 @@ func (r *memberRestorer) awaitHealthy(ctx context.Context, startedAt time.Time,
 	return ""
 }
 
-// unhealthyReason returns why a restored object is not healthy, or "". A failed object does not end the wait, because
+// unhealthyReason returns why a reverted object is not healthy, or "". A failed object does not end the wait, because
 // its status may still describe the pods of the rollout's version.
-func (r *memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change) string {
+func (r *memberReverter) unhealthyReason(ctx context.Context, c rollback.Change) string {
 	get, policy := member.NewGet(c.Ref), r.HealthPolicy.For(r.result.Name)
 	get.Diagnose, get.ManagedFields = c.Ref.IsWorkload(), !c.Ref.IsNativeKind()
 	live, result := r.client.GetObject(ctx, r.result.Name, get)
@@ -78,7 +78,7 @@ func (r *memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change)
 
 // deleteBlockingPods deletes the broken pods that keep a StatefulSet from rolling back. It returns the result of
 // listing them, and ignores a failed delete, because the next health check tries again.
-func (r *memberRestorer) deleteBlockingPods(ctx context.Context, c rollback.Change, set plan.Object) member.Result {
+func (r *memberReverter) deleteBlockingPods(ctx context.Context, c rollback.Change, set plan.Object) member.Result {
 	pods, listed := r.client.ListObjects(ctx, r.result.Name, plan.Ref{Kind: "pod", Namespace: set.Ref().Namespace},
 		set.PodSelector())
 	find := c.BlockingPods
@@ -105,8 +105,8 @@ func (r *memberRestorer) deleteBlockingPods(ctx context.Context, c rollback.Chan
 	return listed
 }
 
-// predictBlockingPods adds the pods that the wait for the restored StatefulSets would delete to a dry run's result.
-func (r *memberRestorer) predictBlockingPods(ctx context.Context) {
+// predictBlockingPods adds the pods that the wait for the reverted StatefulSets would delete to a dry run's result.
+func (r *memberReverter) predictBlockingPods(ctx context.Context) {
 	for _, c := range r.changes {
 		if c.Ref.HasKind("statefulSet") && r.stateOf(c.Ref) == rollback.Restored {
 			set, result := r.readLiveObject(ctx, c)

@@ -1,4 +1,4 @@
-package restore
+package revert
 
 import (
 	"cmp"
@@ -36,21 +36,21 @@ const (
 )
 
 // watchUnresolved counts and reviews the unresolved rollbacks of all bridges, until ctx is done.
-func (rs *Restorer) watchUnresolved(ctx context.Context) error {
+func (rv *Reverter) watchUnresolved(ctx context.Context) error {
 	var workers errgroup.Group
 	workers.SetLimit(job.MaxJobs)
 	var active sync.Map // The keys are the IDs of the rollouts that have a worker.
 	polls := 0
 	for range wake.Every(ctx, waitingPollInterval) {
 		polls++
-		for _, id := range rs.pollUnresolved(ctx, polls%failedPollDivisor == 0) {
+		for _, id := range rv.pollUnresolved(ctx, polls%failedPollDivisor == 0) {
 			if _, found := active.LoadOrStore(id, true); found {
 				continue
 			}
 			workers.Go(func() error {
 				defer active.Delete(id)
-				if err := rs.review(ctx, id); err != nil && ctx.Err() == nil && !errors.Is(err, journal.ErrTakenOver) {
-					rs.Log.Warn("cannot resume a rollback", "rollout", id, "error", err.Error())
+				if err := rv.review(ctx, id); err != nil && ctx.Err() == nil && !errors.Is(err, journal.ErrTakenOver) {
+					rv.Log.Warn("cannot resume a rollback", "rollout", id, "error", err.Error())
 					_ = backoff.Sleep(ctx, rollbackRetryTimeout) // The error may be permanent.
 				}
 				return nil
@@ -61,21 +61,21 @@ func (rs *Restorer) watchUnresolved(ctx context.Context) error {
 }
 
 // pollUnresolved updates the gauge, and returns the IDs of the rollouts to review. After an error, the gauge stays.
-func (rs *Restorer) pollUnresolved(ctx context.Context, includeFailed bool) (ids []string) {
-	if !rs.Directory.IsComplete() {
+func (rv *Reverter) pollUnresolved(ctx context.Context, includeFailed bool) (ids []string) {
+	if !rv.Directory.IsComplete() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
-	rows, err := rs.Journal.UnresolvedRollbacks(ctx)
+	rows, err := rv.Journal.UnresolvedRollbacks(ctx)
 	if err != nil {
-		rs.Log.Debug("failed to look for incomplete rollbacks", "error", err.Error())
+		rv.Log.Debug("failed to look for incomplete rollbacks", "error", err.Error())
 		return nil
 	}
 	counts := map[string]float64{waitingState: 0, failedState: 0}
 	for _, row := range rows {
 		report, state := journal.DecodeRollback(row), failedState
-		if report == nil || rs.Directory.FindSpec(row.Group) == nil {
+		if report == nil || rv.Directory.FindSpec(row.Group) == nil {
 			continue
 		}
 		if report.State == rollback.Running || report.CountWaiting() > 0 {
@@ -89,24 +89,24 @@ func (rs *Restorer) pollUnresolved(ctx context.Context, includeFailed bool) (ids
 		}
 	}
 	for state, count := range counts {
-		rs.incompleteRollbacks.WithLabelValues(state).Set(count)
+		rv.incompleteRollbacks.WithLabelValues(state).Set(count)
 	}
 	return ids
 }
 
 // review records which members of a rollback are obsolete or have waited too long, or else resumes the available ones.
-func (rs *Restorer) review(ctx context.Context, id string) error {
-	existing, err := rs.Journal.FindRecord(ctx, journal.RollbackID(id))
+func (rv *Reverter) review(ctx context.Context, id string) error {
+	existing, err := rv.Journal.FindRecord(ctx, journal.RollbackID(id))
 	if err != nil || existing == nil || existing.IsUnfinished() || !existing.Summary.Rollback.IsUnresolved {
 		return err
 	}
-	target, err := rs.Journal.FindRecord(ctx, id)
+	target, err := rv.Journal.FindRecord(ctx, id)
 	if err != nil || target == nil {
 		return err
 	}
 	ctx = call.WithCaller(ctx, existing.Detail.Caller)
 	req := &rollbackRequest{RollbackOptions: RollbackOptions{RolloutID: id}, resumed: map[string]bool{}}
-	r := rs.newRollbackRun(ctx, req, target, existing)
+	r := rv.newRollbackRun(ctx, req, target, existing)
 	available := r.findAvailableMembers(ctx)
 	report := existing.Summary.Rollback
 	var others []store.Rollout // The rollouts whose rollback a member needs in addition to this one.
@@ -115,18 +115,18 @@ func (rs *Restorer) review(ctx context.Context, id string) error {
 			others = append(others, store.Rollout{ID: m.OtherRolloutID, StartedWaveCount: 1})
 		}
 	}
-	otherRollbacks, err := rs.Journal.FindRollbacks(ctx, others)
+	otherRollbacks, err := rv.Journal.FindRollbacks(ctx, others)
 	if err = errors.Join(err, r.loadLaterChanges(ctx, available...)); err != nil {
 		return err
 	}
-	// Read this last, because the agent of an available member may have revealed the restore.
-	restoredAt, err := rs.DesiredState.RestoredAt(ctx)
+	// Read this last, because the agent of an available member may have revealed a database restore.
+	restoredAt, err := rv.DesiredState.RestoredAt(ctx)
 	if err != nil {
 		return err
 	}
 	if r.revise(report, otherRollbacks, available, restoredAt) {
-		rs.Log.Warn("incomplete rollback updated", "group", target.Row.Group, "rollout", id, "result", report.Message())
-		return rs.Journal.ReviseReport(ctx, existing.Row, report)
+		rv.Log.Warn("incomplete rollback updated", "group", target.Row.Group, "rollout", id, "result", report.Message())
+		return rv.Journal.ReviseReport(ctx, existing.Row, report)
 	}
 	for _, name := range available {
 		if !r.later.IsBusy(name) {
@@ -136,7 +136,7 @@ func (rs *Restorer) review(ctx context.Context, id string) error {
 	if len(req.resumed) == 0 {
 		return nil
 	}
-	run := rs.newRollbackRun(ctx, req, target, existing)
+	run := rv.newRollbackRun(ctx, req, target, existing)
 	if err := run.loadPreviousStates(ctx); err != nil {
 		return err
 	}

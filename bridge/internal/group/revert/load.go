@@ -1,4 +1,4 @@
-package restore
+package revert
 
 import (
 	"cmp"
@@ -13,10 +13,10 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file loads the previous states that a rollback restores.
+// This file loads the previous states that a rollback reverts.
 
-// loadPreviousStates verifies that the previous states are available and that a team may restore them, and claims the
-// objects to restore. It keeps no member's state, because all states together may not fit in memory.
+// loadPreviousStates verifies that the previous states are available and that a team may revert them, and claims the
+// objects to revert. It keeps no member's state, because all states together may not fit in memory.
 func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 	if r.existing != nil && r.existing.Summary.Rollback.PredatesRestore() {
 		return rejectRollback(r.target, rollback.RestoreAdvice)

@@ -1,4 +1,4 @@
-package restore
+package revert
 
 import (
 	"context"
@@ -15,12 +15,12 @@ import (
 
 // This file sends the writes that carry out a decision about one object.
 
-// restoreTimeout limits one write, including the wait for the deletion of an object that is recreated.
-const restoreTimeout = 3 * time.Minute
+// writeTimeout limits one write, including the wait for the deletion of an object that is recreated.
+const writeTimeout = 3 * time.Minute
 
 // writeIfAllowed waits for capacity, and then calls write if the rollback may still change the object. In the other
 // order, the rollback could be stopped or lose its lease during the wait. A stop does not cancel the context of write.
-func (r *memberRestorer) writeIfAllowed(ctx context.Context, c rollback.Change,
+func (r *memberReverter) writeIfAllowed(ctx context.Context, c rollback.Change,
 	write func(context.Context) member.Result) member.Result {
 	admitted, release, err := r.client.Admit(ctx, r.result.Name)
 	if err != nil {
@@ -39,8 +39,8 @@ func (r *memberRestorer) writeIfAllowed(ctx context.Context, c rollback.Change,
 }
 
 // prepareWrite waits until the journal and the desired state are ready for a write.
-func (r *memberRestorer) prepareWrite(ctx context.Context) (err error) {
-	for attempt := 1; !r.DryRun && attempt <= maxRestoreAttempts; attempt++ {
+func (r *memberReverter) prepareWrite(ctx context.Context) (err error) {
+	for attempt := 1; !r.DryRun && attempt <= maxAttempts; attempt++ {
 		if err := r.awaitLease(ctx); err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ func (r *memberRestorer) prepareWrite(ctx context.Context) (err error) {
 }
 
 // applyDecision sends the writes of a decision, and returns the first failure.
-func (r *memberRestorer) applyDecision(ctx context.Context, c rollback.Change, d rollback.Decision,
+func (r *memberReverter) applyDecision(ctx context.Context, c rollback.Change, d rollback.Decision,
 	live plan.Object, deletion *deletion) (result member.Result) {
 	dependents := member.Success(r.result.Name)
 	switch d.Action {
@@ -98,8 +98,8 @@ func (r *memberRestorer) applyDecision(ctx context.Context, c rollback.Change, d
 }
 
 // sendWrite does not wait for a disconnected agent, because the rollback may be stopped in the meantime.
-func (r *memberRestorer) sendWrite(ctx context.Context, op *linkv1.Operation, dryRun bool) member.Result {
-	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
+func (r *memberReverter) sendWrite(ctx context.Context, op *linkv1.Operation, dryRun bool) member.Result {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	if op.Caller = member.CallerOf(ctx); dryRun {
 		return r.client.Read(ctx, r.result.Name, plan.AsDryRun(op))
@@ -108,13 +108,13 @@ func (r *memberRestorer) sendWrite(ctx context.Context, op *linkv1.Operation, dr
 }
 
 // sendFollowUpWrite sends a write that completes an earlier write of the same object. It waits for the agent.
-func (r *memberRestorer) sendFollowUpWrite(ctx context.Context, op *linkv1.Operation) member.Result {
+func (r *memberReverter) sendFollowUpWrite(ctx context.Context, op *linkv1.Operation) member.Result {
 	return r.client.Retry(ctx, func(int) member.Result { return r.sendWrite(ctx, op, false) })
 }
 
-// patchRemainingFields patches the fields that a create or a server-side apply could not restore. result is the result
+// patchRemainingFields patches the fields that a create or a server-side apply could not revert. result is the result
 // of that write.
-func (r *memberRestorer) patchRemainingFields(ctx context.Context, c rollback.Change, d rollback.Decision,
+func (r *memberReverter) patchRemainingFields(ctx context.Context, c rollback.Change, d rollback.Decision,
 	result member.Result) member.Result {
 	written, err := result.DecodeObject()
 	if err != nil {
@@ -130,7 +130,7 @@ func (r *memberRestorer) patchRemainingFields(ctx context.Context, c rollback.Ch
 		if op == nil {
 			return member.Success(r.result.Name)
 		}
-		if result = r.sendFollowUpWrite(ctx, op); !result.IsStale() || attempt == maxRestoreAttempts {
+		if result = r.sendFollowUpWrite(ctx, op); !result.IsStale() || attempt == maxAttempts {
 			return result
 		}
 		if current, result = r.readLiveObject(ctx, c); !result.OK() {

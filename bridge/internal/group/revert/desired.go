@@ -1,4 +1,4 @@
-package restore
+package revert
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 
 // This file updates the group's desired state and its deliveries.
 
-// hasRestoredDesiredState reports whether an earlier run of the rollback has already restored the desired state.
-func (r *rollbackRun) hasRestoredDesiredState() bool {
+// hasRevertedDesiredState reports whether an earlier run of the rollback has already reverted the desired state.
+func (r *rollbackRun) hasRevertedDesiredState() bool {
 	return r.existing != nil && r.existing.Summary.Rollback.HasUndoneRollout()
 }
 
@@ -20,7 +20,7 @@ func (r *rollbackRun) hasRestoredDesiredState() bool {
 func (r *rollbackRun) markDesiredStateOutdated(ctx context.Context) error {
 	r.outdatedMu.Lock()
 	defer r.outdatedMu.Unlock()
-	if r.isMarkedOutdated || r.hasRestoredDesiredState() {
+	if r.isMarkedOutdated || r.hasRevertedDesiredState() {
 		return nil
 	}
 	err := r.DesiredState.Withdraw(ctx, r.target, r.later.ReplacedManifests)
@@ -31,7 +31,7 @@ func (r *rollbackRun) markDesiredStateOutdated(ctx context.Context) error {
 // recordDeliveries records what the rollback has removed. If the target is a sync, its members are behind again.
 func (r *rollbackRun) recordDeliveries(ctx context.Context) error {
 	target := r.target.Row
-	if r.hasRestoredDesiredState() {
+	if r.hasRevertedDesiredState() {
 		return nil
 	}
 	return r.DesiredState.UpdateDeliveries(ctx, target.Group, func(record *delivery.Record) {

@@ -1,4 +1,4 @@
-package restore
+package revert
 
 import (
 	"cmp"
@@ -22,7 +22,7 @@ import (
 // loadLaterChanges sets r.later. For the given waiting members, it includes the deploys through their own accounts.
 func (r *rollbackRun) loadLaterChanges(ctx context.Context, waiting ...string) (err error) {
 	scope := history.RollbackScope{Target: r.target.Event(&r.report), Claims: r.detail.ClaimedObjects,
-		IsResumed: r.report.IsResumed, HasRevertedDesiredState: r.hasRestoredDesiredState()}
+		IsResumed: r.report.IsResumed, HasRevertedDesiredState: r.hasRevertedDesiredState()}
 	if scope.Target.Age += time.Since(r.startedAt); r.existing != nil {
 		scope.StartedAt = time.UnixMilli(r.existing.Row.StartedAt)
 	}
@@ -116,7 +116,7 @@ func (r *rollbackRun) visitLaterRollouts(ctx context.Context, pipeline string, i
 }
 
 // newerChange returns why another change keeps an object, or "".
-func (r *memberRestorer) newerChange(c rollback.Change) string {
+func (r *memberReverter) newerChange(c rollback.Change) string {
 	id := history.MemberObject{Member: r.result.Name, Key: c.Ref.Key()}
 	planned := history.MemberObject{Member: r.result.Name, Key: c.PlanKey}
 	reason := cmp.Or(r.neededVersions[id], r.neededVersions[planned])

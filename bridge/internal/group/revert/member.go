@@ -1,4 +1,4 @@
-package restore
+package revert
 
 import (
 	"cmp"
@@ -16,14 +16,14 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file restores the objects of one member.
+// This file reverts the objects of one member.
 
-// maxRestoreAttempts limits how often an object is read and written again because it changed in between. The status of
+// maxAttempts limits how often an object is read and written again because it changed in between. The status of
 // a failing workload changes often.
-const maxRestoreAttempts = 10
+const maxAttempts = 10
 
-// memberRestorer restores one member, and records what it did in result.
-type memberRestorer struct {
+// memberReverter reverts one member, and records what it did in result.
+type memberReverter struct {
 	*rollbackRun
 
 	// client is admitted on the member while writeIfAllowed runs a write.
@@ -38,27 +38,27 @@ type memberRestorer struct {
 	respondedAt time.Time
 }
 
-func (r *rollbackRun) newRestorer(m *rollback.MemberResult) *memberRestorer {
-	return &memberRestorer{rollbackRun: r, client: r.Pool.RollbackClient(r.target.Row.Group), result: m,
+func (r *rollbackRun) newReverter(m *rollback.MemberResult) *memberReverter {
+	return &memberReverter{rollbackRun: r, client: r.Pool.RollbackClient(r.target.Row.Group), result: m,
 		DryRun: r.DryRun}
 }
 
 // fail ends the rollback of the member. The member stays pending instead if the rollback is being stopped.
-func (r *memberRestorer) fail(ctx context.Context, p rollout.Problem) {
+func (r *memberReverter) fail(ctx context.Context, p rollout.Problem) {
 	if ctx.Err() == nil {
 		r.result.State, r.result.ReasonCode, r.result.Reason = rollback.MemberNotRestored, p.ReasonCode, p.Reason
 	}
 }
 
-func (r *memberRestorer) isActive(ctx context.Context) bool {
+func (r *memberReverter) isActive(ctx context.Context) bool {
 	return ctx.Err() == nil && r.result.State == rollback.MemberPending
 }
 
 // loadChangesWithRetry returns the objects that the rollout changed in the member. It retries after a database error.
-func (r *memberRestorer) loadChangesWithRetry(ctx context.Context) []rollback.Change {
+func (r *memberReverter) loadChangesWithRetry(ctx context.Context) []rollback.Change {
 	for attempt := 1; ctx.Err() == nil; attempt++ {
 		changes, reason, err := r.loadChanges(ctx, r.result.Name)
-		if err != nil && attempt < maxRestoreAttempts && backoff.Sleep(ctx, member.RetryInterval) == nil &&
+		if err != nil && attempt < maxAttempts && backoff.Sleep(ctx, member.RetryInterval) == nil &&
 			(r.DryRun || r.awaitLease(ctx) == nil) {
 			continue
 		}
@@ -72,21 +72,21 @@ func (r *memberRestorer) loadChangesWithRetry(ctx context.Context) []rollback.Ch
 	return nil
 }
 
-// restoreExisting plans the member, and restores the objects that existed before the rollout.
-func (r *memberRestorer) restoreExisting(ctx context.Context) {
+// revertExisting plans the member, and reverts the objects that existed before the rollout.
+func (r *memberReverter) revertExisting(ctx context.Context) {
 	r.changes = r.loadChangesWithRetry(ctx)
 	r.planMember(ctx)
 	r.result.IsUntouched = r.result.State != rollback.MemberPending && !r.interrupted[r.result.Name]
 	for _, c := range r.changes {
 		if !c.IsRemovedLast() && r.isActive(ctx) {
-			r.restoreObject(ctx, c)
+			r.revertObject(ctx, c)
 		}
 	}
 }
 
 // planMember dry-runs the rollback of the essential objects. If any of them cannot be rolled back, it records why, and
 // the member keeps all objects, because the others alone would form a combination that nobody has deployed.
-func (r *memberRestorer) planMember(ctx context.Context) {
+func (r *memberReverter) planMember(ctx context.Context) {
 	predicted := *r.result
 	predicted.Objects = slices.Clone(predicted.Objects)
 	planner := *r
@@ -96,7 +96,7 @@ func (r *memberRestorer) planMember(ctx context.Context) {
 			continue
 		}
 		count := len(predicted.Objects)
-		planner.restoreObject(ctx, c)
+		planner.revertObject(ctx, c)
 		for _, o := range predicted.Objects[count:] {
 			// A created object that only cannot be deleted does not keep the previous version from running.
 			isBlocker := o.State == rollback.Skipped || o.State == rollback.Failed && !o.NeedsDeploy &&
@@ -109,8 +109,8 @@ func (r *memberRestorer) planMember(ctx context.Context) {
 	r.result.State, r.result.ReasonCode, r.result.Reason = predicted.State, predicted.ReasonCode, predicted.Reason
 }
 
-// isInconclusive reports whether a dry run may have failed only because the member's other objects are not restored.
-func (r *memberRestorer) isInconclusive(c rollback.Change, result member.Result) bool {
+// isInconclusive reports whether a dry run may have failed only because the member's other objects are not reverted.
+func (r *memberReverter) isInconclusive(c rollback.Change, result member.Result) bool {
 	if result.IsDryRunUnsupported() {
 		return true
 	}
@@ -121,11 +121,11 @@ func (r *memberRestorer) isInconclusive(c rollback.Change, result member.Result)
 	})
 }
 
-// webhookUnavailable is the API server's reason when it cannot call a webhook, which a restored workload may serve.
+// webhookUnavailable is the API server's reason when it cannot call a webhook, which a reverted workload may serve.
 const webhookUnavailable = "InternalError"
 
-// retryAfterWebhookFailures restores the objects whose webhook was unavailable, and reports whether there were any.
-func (r *memberRestorer) retryAfterWebhookFailures(ctx context.Context) (retried bool) {
+// retryAfterWebhookFailures reverts the objects whose webhook was unavailable, and reports whether there were any.
+func (r *memberReverter) retryAfterWebhookFailures(ctx context.Context) (retried bool) {
 	for _, c := range r.changes {
 		i := slices.IndexFunc(r.result.Objects, func(o rollback.ObjectResult) bool {
 			return o.Ref == c.Ref && o.ReasonCode == webhookUnavailable
@@ -134,15 +134,15 @@ func (r *memberRestorer) retryAfterWebhookFailures(ctx context.Context) (retried
 			return o.Ref.IsController() && o.State == rollback.Restored
 		}) {
 			r.result.Objects, retried = slices.Delete(r.result.Objects, i, i+1), true
-			r.restoreObject(ctx, c)
+			r.revertObject(ctx, c)
 		}
 	}
 	return retried
 }
 
-// completeMember waits for the restored workloads, and then removes the objects that the rollout created. The pods of
+// completeMember waits for the reverted workloads, and then removes the objects that the rollout created. The pods of
 // the rollout's version may need these objects until they are replaced.
-func (r *memberRestorer) completeMember(ctx context.Context, startedAt time.Time, readinessTimeout time.Duration) {
+func (r *memberReverter) completeMember(ctx context.Context, startedAt time.Time, readinessTimeout time.Duration) {
 	r.changes = r.loadChangesWithRetry(ctx)
 	unhealthy := ""
 	if r.DryRun {
@@ -152,7 +152,7 @@ func (r *memberRestorer) completeMember(ctx context.Context, startedAt time.Time
 	}
 	for _, c := range r.changes {
 		if c.IsRemovedLast() && r.isActive(ctx) {
-			r.restoreObject(ctx, c)
+			r.revertObject(ctx, c)
 		}
 	}
 	switch {
@@ -170,7 +170,7 @@ func (r *memberRestorer) completeMember(ctx context.Context, startedAt time.Time
 }
 
 // stateOf returns the result so far of the object with the given reference.
-func (r *memberRestorer) stateOf(ref plan.Ref) rollback.ObjectState {
+func (r *memberReverter) stateOf(ref plan.Ref) rollback.ObjectState {
 	key := ref.Key()
 	for _, o := range r.result.Objects {
 		if o.Ref.Name == ref.Name && o.Ref.Key() == key {
@@ -180,8 +180,8 @@ func (r *memberRestorer) stateOf(ref plan.Ref) rollback.ObjectState {
 	return rollback.Unchanged
 }
 
-// restoreObject restores or removes one object, unless an earlier attempt has done so.
-func (r *memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
+// revertObject reverts one object, unless an earlier attempt has done so.
+func (r *memberReverter) revertObject(ctx context.Context, c rollback.Change) {
 	if r.stateOf(c.Ref) != rollback.Unchanged {
 		return
 	}
@@ -192,8 +192,8 @@ func (r *memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
 	var d rollback.Decision
 	var result member.Result
 	interrupted := r.interrupted[r.result.Name]
-	for range maxRestoreAttempts {
-		d, result = r.tryRestore(ctx, c, interrupted)
+	for range maxAttempts {
+		d, result = r.tryRevert(ctx, c, interrupted)
 		interrupted = interrupted || d.Action == rollback.Recreate ||
 			d.Action == rollback.Remove && !result.IsStale()
 		// Decide again after a race, and after a write that was lost, was not sent or had a transient error. The live
@@ -210,7 +210,7 @@ func (r *memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
 }
 
 // recordResult adds the result of a decision about an object to the member's result.
-func (r *memberRestorer) recordResult(ctx context.Context, c rollback.Change, d rollback.Decision,
+func (r *memberReverter) recordResult(ctx context.Context, c rollback.Change, d rollback.Decision,
 	result member.Result) {
 	switch {
 	case result.IsDisconnected():
@@ -231,7 +231,7 @@ func (r *memberRestorer) recordResult(ctx context.Context, c rollback.Change, d 
 
 // accessProblem returns why the rollback must not change an object in the member, if it must not. The circuit breaker
 // is not a reason, because a rollback repairs the failures that open it. Neither is leaving the group.
-func (r *memberRestorer) accessProblem(ctx context.Context, c rollback.Change) rollout.Problem {
+func (r *memberReverter) accessProblem(ctx context.Context, c rollback.Change) rollout.Problem {
 	name := r.result.Name
 	if reason := r.Guard.StopReason(ctx, r.target.Row.Group, nil, false); reason.ReasonCode != "" {
 		return reason
@@ -258,7 +258,7 @@ func (r *rollbackRun) validateScope(ctx context.Context, member string, changes 
 }
 
 // decideObject reads an object and decides what to do with it. It returns no action if the read fails.
-func (r *memberRestorer) decideObject(ctx context.Context, c rollback.Change, interrupted bool) (d rollback.Decision,
+func (r *memberReverter) decideObject(ctx context.Context, c rollback.Change, interrupted bool) (d rollback.Decision,
 	live plan.Object, result member.Result) {
 	account := r.result.Name
 	if result = member.Success(account); c.Ref.Name != "" {
@@ -282,9 +282,9 @@ func (r *memberRestorer) decideObject(ctx context.Context, c rollback.Change, in
 	return d, live, result
 }
 
-// watchForLateChange keeps the member from counting as restored while an unconfirmed write of the rollout can still
+// watchForLateChange keeps the member from counting as reverted while an unconfirmed write of the rollout can still
 // arrive. The time counts from the member's first response, because an agent's deadline starts when it reads a request.
-func (r *memberRestorer) watchForLateChange(c rollback.Change, live plan.Object) {
+func (r *memberReverter) watchForLateChange(c rollback.Change, live plan.Object) {
 	m := r.result
 	if detail := r.target.Detail.Members[m.Name]; !r.DryRun && detail.IsUnconfirmed(c.PlanKey) &&
 		c.MayArriveLate(live) {
@@ -295,14 +295,14 @@ func (r *memberRestorer) watchForLateChange(c rollback.Change, live plan.Object)
 	}
 }
 
-// tryRestore decides what to do with an object, and does that. It returns the decision and the first failure.
-func (r *memberRestorer) tryRestore(ctx context.Context, c rollback.Change, interrupted bool) (rollback.Decision,
+// tryRevert decides what to do with an object, and does that. It returns the decision and the first failure.
+func (r *memberReverter) tryRevert(ctx context.Context, c rollback.Change, interrupted bool) (rollback.Decision,
 	member.Result) {
 	d, live, result := r.decideObject(ctx, c, interrupted)
 	deletion := r.newDeletion(c, live)
 	if result.OK() && c.MayHaveOrphans(d, live, interrupted) {
 		result = deletion.resume(ctx, interrupted)
-		deletion.amend(&d)
+		deletion.addDependentsTo(&d)
 	}
 	if d.Action == rollback.NoAction || !result.OK() {
 		return d, result
@@ -336,7 +336,7 @@ func (r *memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inte
 	result = r.writeIfAllowed(ctx, c, func(ctx context.Context) member.Result {
 		return r.applyDecision(ctx, c, d, live, deletion)
 	})
-	deletion.amend(&d)
+	deletion.addDependentsTo(&d)
 	if r.DryRun && r.isInconclusive(c, result) {
 		d.ReasonCode = reasoncode.NoDryRunResult
 		d.Reason = "a dry run cannot confirm this: " + result.ToProblem(nil, c.MayTouchSecret()).Reason
@@ -346,7 +346,7 @@ func (r *memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inte
 }
 
 // readLiveObject returns the live object with its managed fields, in the API version that the rollout stored.
-func (r *memberRestorer) readLiveObject(ctx context.Context,
+func (r *memberReverter) readLiveObject(ctx context.Context,
 	c rollback.Change) (live plan.Object, result member.Result) {
 	get := member.NewGet(c.Ref)
 	get.ManagedFields = true

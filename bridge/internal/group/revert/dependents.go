@@ -1,4 +1,4 @@
-package restore
+package revert
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 // This file reads the other objects on which a decision about an object depends.
 
 // checkUsers returns a decision with a reason if a workload may need a live object that would be removed.
-func (r *memberRestorer) checkUsers(ctx context.Context, c rollback.Change, live plan.Object) (rollback.Decision,
+func (r *memberReverter) checkUsers(ctx context.Context, c rollback.Change, live plan.Object) (rollback.Decision,
 	member.Result) {
 	success, ref := member.Success(r.result.Name), live.Ref()
 	if c.IsCreation() && ref.HasKind("service") {
@@ -44,8 +44,8 @@ func (r *memberRestorer) checkUsers(ctx context.Context, c rollback.Change, live
 	return rollback.Decision{}, success
 }
 
-// checkOwners returns a decision with a reason if restoring an object would make the garbage collector delete it.
-func (r *memberRestorer) checkOwners(ctx context.Context,
+// checkOwners returns a decision with a reason if reverting an object would make the garbage collector delete it.
+func (r *memberReverter) checkOwners(ctx context.Context,
 	owners []rollback.Identity) (rollback.Decision, member.Result) {
 	for _, owner := range owners {
 		live, result := r.client.Get(ctx, r.result.Name, owner.Ref)
@@ -60,7 +60,7 @@ func (r *memberRestorer) checkOwners(ctx context.Context,
 
 // keepAfterFailure returns the decision to keep an object whose check has failed. It returns the failure instead if the
 // rollback cannot continue in the member.
-func (r *memberRestorer) keepAfterFailure(ctx context.Context, problem string, result member.Result) (rollback.Decision,
+func (r *memberReverter) keepAfterFailure(ctx context.Context, problem string, result member.Result) (rollback.Decision,
 	member.Result) {
 	if result.IsTemporary() || ctx.Err() != nil {
 		return rollback.Decision{}, result
@@ -68,8 +68,8 @@ func (r *memberRestorer) keepAfterFailure(ctx context.Context, problem string, r
 	return rollback.KeepUnverified(problem + ": " + result.ToProblem(nil, false).Reason), member.Success(r.result.Name)
 }
 
-// checkReferences returns a decision with a reason if a restored workload would need configuration that is gone.
-func (r *memberRestorer) checkReferences(ctx context.Context, c rollback.Change,
+// checkReferences returns a decision with a reason if a reverted workload would need configuration that is gone.
+func (r *memberReverter) checkReferences(ctx context.Context, c rollback.Change,
 	target, live plan.Object) rollback.Decision {
 	current := diff.RequiredConfiguration(live)
 	for _, ref := range diff.RequiredConfiguration(target) {
@@ -87,7 +87,7 @@ func (r *memberRestorer) checkReferences(ctx context.Context, c rollback.Change,
 }
 
 // checkCallers returns a decision with a reason if the API server would keep calling a Service that is to be removed.
-func (r *memberRestorer) checkCallers(ctx context.Context, service plan.Ref) (d rollback.Decision, _ member.Result) {
+func (r *memberReverter) checkCallers(ctx context.Context, service plan.Ref) (d rollback.Decision, _ member.Result) {
 	visit := func(o plan.Object) {
 		if rollback.Calls(r.predict(o), service) {
 			d = rollback.Decision{State: rollback.Failed, ReasonCode: reasoncode.InUse,
@@ -114,7 +114,7 @@ func (r *memberRestorer) checkCallers(ctx context.Context, service plan.Ref) (d 
 
 // predict returns a live object as the rollback has left it so far, which differs only in a dry run. It returns nil for
 // a removed object.
-func (r *memberRestorer) predict(live plan.Object) plan.Object {
+func (r *memberReverter) predict(live plan.Object) plan.Object {
 	ref := live.Ref()
 	if state := r.stateOf(ref); !r.DryRun || state != rollback.Restored && state != rollback.Removed {
 		return live

@@ -1,4 +1,4 @@
-package restore
+package revert
 
 import (
 	"context"
@@ -21,20 +21,20 @@ const rollbackPollInterval = 3 * time.Second
 
 // Run starts the automatic rollbacks of stopped and abandoned rollouts, resumes the rollbacks whose owner has
 // stopped or that wait for a member, and runs the rollbacks that were requested with NoWait, until ctx is done.
-func (rs *Restorer) Run(ctx context.Context) error {
+func (rv *Reverter) Run(ctx context.Context) error {
 	var workers errgroup.Group
-	workers.Go(func() error { return rs.jobs.Run(ctx) })
-	workers.Go(func() error { return rs.watchUnresolved(ctx) })
+	workers.Go(func() error { return rv.jobs.Run(ctx) })
+	workers.Go(func() error { return rv.watchUnresolved(ctx) })
 	var active sync.Map // The keys are the IDs of the rollouts that have a worker.
 	for range wake.Every(ctx, rollbackPollInterval) {
-		ids, err := rs.findAbandonedRollbacks(ctx)
+		ids, err := rv.findAbandonedRollbacks(ctx)
 		if err != nil && ctx.Err() == nil {
-			rs.Log.Debug("failed to look for rollbacks to resume", "error", err.Error())
+			rv.Log.Debug("failed to look for rollbacks to resume", "error", err.Error())
 		}
 		for _, id := range ids {
-			if _, found := active.LoadOrStore(id, true); !found && rs.jobs.Submit(ctx, func(ctx context.Context) {
+			if _, found := active.LoadOrStore(id, true); !found && rv.jobs.Submit(ctx, func(ctx context.Context) {
 				defer active.Delete(id)
-				rs.runAbandonedRollback(ctx, id)
+				rv.runAbandonedRollback(ctx, id)
 			}) != nil {
 				active.Delete(id)
 			}
@@ -44,13 +44,13 @@ func (rs *Restorer) Run(ctx context.Context) error {
 }
 
 // findAbandonedRollbacks returns the IDs of the rollouts whose rollback has no owner.
-func (rs *Restorer) findAbandonedRollbacks(ctx context.Context) (ids []string, err error) {
-	if !rs.Directory.IsComplete() {
+func (rv *Reverter) findAbandonedRollbacks(ctx context.Context) (ids []string, err error) {
+	if !rv.Directory.IsComplete() {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
-	abandoned, err := rs.Journal.AbandonedRollbacks(ctx, abandonedRollbackTimeout)
+	abandoned, err := rv.Journal.AbandonedRollbacks(ctx, abandonedRollbackTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -59,30 +59,30 @@ func (rs *Restorer) findAbandonedRollbacks(ctx context.Context) (ids []string, e
 			ids = append(ids, report.RolloutID)
 		}
 	}
-	pending, err := rs.Journal.PendingRollbacks(ctx, journal.StageWaitTTL)
+	pending, err := rv.Journal.PendingRollbacks(ctx, journal.StageWaitTTL)
 	for _, row := range pending {
 		if journal.NeedsRollback(row) {
 			ids = append(ids, row.ID)
 		} else {
-			err = errors.Join(err, rs.Journal.ClearPendingRollback(ctx, row.ID))
+			err = errors.Join(err, rv.Journal.ClearPendingRollback(ctx, row.ID))
 		}
 	}
 	return ids, err
 }
 
 // runAbandonedRollback runs the rollback of a rollout. After an error, a later poll finds the rollback again.
-func (rs *Restorer) runAbandonedRollback(ctx context.Context, id string) {
-	target, err := rs.Journal.FindRecord(ctx, id)
+func (rv *Reverter) runAbandonedRollback(ctx context.Context, id string) {
+	target, err := rv.Journal.FindRecord(ctx, id)
 	if err == nil && target != nil && !journal.IsInterruptedSync(target.Row) && len(target.ChangedMembers()) > 0 {
-		_, err = rs.RollBackAutomatically(ctx, id, job.Progress{})
+		_, err = rv.RollBackAutomatically(ctx, id, job.Progress{})
 	}
-	if err == nil || errors.Is(err, ErrPredatesRestore) {
+	if err == nil || errors.Is(err, ErrDatabaseRestored) {
 		timeoutCtx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 		defer cancel()
-		err = rs.Journal.ClearPendingRollback(timeoutCtx, id)
+		err = rv.Journal.ClearPendingRollback(timeoutCtx, id)
 	}
 	if err != nil && ctx.Err() == nil {
-		rs.Log.Warn("cannot run a rollback", "rollout", id, "error", err.Error())
+		rv.Log.Warn("cannot run a rollback", "rollout", id, "error", err.Error())
 		_ = backoff.Sleep(ctx, rollbackRetryTimeout) // Delay the next attempt, in case the error is permanent.
 	}
 }

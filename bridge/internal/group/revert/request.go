@@ -1,4 +1,4 @@
-package restore
+package revert
 
 import (
 	"context"
@@ -22,20 +22,20 @@ import (
 
 // RollBack returns the members that a rollout changed to their previous state, and waits for the result. If ctx ends
 // first, any bridge resumes the rollback.
-func (rs *Restorer) RollBack(ctx context.Context, visible registry.Visibility, group string,
+func (rv *Reverter) RollBack(ctx context.Context, visible registry.Visibility, group string,
 	opts RollbackOptions) (rolloutstatus.Status, error) {
-	if !rs.Directory.IsComplete() {
+	if !rv.Directory.IsComplete() {
 		return rolloutstatus.Status{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", group)
 	}
-	if rs.Directory.FindSpec(group) == nil {
+	if rv.Directory.FindSpec(group) == nil {
 		return rolloutstatus.Status{}, fmt.Errorf("group %q: %w", group, registry.ErrNoGroup)
 	}
-	target, err := rs.findRollbackTarget(ctx, visible, group, opts.RolloutID)
+	target, err := rv.findRollbackTarget(ctx, visible, group, opts.RolloutID)
 	if err != nil {
 		return rolloutstatus.Status{}, err
 	}
 	opts.RolloutID = target.Row.ID
-	switch freeze := rs.Guard.DescribeFreeze(group); {
+	switch freeze := rv.Guard.DescribeFreeze(group); {
 	case freeze != "":
 		return rolloutstatus.Status{}, rejectRollback(target, "the group is "+freeze)
 	case target.IsRunning():
@@ -52,13 +52,13 @@ func (rs *Restorer) RollBack(ctx context.Context, visible registry.Visibility, g
 		}
 	}
 	if opts.NoWait && !opts.DryRun {
-		return rs.startRollback(ctx, target, opts)
+		return rv.startRollback(ctx, target, opts)
 	}
-	earlier, err := rs.Journal.FindRecord(ctx, journal.RollbackID(target.Row.ID))
+	earlier, err := rv.Journal.FindRecord(ctx, journal.RollbackID(target.Row.ID))
 	if err != nil {
 		return rolloutstatus.Status{}, err
 	}
-	report, err := rs.awaitRollback(ctx, rollbackRequest{RollbackOptions: opts, isManual: true})
+	report, err := rv.awaitRollback(ctx, rollbackRequest{RollbackOptions: opts, isManual: true})
 	if err != nil {
 		return rolloutstatus.Status{}, err
 	}
@@ -75,10 +75,10 @@ func rejectRollback(r *journal.Record, reason string) error {
 
 // findRollbackTarget returns the rollout with the given ID, or else the group's newest rollout that changed something.
 // That rollout may already be rolled back, so that repeating a rollback never goes further back.
-func (rs *Restorer) findRollbackTarget(ctx context.Context, visible registry.Visibility, group,
+func (rv *Reverter) findRollbackTarget(ctx context.Context, visible registry.Visibility, group,
 	id string) (*journal.Record, error) {
 	if id != "" {
-		r, err := rs.Journal.FindRecord(ctx, id)
+		r, err := rv.Journal.FindRecord(ctx, id)
 		if err == nil && (r == nil || r.Row.Group != group || r.Row.Verb == store.RollbackVerb ||
 			!registry.CanViewMembers(visible, r.State.Members)) {
 			err = fmt.Errorf("group %q has %w %q; rollouts expire after 7 days", group, journal.ErrNoRollout, id)
@@ -87,7 +87,7 @@ func (rs *Restorer) findRollbackTarget(ctx context.Context, visible registry.Vis
 	}
 	timeoutCtx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
-	rows, err := rs.Journal.RecentRollouts(timeoutCtx, group, journal.MaxRollbackCandidates)
+	rows, err := rv.Journal.RecentRollouts(timeoutCtx, group, journal.MaxRollbackCandidates)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func (rs *Restorer) findRollbackTarget(ctx context.Context, visible registry.Vis
 		if row.Verb == store.RollbackVerb || row.State == string(rollout.Rejected) {
 			continue
 		}
-		switch r, err := rs.Journal.FindRecord(ctx, row.ID); {
+		switch r, err := rv.Journal.FindRecord(ctx, row.ID); {
 		case err != nil:
 			return nil, err
 		case r == nil || !r.IsRunning() && !r.ChangedAnything():
@@ -119,7 +119,7 @@ const rollbackStartTimeout = 45 * time.Second
 // startRollback returns when the rollback of target is in the journal, has ended or was rejected.
 //
 // It passes the rollback to Run, so that the rollback outlives its request.
-func (rs *Restorer) startRollback(ctx context.Context, target *journal.Record,
+func (rv *Reverter) startRollback(ctx context.Context, target *journal.Record,
 	opts RollbackOptions) (rolloutstatus.Status, error) {
 	// The rollback continues if the caller disconnects, so the audit log must not record that as a failure.
 	ctx = context.WithoutCancel(ctx)
@@ -127,10 +127,10 @@ func (rs *Restorer) startRollback(ctx context.Context, target *journal.Record,
 	defer cancel()
 	recorded, result, caller := make(chan struct{}), make(chan error, 1), call.CallerOf(ctx)
 	req := rollbackRequest{RollbackOptions: opts, isManual: true, onRecorded: sync.OnceFunc(func() { close(recorded) })}
-	err := rs.jobs.Submit(waitCtx, func(ctx context.Context) {
-		_, err := rs.awaitRollback(call.WithCaller(ctx, caller), req)
+	err := rv.jobs.Submit(waitCtx, func(ctx context.Context) {
+		_, err := rv.awaitRollback(call.WithCaller(ctx, caller), req)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, ErrCannotRollBack) {
-			rs.Log.Warn("cannot run a rollback", "rollout", opts.RolloutID, "error", err.Error())
+			rv.Log.Warn("cannot run a rollback", "rollout", opts.RolloutID, "error", err.Error())
 		}
 		result <- err
 	})
@@ -150,7 +150,7 @@ func (rs *Restorer) startRollback(ctx context.Context, target *journal.Record,
 	case <-waitCtx.Done():
 		return rolloutstatus.Status{}, fmt.Errorf("the rollback has not started yet, but may still start: %w", waitCtx.Err())
 	}
-	list, err := rs.Statuses.Rollouts(ctx, target.Row.Group, target.Row.ID, 1)
+	list, err := rv.Statuses.Rollouts(ctx, target.Row.Group, target.Row.ID, 1)
 	if err == nil && len(list) == 0 {
 		err = journal.ErrNotRecorded
 	}

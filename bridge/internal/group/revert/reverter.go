@@ -1,4 +1,4 @@
-package restore
+package revert
 
 import (
 	"cmp"
@@ -32,7 +32,7 @@ const rollbackRetryTimeout = time.Minute
 // ErrCannotRollBack means that a rollback was rejected before it changed anything.
 var ErrCannotRollBack = errors.New("nothing was changed")
 
-// Options configures a Restorer.
+// Options configures a Reverter.
 type Options struct {
 	Directory    *registry.Directory
 	Guard        *registry.Guard
@@ -45,8 +45,8 @@ type Options struct {
 	Log          *slog.Logger
 }
 
-// Restorer runs the rollbacks of all groups.
-type Restorer struct {
+// Reverter runs the rollbacks of all groups.
+type Reverter struct {
 	Options
 
 	jobs                *job.Runner
@@ -54,8 +54,8 @@ type Restorer struct {
 	incompleteRollbacks *prometheus.GaugeVec
 }
 
-// New returns a Restorer. Call Run to run the rollbacks that no caller waits for.
-func New(opts Options, metrics prometheus.Registerer) *Restorer {
+// New returns a Reverter. Call Run to run the rollbacks that no caller waits for.
+func New(opts Options, metrics prometheus.Registerer) *Reverter {
 	counter := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "fairlead", Subsystem: "bridge", Name: "group_rollbacks_total",
 		Help: "Finished rollbacks, by outcome: complete, or incomplete (a resource was not restored).",
@@ -71,7 +71,7 @@ func New(opts Options, metrics prometheus.Registerer) *Restorer {
 	gauge.WithLabelValues(waitingState)
 	gauge.WithLabelValues(failedState)
 	metrics.MustRegister(counter, gauge)
-	return &Restorer{Options: opts, jobs: job.NewRunner(), rollbacksByOutcome: counter, incompleteRollbacks: gauge}
+	return &Reverter{Options: opts, jobs: job.NewRunner(), rollbacksByOutcome: counter, incompleteRollbacks: gauge}
 }
 
 // RollbackOptions selects a rollout and how it is rolled back.
@@ -92,7 +92,7 @@ type RollbackOptions struct {
 type rollbackRequest struct {
 	RollbackOptions
 
-	// isManual is true if a user requested the rollback. It then retries every member that is not restored.
+	// isManual is true if a user requested the rollback. It then retries every member that is not reverted.
 	isManual bool
 	// resumed is the set of waiting members to retry. It is nil unless an ended rollback resumes automatically.
 	resumed  map[string]bool
@@ -101,29 +101,29 @@ type rollbackRequest struct {
 	onRecorded func()
 }
 
-// ErrPredatesRestore means that no automatic rollback starts. A rollout that was running during a backup looks
+// ErrDatabaseRestored means that no automatic rollback starts. A rollout that was running during a backup looks
 // unfinished after the restore, even if it succeeded.
-var ErrPredatesRestore = errors.New("not rolled back, because the database was restored after the rollout started; " +
+var ErrDatabaseRestored = errors.New("not rolled back, because the database was restored after the rollout started; " +
 	"roll back, or deploy the version that you want")
 
 // RollBackAutomatically returns the result of the automatic rollback of a rollout that has stopped.
-func (rs *Restorer) RollBackAutomatically(ctx context.Context, rolloutID string,
+func (rv *Reverter) RollBackAutomatically(ctx context.Context, rolloutID string,
 	progress job.Progress) (*rollback.Report, error) {
-	return rs.awaitRollback(ctx,
+	return rv.awaitRollback(ctx,
 		rollbackRequest{RollbackOptions: RollbackOptions{RolloutID: rolloutID}, progress: progress})
 }
 
 // awaitRollback returns the result of a rollout's rollback. It starts the rollback, takes it over if its owner has
 // stopped, or waits for its owner.
-func (rs *Restorer) awaitRollback(ctx context.Context, req rollbackRequest) (*rollback.Report, error) {
+func (rv *Reverter) awaitRollback(ctx context.Context, req rollbackRequest) (*rollback.Report, error) {
 	for lastSuccess := time.Now(); ; {
-		report, err := rs.advanceRollback(ctx, &req)
+		report, err := rv.advanceRollback(ctx, &req)
 		switch {
 		case report != nil && err == nil:
 			return report, nil
 		case err == nil || errors.Is(err, journal.ErrTakenOver):
 			lastSuccess = time.Now()
-		case errors.Is(err, ErrCannotRollBack), errors.Is(err, ErrPredatesRestore), req.DryRun,
+		case errors.Is(err, ErrCannotRollBack), errors.Is(err, ErrDatabaseRestored), req.DryRun,
 			time.Since(lastSuccess) > rollbackRetryTimeout:
 			return nil, err
 		}
@@ -134,8 +134,8 @@ func (rs *Restorer) awaitRollback(ctx context.Context, req rollbackRequest) (*ro
 }
 
 // advanceRollback runs a rollback to its end. It returns no report if another owner is running the rollback.
-func (rs *Restorer) advanceRollback(ctx context.Context, req *rollbackRequest) (*rollback.Report, error) {
-	existing, err := rs.Journal.FindRecord(ctx, journal.RollbackID(req.RolloutID))
+func (rv *Reverter) advanceRollback(ctx context.Context, req *rollbackRequest) (*rollback.Report, error) {
+	existing, err := rv.Journal.FindRecord(ctx, journal.RollbackID(req.RolloutID))
 	switch {
 	case err != nil:
 		return nil, err
@@ -155,7 +155,7 @@ func (rs *Restorer) advanceRollback(ctx context.Context, req *rollbackRequest) (
 		req.reportProgress(existing.Summary.Rollback.Summary())
 		return nil, nil
 	}
-	target, err := rs.Journal.FindRecord(ctx, req.RolloutID)
+	target, err := rv.Journal.FindRecord(ctx, req.RolloutID)
 	switch {
 	case err != nil:
 		return nil, err
@@ -164,18 +164,18 @@ func (rs *Restorer) advanceRollback(ctx context.Context, req *rollbackRequest) (
 	case target.IsRunning():
 		return nil, errors.New("the end of the rollout is not recorded in the database")
 	case existing == nil && !req.isManual:
-		if at, err := rs.DesiredState.RestoredAt(ctx); err != nil || at >= target.Row.StartedAt {
-			return nil, cmp.Or(err, ErrPredatesRestore)
+		if at, err := rv.DesiredState.RestoredAt(ctx); err != nil || at >= target.Row.StartedAt {
+			return nil, cmp.Or(err, ErrDatabaseRestored)
 		}
 	}
-	run := rs.newRollbackRun(ctx, req, target, existing)
+	run := rv.newRollbackRun(ctx, req, target, existing)
 	ctx = call.WithCaller(ctx, run.detail.Caller)
 	if err := run.loadPreviousStates(ctx); err != nil {
 		return nil, err
 	}
 	if target.IsUnfinished() && !req.DryRun {
 		// Start over after ending the rollout, because its owner may have changed more members just before it stopped.
-		return nil, rs.Supervisor.EndAbandonedRollout(ctx, target)
+		return nil, rv.Supervisor.EndAbandonedRollout(ctx, target)
 	}
 	return run.execute(ctx)
 }

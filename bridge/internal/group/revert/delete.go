@@ -1,4 +1,4 @@
-package restore
+package revert
 
 import (
 	"cmp"
@@ -19,7 +19,7 @@ import (
 
 // deletion is one attempt to delete the root of a cascade and its dependents.
 type deletion struct {
-	restorer *memberRestorer
+	reverter *memberReverter
 	change   rollback.Change
 	cascade  *rollback.Cascade
 	// implicit lists the dependents that Kubernetes deletes with the root.
@@ -34,12 +34,12 @@ type deletion struct {
 	note string
 }
 
-func (r *memberRestorer) newDeletion(c rollback.Change, live plan.Object) *deletion {
-	return &deletion{restorer: r, change: c, cascade: c.NewCascade(live), isForbidden: map[string]bool{}}
+func (r *memberReverter) newDeletion(c rollback.Change, live plan.Object) *deletion {
+	return &deletion{reverter: r, change: c, cascade: c.NewCascade(live), isForbidden: map[string]bool{}}
 }
 
 // checkAgent returns a decision with a reason unless all agents of the member delete with preconditions.
-func (r *memberRestorer) checkAgent(ctx context.Context) rollback.Decision {
+func (r *memberReverter) checkAgent(ctx context.Context) rollback.Decision {
 	for deadline := time.Now().Add(member.ReconnectTimeout); ; {
 		switch levels := r.Pool.AgentCapabilities(r.result.Name); {
 		case len(levels) > 0 && slices.Min(levels) >= link.DeletePreconditions:
@@ -56,7 +56,7 @@ func (r *memberRestorer) checkAgent(ctx context.Context) rollback.Decision {
 
 // check returns a decision with a reason unless the live root and its dependents are shown to be safe to delete.
 func (d *deletion) check(ctx context.Context) (rollback.Decision, member.Result) {
-	r := d.restorer
+	r := d.reverter
 	if kept := r.checkAgent(ctx); kept.Reason != "" {
 		return kept, member.Success(r.result.Name)
 	}
@@ -89,7 +89,7 @@ func (d *deletion) check(ctx context.Context) (rollback.Decision, member.Result)
 
 func (d *deletion) listDependents(ctx context.Context, q rollback.Query,
 	isRootDeleted bool) (dependents []rollback.Dependent, result member.Result) {
-	r := d.restorer
+	r := d.reverter
 	result = r.client.VisitObjects(ctx, r.result.Name, d.change.Ref.Namespace, q, func(o plan.Object) {
 		dependent, found := d.cascade.Add(o, isRootDeleted)
 		if found && !(r.DryRun && r.stateOf(dependent.Ref) == rollback.Removed) {
@@ -106,7 +106,7 @@ func (d *deletion) listDependents(ctx context.Context, q rollback.Query,
 
 // deleteRoot deletes the live root. It waits until the root is gone, so that its controller creates nothing more.
 func (d *deletion) deleteRoot(ctx context.Context) member.Result {
-	r := d.restorer
+	r := d.reverter
 	wait := !d.change.Ref.HasKind("pod") || !d.change.IsCreation()
 	result := r.sendWrite(ctx, rollback.IdentityOf(d.cascade.Root).DeleteOperation(wait), r.DryRun)
 	if result.OK() {
@@ -125,7 +125,7 @@ func (d *deletion) deleteDependents(ctx context.Context) member.Result {
 			continue
 		}
 		result := d.deleteMatches(ctx, q)
-		for attempt := 1; result.IsStale() && attempt < maxRestoreAttempts; attempt++ {
+		for attempt := 1; result.IsStale() && attempt < maxAttempts; attempt++ {
 			result = d.deleteMatches(ctx, q)
 		}
 		if !result.OK() {
@@ -134,7 +134,7 @@ func (d *deletion) deleteDependents(ctx context.Context) member.Result {
 				q.Kind, result.ToProblem(nil, d.change.MayTouchSecret()).Reason))}
 		}
 	}
-	return member.Success(d.restorer.result.Name)
+	return member.Success(d.reverter.result.Name)
 }
 
 // deleteMatches deletes the dependents that match a query. It returns a conflict only after it has tried all of them.
@@ -151,8 +151,8 @@ func (d *deletion) deleteMatches(ctx context.Context, q rollback.Query) member.R
 			o.Objection = d.objection
 		case d.isForbidden[q.Kind]:
 			o.Objection = forbidden
-		case !d.restorer.DryRun:
-			switch result := d.restorer.sendFollowUpWrite(ctx, o.DeleteOperation(o.Ref.IsController())); {
+		case !d.reverter.DryRun:
+			switch result := d.reverter.sendFollowUpWrite(ctx, o.DeleteOperation(o.Ref.IsController())); {
 			case result.IsStale():
 				last = result
 				continue
@@ -179,7 +179,7 @@ func (d *deletion) record(o rollback.Dependent) {
 			d.survivor = cmp.Or(d.survivor, o.Ref.String())
 		}
 	}
-	if r := d.restorer.result; !slices.Contains(r.Objects, result) {
+	if r := d.reverter.result; !slices.Contains(r.Objects, result) {
 		r.Objects = append(r.Objects, result)
 	}
 }
@@ -187,7 +187,7 @@ func (d *deletion) record(o rollback.Dependent) {
 // resume handles the dependents of a root that is already gone. It deletes them only if an earlier attempt of this
 // rollback may have deleted the root. Anyone else who left them behind did so on purpose.
 func (d *deletion) resume(ctx context.Context, interrupted bool) member.Result {
-	r := d.restorer
+	r := d.reverter
 	if len(rollback.DependentQueries(d.cascade.Root)) == 0 {
 		return member.Success(r.result.Name)
 	}
@@ -200,9 +200,9 @@ func (d *deletion) resume(ctx context.Context, interrupted bool) member.Result {
 	return r.writeIfAllowed(ctx, d.change, d.deleteDependents)
 }
 
-// amend adds what is known about the dependents to a decision. A root with a survivor does not count as removed, so
+// addDependentsTo adds what is known about the dependents to a decision. A root with a survivor does not count as removed, so
 // that a retry looks for its dependents again.
-func (d *deletion) amend(decision *rollback.Decision) {
+func (d *deletion) addDependentsTo(decision *rollback.Decision) {
 	if d.survivor != "" && decision.State == rollback.Removed {
 		*decision = rollback.Keep("it is deleted, but its " + d.survivor + " keeps running")
 		decision.KeepsRelease = true

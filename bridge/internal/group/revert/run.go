@@ -1,4 +1,4 @@
-package restore
+package revert
 
 import (
 	"cmp"
@@ -29,7 +29,7 @@ const (
 	// abandonedRollbackTimeout is how long a rollback may go without a heartbeat before another bridge takes it over.
 	// It is shorter than for a rollout, because a late write of the previous owner fails its preconditions.
 	abandonedRollbackTimeout = rollout.LeaseTTL + 2*time.Second
-	// maxRollbackReadinessTimeout limits how long a rollback waits for restored workloads.
+	// maxRollbackReadinessTimeout limits how long a rollback waits for reverted workloads.
 	maxRollbackReadinessTimeout = 10 * time.Minute
 	// maxReportBytes limits a report in the journal. A larger report is stored without the results of its objects.
 	maxReportBytes = 4 << 20
@@ -70,10 +70,10 @@ type rollbackRun struct {
 	abortReason string
 }
 
-func (rs *Restorer) newRollbackRun(ctx context.Context, req *rollbackRequest, target,
+func (rv *Reverter) newRollbackRun(ctx context.Context, req *rollbackRequest, target,
 	existing *journal.Record) *rollbackRun {
-	r := &rollbackRun{rollbackRequest: req, Options: &rs.Options,
-		rollbacksByOutcome: rs.rollbacksByOutcome, target: target, existing: existing, startedAt: time.Now(),
+	r := &rollbackRun{rollbackRequest: req, Options: &rv.Options,
+		rollbacksByOutcome: rv.rollbacksByOutcome, target: target, existing: existing, startedAt: time.Now(),
 		interrupted: map[string]bool{},
 		detail:      journal.Detail{Caller: target.Detail.Caller, ClaimedObjects: map[string]string{}},
 		report: rollback.Report{RolloutID: target.Row.ID, State: rollback.Running, IsAutomatic: !req.isManual,
@@ -90,7 +90,7 @@ func (rs *Restorer) newRollbackRun(ctx context.Context, req *rollbackRequest, ta
 	}
 	r.report.User = r.detail.Caller.Actor()
 	// Leave the pipeline's ID empty, so that later stages do not mistake the rollback for a stage.
-	r.lease = rs.Journal.NewLease(store.Rollout{
+	r.lease = rv.Journal.NewLease(store.Rollout{
 		ID: journal.RollbackID(target.Row.ID), Group: target.Row.Group, Verb: store.RollbackVerb,
 		Target: target.Row.Target, User: r.report.User, ExecutionHeader: r.detail.Caller.Execution,
 		TargetKey: target.Row.TargetKey, StartedWaveCount: 1, EncryptedCommand: []byte{},
@@ -99,7 +99,7 @@ func (rs *Restorer) newRollbackRun(ctx context.Context, req *rollbackRequest, ta
 	return r
 }
 
-// initMembers lists the members that the target changed. Those that this run must restore are pending.
+// initMembers lists the members that the target changed. Those that this run must revert are pending.
 func (r *rollbackRun) initMembers() {
 	earlier := map[string]rollback.MemberResult{}
 	if r.existing != nil {
@@ -165,7 +165,7 @@ func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
 	}
 	if r.DryRun {
 		r.writeCtx = ctx
-		r.restoreMembers(ctx)
+		r.revertMembers(ctx)
 		err := r.loadLaterChanges(ctx)
 		if err == nil {
 			err = r.reportOtherRollouts(ctx)
@@ -188,7 +188,7 @@ func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		r.restoreMembers(workCtx)
+		r.revertMembers(workCtx)
 	}()
 	if err := r.keepLease(ctx, done, stop); err != nil {
 		stop(err)
@@ -203,9 +203,9 @@ func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
 	return r.finish(writeCtx, context.Cause(workCtx))
 }
 
-// restoreMembers restores and then completes each member. Each step has its own concurrency limit, so that no member
+// revertMembers reverts and then completes each member. Each step has its own concurrency limit, so that no member
 // waits for an unhealthy or unavailable member. A member stays pending if ctx ends first.
-func (r *rollbackRun) restoreMembers(ctx context.Context) {
+func (r *rollbackRun) revertMembers(ctx context.Context) {
 	var timeout time.Duration
 	if spec := r.Directory.FindSpec(r.target.Row.Group); spec != nil {
 		timeout = min(spec.ReadinessTimeout, maxRollbackReadinessTimeout)
@@ -213,7 +213,7 @@ func (r *rollbackRun) restoreMembers(ctx context.Context) {
 	var completions sync.WaitGroup
 	defer completions.Wait()
 	slots, names := make(chan struct{}, member.MaxConcurrent), r.target.ChangedMembers()
-	// Start with the connected members, because a disconnected member holds its slot while it waits for its agent.
+	// Start with the connected members, because a disconnected member occupies its slot while it waits for its agent.
 	var connected, disconnected []int
 	for i, name := range names {
 		if len(r.Pool.AgentProcessIDs(name)) > 0 {
@@ -224,26 +224,26 @@ func (r *rollbackRun) restoreMembers(ctx context.Context) {
 	}
 	order := slices.Concat(connected, disconnected)
 	member.ForEach(names, func(turn int, _ string) {
-		r.updatePendingMember(order[turn], func(m *rollback.MemberResult) { r.newRestorer(m).restoreExisting(ctx) })
+		r.updatePendingMember(order[turn], func(m *rollback.MemberResult) { r.newReverter(m).revertExisting(ctx) })
 		startedAt := time.Now()
 		completions.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
 			r.updatePendingMember(order[turn], func(m *rollback.MemberResult) {
-				r.newRestorer(m).completeMember(ctx, startedAt, timeout)
+				r.newReverter(m).completeMember(ctx, startedAt, timeout)
 			})
 		})
 	})
 }
 
-// finish restores the desired state after a complete rollback, and saves the result. stopped is why the rollback was
+// finish reverts the desired state after a complete rollback, and saves the result. stopped is why the rollback was
 // stopped, or nil.
 func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Report, error) {
 	r.forEachPendingMember(func(m *rollback.MemberResult) {
 		m.State, m.Reason = rollback.MemberNotRestored, fmt.Sprintf("the rollback was stopped: %v", stopped)
 		m.ReasonCode = reasoncode.RollbackStopped
 	})
-	// Save first, so that a newer rollout keeps waiting until the desired state is restored.
+	// Save first, so that a newer rollout keeps waiting until the desired state is reverted.
 	if _, err := r.save(ctx); err != nil {
 		return nil, err
 	}
@@ -253,7 +253,7 @@ func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Repo
 	if err := r.recordDeliveries(ctx); err != nil {
 		return nil, err
 	}
-	if r.report.CountMembers(rollback.MemberNotRestored) == 0 && !r.hasRestoredDesiredState() {
+	if r.report.CountMembers(rollback.MemberNotRestored) == 0 && !r.hasRevertedDesiredState() {
 		if err := r.DesiredState.Revert(ctx, r.target, r.previousDesired, r.later); err != nil {
 			return nil, err
 		}
