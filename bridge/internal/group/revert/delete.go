@@ -40,16 +40,30 @@ func (r *memberReverter) newDeletion(c rollback.Change, live plan.Object) *delet
 
 // checkAgent returns a decision with a reason unless all agents of the member delete with preconditions.
 func (r *memberReverter) checkAgent(ctx context.Context) rollback.Decision {
-	for deadline := time.Now().Add(member.ReconnectTimeout); ; {
-		switch levels := r.Pool.AgentCapabilities(r.result.Name); {
-		case len(levels) > 0 && slices.Min(levels) >= link.DeletePreconditions:
-			return rollback.Decision{}
-		case len(levels) > 0:
-			return rollback.KeepUnverified("agents before 0.3.0 cannot delete it safely; upgrade the agent")
-		case time.Now().After(deadline) || backoff.Sleep(ctx, member.RetryInterval) != nil:
-			kept := rollback.KeepUnverified("the agent is not connected")
-			kept.ReasonCode = reasoncode.Disconnected
-			return kept
+	levels := r.awaitAgentCapabilities(ctx)
+	if len(levels) == 0 {
+		kept := rollback.KeepUnverified("the agent is not connected")
+		kept.ReasonCode = reasoncode.Disconnected
+		return kept
+	}
+	if slices.Min(levels) < link.DeletePreconditions {
+		return rollback.KeepUnverified("agents before 0.3.0 cannot delete it safely; upgrade the agent")
+	}
+	return rollback.Decision{}
+}
+
+// awaitAgentCapabilities returns the capability level of each of the member's agents, or nil if none connects in time.
+func (r *memberReverter) awaitAgentCapabilities(ctx context.Context) []link.Capability {
+	deadline := time.Now().Add(member.ReconnectTimeout)
+	for {
+		if levels := r.Pool.AgentCapabilities(r.result.Name); len(levels) > 0 {
+			return levels
+		}
+		if time.Now().After(deadline) {
+			return nil
+		}
+		if err := backoff.Sleep(ctx, member.RetryInterval); err != nil {
+			return nil
 		}
 	}
 }
@@ -60,6 +74,7 @@ func (d *deletion) check(ctx context.Context) (rollback.Decision, member.Result)
 	if kept := r.checkAgent(ctx); kept.Reason != "" {
 		return kept, member.Success(r.result.Name)
 	}
+
 	for _, q := range rollback.DependentQueries(d.cascade.Root) {
 		dependents, result := d.listDependents(ctx, q, false)
 		if !result.OK() {
@@ -74,17 +89,35 @@ func (d *deletion) check(ctx context.Context) (rollback.Decision, member.Result)
 		}
 		if q.IsImplicit {
 			d.implicit = append(d.implicit, dependents...)
-		} else if len(dependents) > 0 && dependents[0].Objection == "" {
-			// Verify the permission now, because the pods would otherwise keep running without their controller.
-			switch result := r.sendWrite(ctx, dependents[0].DeleteOperation(false), true); {
-			case q.IsInert && result.FailedWith("Forbidden"):
-				d.isForbidden[q.Kind] = true
-			case !result.OK() && !result.IsStale():
-				return r.keepAfterFailure(ctx, "cannot delete its "+q.Kind+" dependents", result)
-			}
+			continue
+		}
+
+		result = d.checkPermission(ctx, q, dependents)
+		if !result.OK() {
+			return r.keepAfterFailure(ctx, "cannot delete its "+q.Kind+" dependents", result)
 		}
 	}
 	return r.checkUsers(ctx, d.change, d.cascade.Root)
+}
+
+// checkPermission dry-runs the delete of the first dependent. Without that permission, pods would keep running after
+// their controller is gone.
+func (d *deletion) checkPermission(ctx context.Context, q rollback.Query,
+	dependents []rollback.Dependent) member.Result {
+	success := member.Success(d.reverter.result.Name)
+	if len(dependents) == 0 || dependents[0].Objection != "" {
+		return success
+	}
+
+	result := d.reverter.sendWrite(ctx, dependents[0].DeleteOperation(false), true)
+	if q.IsInert && result.FailedWith("Forbidden") { // Such dependents run nothing, so they can stay.
+		d.isForbidden[q.Kind] = true
+		return success
+	}
+	if result.IsStale() {
+		return success
+	}
+	return result
 }
 
 func (d *deletion) listDependents(ctx context.Context, q rollback.Query,
@@ -92,12 +125,14 @@ func (d *deletion) listDependents(ctx context.Context, q rollback.Query,
 	r := d.reverter
 	result = r.client.VisitObjects(ctx, r.result.Name, d.change.Ref.Namespace, q, func(o plan.Object) {
 		dependent, found := d.cascade.Add(o, isRootDeleted)
-		if found && !(r.DryRun && r.stateOf(dependent.Ref) == rollback.Removed) {
+		if found && !r.wouldBeRemoved(dependent.Ref) {
 			dependents = append(dependents, dependent)
 		}
 	})
+
 	// The ControllerRevisions of a workload are never ignored, because they can show that it adopted older pods.
-	if q.IsInert && !d.change.RunsPods() && result.FailedWith("Forbidden") {
+	mayIgnore := q.IsInert && !d.change.RunsPods()
+	if mayIgnore && result.FailedWith("Forbidden") {
 		d.note = "its " + q.Kind + " dependents are kept, because the agent may not list them; update its RBAC rules"
 		return nil, member.Success(r.result.Name)
 	}
@@ -137,31 +172,30 @@ func (d *deletion) deleteDependents(ctx context.Context) member.Result {
 	return member.Success(d.reverter.result.Name)
 }
 
+const forbiddenObjection = "needs a delete permission that the agent lacks; update its RBAC rules"
+
 // deleteMatches deletes the dependents that match a query. It returns a conflict only after it has tried all of them.
 func (d *deletion) deleteMatches(ctx context.Context, q rollback.Query) member.Result {
-	const forbidden = "needs a delete permission that the agent lacks; update its RBAC rules"
 	dependents, last := d.listDependents(ctx, q, true)
 	if !last.OK() {
 		return last
 	}
+
 	for _, o := range dependents {
-		switch {
-		case o.Objection != "":
-		case d.objection != "":
-			o.Objection = d.objection
-		case d.isForbidden[q.Kind]:
-			o.Objection = forbidden
-		case !d.reverter.DryRun:
-			switch result := d.reverter.sendFollowUpWrite(ctx, o.DeleteOperation(o.Ref.IsController())); {
+		o.Objection = cmp.Or(o.Objection, d.objectionToKind(q.Kind))
+		if o.Objection == "" && !d.reverter.DryRun {
+			result := d.reverter.sendFollowUpWrite(ctx, o.DeleteOperation(o.Ref.IsController()))
+			switch {
 			case result.IsStale():
 				last = result
 				continue
 			case q.IsInert && result.FailedWith("Forbidden"):
-				o.Objection = forbidden
+				o.Objection = forbiddenObjection
 			case !result.OK():
 				return result
 			}
 		}
+
 		if o.Objection != "" {
 			d.cascade.Exclude(o)
 		}
@@ -170,11 +204,23 @@ func (d *deletion) deleteMatches(ctx context.Context, q rollback.Query) member.R
 	return last
 }
 
+// objectionToKind returns why no dependent of a kind is deleted, or "".
+func (d *deletion) objectionToKind(kind string) string {
+	if d.objection != "" {
+		return d.objection
+	}
+	if d.isForbidden[kind] {
+		return forbiddenObjection
+	}
+	return ""
+}
+
 func (d *deletion) record(o rollback.Dependent) {
 	result := rollback.ObjectResult{Ref: o.Ref, State: rollback.Removed, IsDependent: true,
 		ReasonCode: reasoncode.Dependent, Reason: "it belongs to " + d.change.Ref.String()}
 	if o.Objection != "" {
-		result.State, result.Reason = rollback.Kept, result.Reason+" and "+o.Objection
+		result.State = rollback.Kept
+		result.Reason += " and " + o.Objection
 		if o.RunsRelease {
 			d.survivor = cmp.Or(d.survivor, o.Ref.String())
 		}
@@ -200,13 +246,16 @@ func (d *deletion) resume(ctx context.Context, interrupted bool) member.Result {
 	return r.writeIfAllowed(ctx, d.change, d.deleteDependents)
 }
 
-// addDependentsTo adds what is known about the dependents to a decision. A root with a survivor does not count as removed, so
-// that a retry looks for its dependents again.
+// addDependentsTo adds what is known about the dependents to a decision. A root with a survivor does not count as
+// removed, so that a retry looks for its dependents again.
 func (d *deletion) addDependentsTo(decision *rollback.Decision) {
 	if d.survivor != "" && decision.State == rollback.Removed {
 		*decision = rollback.Keep("it is deleted, but its " + d.survivor + " keeps running")
 		decision.KeepsRelease = true
-	} else if decision.Reason == "" && d.note != "" {
-		decision.ReasonCode, decision.Reason = reasoncode.Forbidden, d.note
+		return
+	}
+	if decision.Reason == "" && d.note != "" {
+		decision.ReasonCode = reasoncode.Forbidden
+		decision.Reason = d.note
 	}
 }

@@ -17,16 +17,18 @@ import (
 // checkUsers returns a decision with a reason if a workload may need a live object that would be removed.
 func (r *memberReverter) checkUsers(ctx context.Context, c rollback.Change, live plan.Object) (rollback.Decision,
 	member.Result) {
-	success, ref := member.Success(r.result.Name), live.Ref()
+	ref := live.Ref()
 	if c.IsCreation() && ref.HasKind("service") {
 		return r.checkCallers(ctx, ref)
 	}
+
 	// A custom resource that stays may use the created objects in a way that only its operator knows.
-	if i := slices.IndexFunc(r.result.Objects, func(o rollback.ObjectResult) bool {
-		return o.State == rollback.Kept && !o.IsDependent && strings.Contains(plan.NormalizeKind(o.Ref.Kind), ".")
-	}); i >= 0 && c.IsCreation() && c.IsUsedByPods() {
+	success := member.Success(r.result.Name)
+	i := slices.IndexFunc(r.result.Objects, isKeptCustomResource)
+	if i >= 0 && c.IsCreation() && c.IsUsedByPods() {
 		return rollback.Keep(r.result.Objects[i].Ref.String() + " may use it"), success
 	}
+
 	for _, kind := range c.UserKinds() {
 		user := ""
 		visit := func(o plan.Object) {
@@ -34,14 +36,19 @@ func (r *memberReverter) checkUsers(ctx context.Context, c rollback.Change, live
 				user = o.Ref().String()
 			}
 		}
-		switch result := r.client.VisitObjects(ctx, r.result.Name, ref.Namespace, rollback.Query{Kind: kind}, visit); {
-		case !result.OK():
+		result := r.client.VisitObjects(ctx, r.result.Name, ref.Namespace, rollback.Query{Kind: kind}, visit)
+		if !result.OK() {
 			return r.keepAfterFailure(ctx, "cannot check whether a "+kind+" uses it", result)
-		case user != "":
+		}
+		if user != "" {
 			return rollback.Keep(user + " uses it"), success
 		}
 	}
 	return rollback.Decision{}, success
+}
+
+func isKeptCustomResource(o rollback.ObjectResult) bool {
+	return o.State == rollback.Kept && !o.IsDependent && strings.Contains(plan.NormalizeKind(o.Ref.Kind), ".")
 }
 
 // checkOwners returns a decision with a reason if reverting an object would make the garbage collector delete it.
@@ -71,14 +78,23 @@ func (r *memberReverter) keepAfterFailure(ctx context.Context, problem string, r
 // checkReferences returns a decision with a reason if a reverted workload would need configuration that is gone.
 func (r *memberReverter) checkReferences(ctx context.Context, c rollback.Change,
 	target, live plan.Object) rollback.Decision {
+	if live == nil {
+		return rollback.Decision{}
+	}
+
 	current := diff.RequiredConfiguration(live)
 	for _, ref := range diff.RequiredConfiguration(target) {
-		isNew := live != nil && !slices.Contains(current, ref)
-		if ref.Namespace = c.Ref.Namespace; !isNew || r.stateOf(ref) == rollback.Restored {
+		if slices.Contains(current, ref) {
 			continue
 		}
+		ref.Namespace = c.Ref.Namespace
+		if r.stateOf(ref) == rollback.Restored {
+			continue
+		}
+
 		// The agent may not be allowed to read Secrets. The wait for the workload then finds a missing one.
-		if o, result := r.client.Get(ctx, r.result.Name, ref); o == nil && result.OK() {
+		o, result := r.client.Get(ctx, r.result.Name, ref)
+		if o == nil && result.OK() {
 			return rollback.Decision{State: rollback.Failed, ReasonCode: reasoncode.MissingConfig,
 				Reason: "its previous version needs " + ref.String() + ", which does not exist; create it first"}
 		}
@@ -116,7 +132,7 @@ func (r *memberReverter) checkCallers(ctx context.Context, service plan.Ref) (d 
 // a removed object.
 func (r *memberReverter) predict(live plan.Object) plan.Object {
 	ref := live.Ref()
-	if state := r.stateOf(ref); !r.DryRun || state != rollback.Restored && state != rollback.Removed {
+	if !r.DryRun || !isReverted(r.stateOf(ref)) {
 		return live
 	}
 	for _, c := range r.changes {

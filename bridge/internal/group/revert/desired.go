@@ -30,25 +30,32 @@ func (r *rollbackRun) markDesiredStateOutdated(ctx context.Context) error {
 
 // recordDeliveries records what the rollback has removed. If the target is a sync, its members are behind again.
 func (r *rollbackRun) recordDeliveries(ctx context.Context) error {
-	target := r.target.Row
 	if r.hasRevertedDesiredState() {
 		return nil
 	}
-	return r.DesiredState.UpdateDeliveries(ctx, target.Group, func(record *delivery.Record) {
+	return r.DesiredState.UpdateDeliveries(ctx, r.target.Row.Group, func(record *delivery.Record) {
 		for _, m := range r.report.Members {
 			for _, o := range m.Objects {
-				if record.Entries[o.Ref.Key()] == nil { // The manifest left the namespace to the account.
-					o.Ref.Namespace = ""
-				}
-				for _, key := range history.EquivalentKeys(o.Ref.Key()) {
-					isRemoved := o.State == rollback.Removed
-					if target.Verb == history.SyncVerb && (isRemoved || o.State == rollback.Restored) {
-						record.RevertSync(target.ID, target.StartedAt, m.Name, key)
-					} else if isRemoved {
-						record.RecordRemoval(m.Name, key)
-					}
+				if isReverted(o.State) {
+					r.recordRevertedObject(record, m.Name, o)
 				}
 			}
 		}
 	})
+}
+
+func (r *rollbackRun) recordRevertedObject(record *delivery.Record, member string, o rollback.ObjectResult) {
+	ref := o.Ref
+	if record.Entries[ref.Key()] == nil { // The manifest left the namespace to the account.
+		ref.Namespace = ""
+	}
+
+	target := r.target.Row
+	for _, key := range history.EquivalentKeys(ref.Key()) {
+		if target.Verb == history.SyncVerb {
+			record.RevertSync(target.ID, target.StartedAt, member, key)
+		} else if o.State == rollback.Removed {
+			record.RecordRemoval(member, key)
+		}
+	}
 }

@@ -19,7 +19,8 @@ import (
 // unblockTimeout is how long a rollback watches a StatefulSet for blocking pods if the group has no health checks.
 const unblockTimeout = 30 * time.Second
 
-// awaitHealthy returns why a reverted workload is not healthy once timeout has passed since startedAt, or "".
+// awaitHealthy returns why a reverted workload is not healthy once timeout has passed since startedAt, or "". timeout
+// is 0 if the group has no health checks.
 func (r *memberReverter) awaitHealthy(ctx context.Context, startedAt time.Time,
 	timeout time.Duration) string {
 	waiter := *r
@@ -27,18 +28,24 @@ func (r *memberReverter) awaitHealthy(ctx context.Context, startedAt time.Time,
 	waiter.client = r.client.ForPolling().WithRepeatedReads() // The history already has the read before the write.
 	// Wait briefly even after the deadline, because the member may have had to wait for its turn.
 	remaining := max(time.Until(startedAt.Add(cmp.Or(timeout, unblockTimeout))), 2*member.RetryInterval)
-	for deadline := time.Now().Add(remaining); r.isActive(ctx); {
+	deadline := time.Now().Add(remaining)
+
+	for r.isActive(ctx) {
 		reason := ""
 		for _, c := range r.changes {
-			if c.RunsPods() && !c.Ref.IsJobOrPod() && r.stateOf(c.Ref) == rollback.Restored &&
-				(timeout > 0 || c.Ref.HasKind("statefulSet")) && r.isActive(ctx) {
+			if r.isAwaited(c, timeout > 0) && r.isActive(ctx) {
 				reason = cmp.Or(reason, waiter.unhealthyReason(ctx, c))
 			}
 		}
-		switch expired := !time.Now().Before(deadline); {
-		case reason == "" || expired && timeout == 0:
+		if reason == "" {
 			return ""
-		case expired:
+		}
+
+		isExpired := !time.Now().Before(deadline)
+		if isExpired && timeout == 0 {
+			return ""
+		}
+		if isExpired {
 			return "not healthy after " + timeout.String() + ": " + reason
 		}
 		_ = backoff.Sleep(ctx, member.RetryInterval) // The loop checks ctx.
@@ -46,25 +53,39 @@ func (r *memberReverter) awaitHealthy(ctx context.Context, startedAt time.Time,
 	return ""
 }
 
+// isAwaited reports whether the rollback watches an object until it is healthy.
+func (r *memberReverter) isAwaited(c rollback.Change, hasHealthChecks bool) bool {
+	if !c.RunsPods() || c.Ref.IsJobOrPod() || r.stateOf(c.Ref) != rollback.Restored {
+		return false
+	}
+	return hasHealthChecks || c.Ref.HasKind("statefulSet") // A broken pod can block a StatefulSet forever.
+}
+
 // unhealthyReason returns why a reverted object is not healthy, or "". A failed object does not end the wait, because
 // its status may still describe the pods of the rollout's version.
 func (r *memberReverter) unhealthyReason(ctx context.Context, c rollback.Change) string {
-	get, policy := member.NewGet(c.Ref), r.HealthPolicy.For(r.result.Name)
-	get.Diagnose, get.ManagedFields = c.Ref.IsWorkload(), !c.Ref.IsNativeKind()
+	policy := r.HealthPolicy.For(r.result.Name)
+	get := member.NewGet(c.Ref)
+	get.Diagnose = c.Ref.IsWorkload()
+	get.ManagedFields = !c.Ref.IsNativeKind()
 	live, result := r.client.GetObject(ctx, r.result.Name, get)
 	if !result.IsTemporary() {
 		r.respondedAt = time.Now()
 	} else if time.Since(r.respondedAt) > member.ReconnectTimeout {
 		r.recordResult(ctx, c, rollback.Decision{}, result)
 	}
+
 	switch {
 	case !result.OK():
 		return c.Ref.String() + ": " + result.ToProblem(nil, c.MayTouchSecret()).Reason
 	case live == nil:
 		return c.Ref.String() + " was deleted"
-	case !c.Ref.IsWorkload() && !policy.ShouldWaitFor(live) || live.NestedObject("spec")["paused"] == true:
+	case !c.Ref.IsWorkload() && !policy.ShouldWaitFor(live):
+		return ""
+	case live.NestedObject("spec")["paused"] == true: // It replaces no pods.
 		return ""
 	}
+
 	status := policy.Assess(live, result.Outcome.GetCauses())
 	if status.State == health.Healthy {
 		return ""
@@ -85,24 +106,42 @@ func (r *memberReverter) deleteBlockingPods(ctx context.Context, c rollback.Chan
 	if r.DryRun {
 		find = c.PredictBlockingPods
 	}
+
 	for _, pod := range find(set, pods) {
-		if r.DryRun && r.stateOf(pod.Ref) == rollback.Removed {
+		if r.wouldBeRemoved(pod.Ref) {
 			continue
 		}
-		o := rollback.ObjectResult{Ref: pod.Ref, State: rollback.Removed,
-			ReasonCode: reasoncode.BlockingPod, Reason: "it was not ready and blocked its StatefulSet"}
-		if objection := cmp.Or(pod.Objection, r.checkAgent(ctx).Reason); objection != "" {
-			o.State, o.Reason = rollback.Kept, "it blocks its StatefulSet, but "+objection
-		} else if result := r.writeIfAllowed(ctx, c, func(ctx context.Context) member.Result {
-			return r.sendWrite(ctx, pod.DeleteOperation(false), r.DryRun)
-		}); !result.OK() && !(r.DryRun && result.IsStale()) {
+		o, hasResult := r.deleteBlockingPod(ctx, c, pod)
+		if !hasResult {
 			continue
 		}
-		r.result.Objects = append(slices.DeleteFunc(r.result.Objects, func(earlier rollback.ObjectResult) bool {
+		r.result.Objects = slices.DeleteFunc(r.result.Objects, func(earlier rollback.ObjectResult) bool {
 			return earlier.Ref == o.Ref
-		}), o)
+		})
+		r.result.Objects = append(r.result.Objects, o)
 	}
 	return listed
+}
+
+// deleteBlockingPod deletes a pod unless it must be kept. It reports false if the delete has failed.
+func (r *memberReverter) deleteBlockingPod(ctx context.Context, c rollback.Change,
+	pod rollback.Dependent) (_ rollback.ObjectResult, hasResult bool) {
+	o := rollback.ObjectResult{Ref: pod.Ref, State: rollback.Removed,
+		ReasonCode: reasoncode.BlockingPod, Reason: "it was not ready and blocked its StatefulSet"}
+	objection := cmp.Or(pod.Objection, r.checkAgent(ctx).Reason)
+	if objection != "" {
+		o.State = rollback.Kept
+		o.Reason = "it blocks its StatefulSet, but " + objection
+		return o, true
+	}
+
+	result := r.writeIfAllowed(ctx, c, func(ctx context.Context) member.Result {
+		return r.sendWrite(ctx, pod.DeleteOperation(false), r.DryRun)
+	})
+	if r.DryRun && result.IsStale() {
+		return o, true // A real rollback would try again.
+	}
+	return o, result.OK()
 }
 
 // predictBlockingPods adds the pods that the wait for the reverted StatefulSets would delete to a dry run's result.

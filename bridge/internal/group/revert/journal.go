@@ -50,7 +50,8 @@ func (r *rollbackRun) acquireRow(ctx context.Context) (err error) {
 func (r *rollbackRun) keepLease(ctx context.Context, done <-chan struct{}, stop context.CancelCauseFunc) error {
 	ticker := time.NewTicker(rollbackHeartbeatInterval)
 	defer ticker.Stop()
-	for savedAt := time.Now(); ; {
+	savedAt := time.Now()
+	for {
 		r.mu.Lock()
 		line := r.report.Summary()
 		r.mu.Unlock()
@@ -62,13 +63,17 @@ func (r *rollbackRun) keepLease(ctx context.Context, done <-chan struct{}, stop 
 			return ctx.Err()
 		case <-ticker.C:
 		}
-		switch stopReason, err := r.save(ctx); {
-		case errors.Is(err, journal.ErrTakenOver) || err != nil && time.Since(savedAt) > rollout.JournalOutageTimeout:
-			return err
-		case err == nil:
-			if savedAt = time.Now(); stopReason != "" {
-				stop(errors.New(stopReason))
+
+		stopReason, err := r.save(ctx)
+		if err != nil {
+			if errors.Is(err, journal.ErrTakenOver) || time.Since(savedAt) > rollout.JournalOutageTimeout {
+				return err
 			}
+			continue
+		}
+		savedAt = time.Now()
+		if stopReason != "" {
+			stop(errors.New(stopReason))
 		}
 	}
 }
@@ -82,10 +87,14 @@ func (r *rollbackRun) save(ctx context.Context) (stopReason string, err error) {
 	wasSaved := r.isSaved
 	r.isSaved = true
 	r.mu.Unlock()
+
 	signals, err := r.writeRow(ctx, !wasSaved)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.isSaved = r.isSaved && err == nil; err == nil && signals.StopReason == "" {
+	if err != nil {
+		r.isSaved = false
+	} else if signals.StopReason == "" {
 		r.leaseStartedAt = sentAt
 	}
 	if signals.StopCode == reasoncode.Aborted {
@@ -100,10 +109,11 @@ func (r *rollbackRun) writeRow(ctx context.Context, hasChanged bool) (signals st
 		return signals, err
 	}
 	defer release()
-	if !hasChanged {
+
+	if hasChanged {
+		err = r.saveReport(ctx)
+	} else {
 		err = r.lease.Renew(ctx)
-	} else if err = r.encodeRow(); err == nil {
-		err = r.lease.Save(ctx)
 	}
 	if err != nil {
 		return signals, err
@@ -111,13 +121,34 @@ func (r *rollbackRun) writeRow(ctx context.Context, hasChanged bool) (signals st
 	return r.Journal.RolloutSignals(ctx, r.lease.Row.ID)
 }
 
-// encodeRow encodes the report into row. The row also gets the state of a rollout with one wave, from which other
-// rollouts learn which members the rollback changes.
-func (r *rollbackRun) encodeRow() (err error) {
+func (r *rollbackRun) saveReport(ctx context.Context) error {
+	if err := r.encodeRow(); err != nil {
+		return err
+	}
+	return r.lease.Save(ctx)
+}
+
+// encodeRow encodes the report into the row of the lease.
+func (r *rollbackRun) encodeRow() error {
 	r.mu.Lock()
 	report := r.report
 	report.Members = slices.Clone(report.Members)
 	r.mu.Unlock()
+
+	state := asRolloutState(&report)
+	content, err := encodeSummary(journal.Summary{State: &state, Rollback: &report})
+	if err != nil {
+		return err
+	}
+	r.lease.Row.State = string(state.Outcome)
+	r.lease.Row.Plan = string(content)
+	r.lease.Row.EncryptedDetail, err = r.Journal.EncryptJSON(r.lease.Row.ID, r.detail)
+	return err
+}
+
+// asRolloutState describes a rollback as a rollout with one wave, from which other rollouts learn which members the
+// rollback changes.
+func asRolloutState(report *rollback.Report) rollout.State {
 	state := rollout.State{StartedWaveCount: 1, Outcome: rollout.Running}
 	switch report.State {
 	case rollback.Complete:
@@ -131,23 +162,26 @@ func (r *rollbackRun) encodeRow() (err error) {
 				Changed: true})
 		}
 	}
-	summary := journal.Summary{State: &state, Rollback: &report}
+	return state
+}
+
+// encodeSummary encodes a summary. If it is too large, its report loses the removed dependents, and then all objects.
+func encodeSummary(summary journal.Summary) ([]byte, error) {
 	content, err := json.Marshal(summary)
-	for _, isOmitted := range []func(rollback.ObjectResult) bool{
-		func(o rollback.ObjectResult) bool { return o.IsDependent && o.State == rollback.Removed },
-		func(rollback.ObjectResult) bool { return true },
-	} {
-		if len(content) > maxReportBytes {
-			report.OmitObjects(isOmitted)
-			content, err = json.Marshal(summary)
-		}
+	if len(content) <= maxReportBytes {
+		return content, err
 	}
-	if err != nil {
-		return err
+
+	summary.Rollback.OmitObjects(func(o rollback.ObjectResult) bool {
+		return o.IsDependent && o.State == rollback.Removed
+	})
+	content, err = json.Marshal(summary)
+	if len(content) <= maxReportBytes {
+		return content, err
 	}
-	r.lease.Row.State, r.lease.Row.Plan = string(state.Outcome), string(content)
-	r.lease.Row.EncryptedDetail, err = r.Journal.EncryptJSON(r.lease.Row.ID, r.detail)
-	return err
+
+	summary.Rollback.OmitObjects(func(rollback.ObjectResult) bool { return true })
+	return json.Marshal(summary)
 }
 
 // awaitLease waits until the journal allows a write. It returns an error if the rollback has been stopped.

@@ -23,18 +23,26 @@ import (
 func (r *rollbackRun) loadLaterChanges(ctx context.Context, waiting ...string) (err error) {
 	scope := history.RollbackScope{Target: r.target.Event(&r.report), Claims: r.detail.ClaimedObjects,
 		IsResumed: r.report.IsResumed, HasRevertedDesiredState: r.hasRevertedDesiredState()}
-	if scope.Target.Age += time.Since(r.startedAt); r.existing != nil {
+	scope.Target.Age += time.Since(r.startedAt)
+	if r.existing != nil {
 		scope.StartedAt = time.UnixMilli(r.existing.Row.StartedAt)
 	}
 	r.later, err = r.Journal.LoadLaterChanges(ctx, scope)
-	for i := 0; i < len(waiting) && err == nil; i++ {
-		err = r.Journal.VisitOperations(ctx, waiting[i], r.requestedAt(), func(e *history.Event) {
-			if e.Action == history.Deploy {
-				r.later.Add(e)
-			}
-		})
+	if err != nil {
+		return err
 	}
-	return err
+
+	addDeploy := func(e *history.Event) {
+		if e.Action == history.Deploy {
+			r.later.Add(e)
+		}
+	}
+	for _, name := range waiting {
+		if err := r.Journal.VisitOperations(ctx, name, r.requestedAt(), addDeploy); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // requestedAt returns when an existing rollback was started, or was last retried by a user.
@@ -54,10 +62,11 @@ func (r *rollbackRun) checkOtherRollouts(ctx context.Context) error {
 	if err := r.loadLaterChanges(ctx, waiting...); err != nil {
 		return err
 	}
+
 	r.forEachPendingMember(func(m *rollback.MemberResult) {
 		if other := r.later.Conflicts[m.Name]; other != nil {
-			m.State, m.ReasonCode = rollback.MemberNotRestored, reasoncode.Superseded
-			m.Reason, m.IsUntouched = other.Description+" is changing the same resources", !r.interrupted[m.Name]
+			setFailure(m, reasoncode.Superseded, other.Description+" is changing the same resources")
+			m.IsUntouched = !r.interrupted[m.Name]
 		}
 	})
 	return errors.Join(r.findLaterStages(ctx), r.findLaterVersionChanges(ctx))
@@ -106,10 +115,12 @@ func (r *rollbackRun) visitLaterRollouts(ctx context.Context, pipeline string, i
 	if err != nil {
 		return err
 	}
+
 	slices.Reverse(sources)
-	return r.Journal.VisitSources(ctx, slices.DeleteFunc(sources, func(s *history.Source) bool {
+	sources = slices.DeleteFunc(sources, func(s *history.Source) bool {
 		return !s.StartedAt.After(r.later.Target.StartedAt) || slices.Contains(ignored, s.Action)
-	}), func(e *history.Event) bool {
+	})
+	return r.Journal.VisitSources(ctx, sources, func(e *history.Event) bool {
 		visit(e, "roll back the later "+e.Description+" first")
 		return true
 	})
@@ -119,51 +130,79 @@ func (r *rollbackRun) visitLaterRollouts(ctx context.Context, pipeline string, i
 func (r *memberReverter) newerChange(c rollback.Change) string {
 	id := history.MemberObject{Member: r.result.Name, Key: c.Ref.Key()}
 	planned := history.MemberObject{Member: r.result.Name, Key: c.PlanKey}
-	reason := cmp.Or(r.neededVersions[id], r.neededVersions[planned])
-	if other := cmp.Or(r.later.Redeploys[id], r.later.Redeploys[planned]); other != nil && reason == "" {
+	if reason := cmp.Or(r.neededVersions[id], r.neededVersions[planned]); reason != "" {
+		return reason
+	}
+	if other := cmp.Or(r.later.Redeploys[id], r.later.Redeploys[planned]); other != nil {
 		return other.Description + " also deploys it"
 	}
-	return reason
+	return ""
 }
 
 // mayStopServing reports whether undoing a change can take a version out of service, instead of replacing that version.
 func (r *rollbackRun) mayStopServing(c rollback.Change) bool {
-	return r.later.Target.Action == history.Enable || c.RunsPods() && (c.IsCreation() || c.Intent.OnlyScales())
+	if r.later.Target.Action == history.Enable {
+		return true
+	}
+	if !c.RunsPods() {
+		return false
+	}
+	return c.IsCreation() || c.Intent.OnlyScales()
 }
 
 // reportOtherRollouts reports the members that lack their previous state because of an earlier failed rollout, or
 // because of a later sync. r.later must have been loaded after the last write.
 func (r *rollbackRun) reportOtherRollouts(ctx context.Context) error {
-	group, failures := r.target.Row.Group, &history.EarlierFailures{Target: r.later.Target}
-	sources, err := r.Journal.ListSources(ctx, group, "")
-	if err == nil {
-		err = r.Journal.VisitSources(ctx, failures.Select(sources), failures.Add)
-	}
-	for i := range r.report.Members {
-		m := &r.report.Members[i]
-		if earlier := failures.ByMember[m.Name]; earlier != nil {
-			m.State, m.NeedsOtherRollback, m.ReasonCode = rollback.MemberNotRestored, true, reasoncode.FailedEarlier
-			step := `run "` + rollback.Command(group, earlier.ID) + `"`
-			if m.OtherRolloutID = earlier.ID; earlier.Rollback.FindMember(m.Name).IsWaiting {
-				step = "its rollback resumes automatically, or " + step
-			}
-			m.Reason = "it still has the change of an earlier rollout that has not succeeded; " + step
-		}
-	}
-	if err != nil || !r.later.Target.Outcome.Succeeded() {
+	if err := r.reportEarlierFailures(ctx); err != nil {
 		return err
 	}
-	syncs := map[string]string{}
-	for id, s := range r.later.Copies() {
-		syncs[id.Member] = max(syncs[id.Member], s.ID)
-	}
-	for _, name := range slices.Sorted(maps.Keys(syncs)) {
-		r.report.Members = append(r.report.Members, rollback.MemberResult{
-			Name: name, State: rollback.MemberNotRestored, NeedsOtherRollback: true, ReasonCode: reasoncode.Superseded,
-			OtherRolloutID: syncs[name],
-			Reason: fmt.Sprintf(`it got the change from a sync; sync the group again, or run "%s"`,
-				rollback.Command(group, syncs[name])),
-		})
+	if r.later.Target.Outcome.Succeeded() { // A sync copies only a success.
+		r.reportCopies()
 	}
 	return nil
+}
+
+// reportEarlierFailures fails the members whose previous state is itself the change of a failed rollout.
+func (r *rollbackRun) reportEarlierFailures(ctx context.Context) error {
+	group := r.target.Row.Group
+	sources, err := r.Journal.ListSources(ctx, group, "")
+	if err != nil {
+		return err
+	}
+	failures := &history.EarlierFailures{Target: r.later.Target}
+	err = r.Journal.VisitSources(ctx, failures.Select(sources), failures.Add)
+
+	for i := range r.report.Members {
+		m := &r.report.Members[i]
+		earlier := failures.ByMember[m.Name]
+		if earlier == nil {
+			continue
+		}
+
+		step := `run "` + rollback.Command(group, earlier.ID) + `"`
+		if earlier.Rollback.FindMember(m.Name).IsWaiting {
+			step = "its rollback resumes automatically, or " + step
+		}
+		setFailure(m, reasoncode.FailedEarlier,
+			"it still has the change of an earlier rollout that has not succeeded; "+step)
+		m.NeedsOtherRollback = true
+		m.OtherRolloutID = earlier.ID
+	}
+	return err
+}
+
+// reportCopies adds the members to which a sync has copied the target's change.
+func (r *rollbackRun) reportCopies() {
+	syncIDs := map[string]string{}
+	for id, s := range r.later.Copies() {
+		syncIDs[id.Member] = max(syncIDs[id.Member], s.ID)
+	}
+	for _, name := range slices.Sorted(maps.Keys(syncIDs)) {
+		r.report.Members = append(r.report.Members, rollback.MemberResult{
+			Name: name, State: rollback.MemberNotRestored, NeedsOtherRollback: true, ReasonCode: reasoncode.Superseded,
+			OtherRolloutID: syncIDs[name],
+			Reason: fmt.Sprintf(`it got the change from a sync; sync the group again, or run "%s"`,
+				rollback.Command(r.target.Row.Group, syncIDs[name])),
+		})
+	}
 }

@@ -34,26 +34,15 @@ func (rv *Reverter) RollBack(ctx context.Context, visible registry.Visibility, g
 	if err != nil {
 		return rolloutstatus.Status{}, err
 	}
+	if err := rv.validateTarget(group, target, opts); err != nil {
+		return rolloutstatus.Status{}, err
+	}
+
 	opts.RolloutID = target.Row.ID
-	switch freeze := rv.Guard.DescribeFreeze(group); {
-	case freeze != "":
-		return rolloutstatus.Status{}, rejectRollback(target, "the group is "+freeze)
-	case target.IsRunning():
-		return rolloutstatus.Status{}, rejectRollback(target, fmt.Sprintf(
-			`it is still running; stop it with "fairlead group abort %s", and wait for it to end with `+
-				`"fairlead group status %[1]s --watch"`, shell.Quote(group)))
-	case len(target.ChangedMembers()) == 0:
-		return rolloutstatus.Status{}, rejectRollback(target, "it did not change any cluster")
-	}
-	for _, account := range target.ChangedMembers() {
-		if opts.CanManage != nil && !opts.CanManage(account) {
-			return rolloutstatus.Status{}, rejectRollback(target, fmt.Sprintf(
-				"it changed the account %q, which you may not manage; ask an operator to roll it back", account))
-		}
-	}
 	if opts.NoWait && !opts.DryRun {
 		return rv.startRollback(ctx, target, opts)
 	}
+
 	earlier, err := rv.Journal.FindRecord(ctx, journal.RollbackID(target.Row.ID))
 	if err != nil {
 		return rolloutstatus.Status{}, err
@@ -69,48 +58,89 @@ func (rv *Reverter) RollBack(ctx context.Context, visible registry.Visibility, g
 	return rolloutstatus.FromRecord(target), nil
 }
 
+// validateTarget returns why the user cannot roll back a rollout now, or nil.
+func (rv *Reverter) validateTarget(group string, target *journal.Record, opts RollbackOptions) error {
+	if freeze := rv.Guard.DescribeFreeze(group); freeze != "" {
+		return rejectRollback(target, "the group is "+freeze)
+	}
+	if target.IsRunning() {
+		return rejectRollback(target, fmt.Sprintf(
+			`it is still running; stop it with "fairlead group abort %s", and wait for it to end with `+
+				`"fairlead group status %[1]s --watch"`, shell.Quote(group)))
+	}
+	if len(target.ChangedMembers()) == 0 {
+		return rejectRollback(target, "it did not change any cluster")
+	}
+	for _, account := range target.ChangedMembers() {
+		if opts.CanManage != nil && !opts.CanManage(account) {
+			return rejectRollback(target, fmt.Sprintf(
+				"it changed the account %q, which you may not manage; ask an operator to roll it back", account))
+		}
+	}
+	return nil
+}
+
 func rejectRollback(r *journal.Record, reason string) error {
 	return fmt.Errorf("cannot roll back %s: %s; %w", journal.Describe(r.Row), reason, ErrCannotRollBack)
 }
 
 // findRollbackTarget returns the rollout with the given ID, or else the group's newest rollout that changed something.
-// That rollout may already be rolled back, so that repeating a rollback never goes further back.
 func (rv *Reverter) findRollbackTarget(ctx context.Context, visible registry.Visibility, group,
 	id string) (*journal.Record, error) {
-	if id != "" {
-		r, err := rv.Journal.FindRecord(ctx, id)
-		if err == nil && (r == nil || r.Row.Group != group || r.Row.Verb == store.RollbackVerb ||
-			!registry.CanViewMembers(visible, r.State.Members)) {
-			err = fmt.Errorf("group %q has %w %q; rollouts expire after 7 days", group, journal.ErrNoRollout, id)
-		}
-		return r, err
+	if id == "" {
+		return rv.findNewestTarget(ctx, visible, group)
 	}
+	r, err := rv.Journal.FindRecord(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+
+	isRolloutOfGroup := r != nil && r.Row.Group == group && r.Row.Verb != store.RollbackVerb
+	if !isRolloutOfGroup || !registry.CanViewMembers(visible, r.State.Members) {
+		return nil, fmt.Errorf("group %q has %w %q; rollouts expire after 7 days", group, journal.ErrNoRollout, id)
+	}
+	return r, nil
+}
+
+// findNewestTarget returns the group's newest rollout that is running or has changed something. That rollout may
+// already be rolled back, so that repeating a rollback never goes further back.
+func (rv *Reverter) findNewestTarget(ctx context.Context, visible registry.Visibility,
+	group string) (*journal.Record, error) {
 	timeoutCtx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
 	rows, err := rv.Journal.RecentRollouts(timeoutCtx, group, journal.MaxRollbackCandidates)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, row := range rows {
 		if row.Verb == store.RollbackVerb || row.State == string(rollout.Rejected) {
 			continue
 		}
-		switch r, err := rv.Journal.FindRecord(ctx, row.ID); {
-		case err != nil:
+		r, err := rv.Journal.FindRecord(ctx, row.ID)
+		if err != nil {
 			return nil, err
-		case r == nil || !r.IsRunning() && !r.ChangedAnything():
-		case !registry.CanViewMembers(visible, r.State.Members):
+		}
+		if r == nil {
+			continue
+		}
+		if !r.IsRunning() && !r.ChangedAnything() {
+			continue
+		}
+
+		if !registry.CanViewMembers(visible, r.State.Members) {
 			return nil, fmt.Errorf("the last rollout of group %q included accounts that you cannot see; "+
 				"ask an operator to roll it back; %w", group, ErrCannotRollBack)
-		case r.Row.Verb == history.SyncVerb && r.Row.User == journal.AutoSyncActor:
+		}
+		if r.Row.Verb == history.SyncVerb && r.Row.User == journal.AutoSyncActor {
 			// The user may not know of that sync, and expect to roll back the release before it.
 			return nil, fmt.Errorf("the last rollout of group %q is the automatic sync %s; specify that ID, or the "+
 				`ID of a release from "fairlead group show"; %w`, group, r.Row.ID, ErrCannotRollBack)
-		default:
-			return r, nil
 		}
+		return r, nil
 	}
-	return nil, fmt.Errorf("group %q has %w that changed something; rollouts expire after 7 days", group, journal.ErrNoRollout)
+	return nil, fmt.Errorf("group %q has %w that changed something; rollouts expire after 7 days", group,
+		journal.ErrNoRollout)
 }
 
 // rollbackStartTimeout limits how long a caller waits until its rollback is in the journal.
@@ -125,7 +155,10 @@ func (rv *Reverter) startRollback(ctx context.Context, target *journal.Record,
 	ctx = context.WithoutCancel(ctx)
 	waitCtx, cancel := context.WithTimeout(ctx, rollbackStartTimeout)
 	defer cancel()
-	recorded, result, caller := make(chan struct{}), make(chan error, 1), call.CallerOf(ctx)
+
+	recorded := make(chan struct{})
+	result := make(chan error, 1)
+	caller := call.CallerOf(ctx)
 	req := rollbackRequest{RollbackOptions: opts, isManual: true, onRecorded: sync.OnceFunc(func() { close(recorded) })}
 	err := rv.jobs.Submit(waitCtx, func(ctx context.Context) {
 		_, err := rv.awaitRollback(call.WithCaller(ctx, caller), req)
@@ -141,6 +174,7 @@ func (rv *Reverter) startRollback(ctx context.Context, target *journal.Record,
 	case err != nil:
 		return rolloutstatus.Status{}, fmt.Errorf("the rollback was not started: %w", err)
 	}
+
 	select {
 	case <-recorded:
 	case err := <-result:
@@ -148,8 +182,10 @@ func (rv *Reverter) startRollback(ctx context.Context, target *journal.Record,
 			return rolloutstatus.Status{}, err
 		}
 	case <-waitCtx.Done():
-		return rolloutstatus.Status{}, fmt.Errorf("the rollback has not started yet, but may still start: %w", waitCtx.Err())
+		return rolloutstatus.Status{}, fmt.Errorf("the rollback has not started yet, but may still start: %w",
+			waitCtx.Err())
 	}
+
 	list, err := rv.Statuses.Rollouts(ctx, target.Row.Group, target.Row.ID, 1)
 	if err == nil && len(list) == 0 {
 		err = journal.ErrNotRecorded

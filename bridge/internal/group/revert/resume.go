@@ -25,6 +25,7 @@ func (rv *Reverter) Run(ctx context.Context) error {
 	var workers errgroup.Group
 	workers.Go(func() error { return rv.jobs.Run(ctx) })
 	workers.Go(func() error { return rv.watchUnresolved(ctx) })
+
 	var active sync.Map // The keys are the IDs of the rollouts that have a worker.
 	for range wake.Every(ctx, rollbackPollInterval) {
 		ids, err := rv.findAbandonedRollbacks(ctx)
@@ -32,10 +33,15 @@ func (rv *Reverter) Run(ctx context.Context) error {
 			rv.Log.Debug("failed to look for rollbacks to resume", "error", err.Error())
 		}
 		for _, id := range ids {
-			if _, found := active.LoadOrStore(id, true); !found && rv.jobs.Submit(ctx, func(ctx context.Context) {
+			_, hasWorker := active.LoadOrStore(id, true)
+			if hasWorker {
+				continue
+			}
+			err := rv.jobs.Submit(ctx, func(ctx context.Context) {
 				defer active.Delete(id)
 				rv.runAbandonedRollback(ctx, id)
-			}) != nil {
+			})
+			if err != nil { // The next poll finds the rollback again.
 				active.Delete(id)
 			}
 		}
@@ -73,7 +79,7 @@ func (rv *Reverter) findAbandonedRollbacks(ctx context.Context) (ids []string, e
 // runAbandonedRollback runs the rollback of a rollout. After an error, a later poll finds the rollback again.
 func (rv *Reverter) runAbandonedRollback(ctx context.Context, id string) {
 	target, err := rv.Journal.FindRecord(ctx, id)
-	if err == nil && target != nil && !journal.IsInterruptedSync(target.Row) && len(target.ChangedMembers()) > 0 {
+	if err == nil && hasChangesToRollBack(target) {
 		_, err = rv.RollBackAutomatically(ctx, id, job.Progress{})
 	}
 	if err == nil || errors.Is(err, ErrDatabaseRestored) {
@@ -85,4 +91,15 @@ func (rv *Reverter) runAbandonedRollback(ctx context.Context, id string) {
 		rv.Log.Warn("cannot run a rollback", "rollout", id, "error", err.Error())
 		_ = backoff.Sleep(ctx, rollbackRetryTimeout) // Delay the next attempt, in case the error is permanent.
 	}
+}
+
+// hasChangesToRollBack reports whether an automatic rollback applies to a rollout, which is nil if it has expired.
+func hasChangesToRollBack(target *journal.Record) bool {
+	if target == nil {
+		return false
+	}
+	if journal.IsInterruptedSync(target.Row) {
+		return false // Such a sync is repeated instead.
+	}
+	return len(target.ChangedMembers()) > 0
 }

@@ -1,7 +1,6 @@
 package revert
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,8 +102,9 @@ type rollbackRequest struct {
 
 // ErrDatabaseRestored means that no automatic rollback starts. A rollout that was running during a backup looks
 // unfinished after the restore, even if it succeeded.
-var ErrDatabaseRestored = errors.New("not rolled back, because the database was restored after the rollout started; " +
-	"roll back, or deploy the version that you want")
+var ErrDatabaseRestored = errors.New(
+	"not rolled back, because the database was restored after the rollout started; " +
+		"roll back, or deploy the version that you want")
 
 // RollBackAutomatically returns the result of the automatic rollback of a rollout that has stopped.
 func (rv *Reverter) RollBackAutomatically(ctx context.Context, rolloutID string,
@@ -116,45 +116,73 @@ func (rv *Reverter) RollBackAutomatically(ctx context.Context, rolloutID string,
 // awaitRollback returns the result of a rollout's rollback. It starts the rollback, takes it over if its owner has
 // stopped, or waits for its owner.
 func (rv *Reverter) awaitRollback(ctx context.Context, req rollbackRequest) (*rollback.Report, error) {
-	for lastSuccess := time.Now(); ; {
+	lastSuccess := time.Now()
+	for {
 		report, err := rv.advanceRollback(ctx, &req)
 		switch {
 		case report != nil && err == nil:
 			return report, nil
 		case err == nil || errors.Is(err, journal.ErrTakenOver):
 			lastSuccess = time.Now()
-		case errors.Is(err, ErrCannotRollBack), errors.Is(err, ErrDatabaseRestored), req.DryRun,
-			time.Since(lastSuccess) > rollbackRetryTimeout:
+		case isRejection(err) || req.DryRun:
+			return nil, err
+		case time.Since(lastSuccess) > rollbackRetryTimeout:
 			return nil, err
 		}
+
 		if err := backoff.Sleep(ctx, member.RetryInterval); err != nil {
 			return nil, err
 		}
 	}
 }
 
+// isRejection reports whether an error means that the rollback must not run, so that a retry cannot succeed.
+func isRejection(err error) bool {
+	return errors.Is(err, ErrCannotRollBack) || errors.Is(err, ErrDatabaseRestored)
+}
+
 // advanceRollback runs a rollback to its end. It returns no report if another owner is running the rollback.
 func (rv *Reverter) advanceRollback(ctx context.Context, req *rollbackRequest) (*rollback.Report, error) {
 	existing, err := rv.Journal.FindRecord(ctx, journal.RollbackID(req.RolloutID))
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case existing == nil:
-	case existing.Summary.Rollback == nil:
-		return nil, fmt.Errorf("the journal has no valid rollback of rollout %s; %w", req.RolloutID, ErrCannotRollBack)
-	case !existing.IsUnfinished():
-		if report := existing.Summary.Rollback; !req.isManual ||
-			report.CountMembers(rollback.MemberRestored) == len(report.Members) {
-			return report, nil
-		}
-	case req.DryRun:
-		return existing.Summary.Rollback, nil
-	case existing.Row.State != journal.StateInterrupted && existing.Row.HeartbeatAge < abandonedRollbackTimeout:
-		req.isManual = false // Return the result of the running rollback instead of starting it again.
-		req.reportRecorded()
-		req.reportProgress(existing.Summary.Rollback.Summary())
-		return nil, nil
 	}
+	if existing == nil {
+		return rv.runRollback(ctx, req, nil)
+	}
+
+	report := existing.Summary.Rollback
+	if report == nil {
+		return nil, fmt.Errorf("the journal has no valid rollback of rollout %s; %w", req.RolloutID, ErrCannotRollBack)
+	}
+	if !existing.IsUnfinished() {
+		isDone := report.CountMembers(rollback.MemberRestored) == len(report.Members)
+		if req.isManual && !isDone {
+			return rv.runRollback(ctx, req, existing) // Only a user retries a rollback that has ended.
+		}
+		return report, nil
+	}
+
+	if req.DryRun {
+		return report, nil
+	}
+	if isAbandoned(existing) {
+		return rv.runRollback(ctx, req, existing)
+	}
+	req.isManual = false // Return the result of the running rollback instead of starting it again.
+	req.reportRecorded()
+	req.reportProgress(report.Summary())
+	return nil, nil
+}
+
+// isAbandoned reports whether the owner of an unfinished rollback has stopped.
+func isAbandoned(r *journal.Record) bool {
+	return r.Row.State == journal.StateInterrupted || r.Row.HeartbeatAge >= abandonedRollbackTimeout
+}
+
+// runRollback starts a rollback, or continues an existing one. It returns no report if the caller must start over.
+func (rv *Reverter) runRollback(ctx context.Context, req *rollbackRequest,
+	existing *journal.Record) (*rollback.Report, error) {
 	target, err := rv.Journal.FindRecord(ctx, req.RolloutID)
 	switch {
 	case err != nil:
@@ -163,11 +191,19 @@ func (rv *Reverter) advanceRollback(ctx context.Context, req *rollbackRequest) (
 		return nil, fmt.Errorf("rollout %s is no longer in the journal; %w", req.RolloutID, ErrCannotRollBack)
 	case target.IsRunning():
 		return nil, errors.New("the end of the rollout is not recorded in the database")
-	case existing == nil && !req.isManual:
-		if at, err := rv.DesiredState.RestoredAt(ctx); err != nil || at >= target.Row.StartedAt {
-			return nil, cmp.Or(err, ErrDatabaseRestored)
+	}
+
+	startsAutomatically := existing == nil && !req.isManual
+	if startsAutomatically {
+		restoredAt, err := rv.DesiredState.RestoredAt(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if restoredAt >= target.Row.StartedAt {
+			return nil, ErrDatabaseRestored
 		}
 	}
+
 	run := rv.newRollbackRun(ctx, req, target, existing)
 	ctx = call.WithCaller(ctx, run.detail.Caller)
 	if err := run.loadPreviousStates(ctx); err != nil {

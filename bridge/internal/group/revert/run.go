@@ -79,16 +79,13 @@ func (rv *Reverter) newRollbackRun(ctx context.Context, req *rollbackRequest, ta
 		report: rollback.Report{RolloutID: target.Row.ID, State: rollback.Running, IsAutomatic: !req.isManual,
 			IsDryRun: req.DryRun}}
 	r.report.WaitLimit = r.rowAge() + rollback.WaitTimeout
-	switch {
-	case req.isManual:
+	if req.isManual {
 		r.detail.Caller = call.CallerOf(ctx)
-	case existing != nil:
-		earlier := existing.Summary.Rollback
-		r.detail.Caller, r.report.IsAutomatic = existing.Detail.Caller, earlier.IsAutomatic
-		r.report.WaitLimit = cmp.Or(earlier.WaitLimit, r.report.WaitLimit)
-		r.report.IsUnresolved, r.report.IsResumed = earlier.IsUnresolved, earlier.IsResumed || req.resumed != nil
+	} else if existing != nil {
+		r.continueEarlierRun()
 	}
 	r.report.User = r.detail.Caller.Actor()
+
 	// Leave the pipeline's ID empty, so that later stages do not mistake the rollback for a stage.
 	r.lease = rv.Journal.NewLease(store.Rollout{
 		ID: journal.RollbackID(target.Row.ID), Group: target.Row.Group, Verb: store.RollbackVerb,
@@ -99,7 +96,17 @@ func (rv *Reverter) newRollbackRun(ctx context.Context, req *rollbackRequest, ta
 	return r
 }
 
-// initMembers lists the members that the target changed. Those that this run must revert are pending.
+// continueEarlierRun keeps the user and the wait limit of the existing rollback, which only a user's retry replaces.
+func (r *rollbackRun) continueEarlierRun() {
+	earlier := r.existing.Summary.Rollback
+	r.detail.Caller = r.existing.Detail.Caller
+	r.report.IsAutomatic = earlier.IsAutomatic
+	r.report.WaitLimit = cmp.Or(earlier.WaitLimit, r.report.WaitLimit)
+	r.report.IsUnresolved = earlier.IsUnresolved
+	r.report.IsResumed = earlier.IsResumed || r.resumed != nil
+}
+
+// initMembers lists the members that the target changed. Those that this run must roll back are pending.
 func (r *rollbackRun) initMembers() {
 	earlier := map[string]rollback.MemberResult{}
 	if r.existing != nil {
@@ -107,18 +114,13 @@ func (r *rollbackRun) initMembers() {
 			earlier[m.Name] = m
 		}
 	}
+
 	for _, name := range r.target.ChangedMembers() {
-		m, attempted := earlier[name]
-		if !attempted || m.State == rollback.MemberPending || r.resumed[name] ||
-			r.isManual && !r.existing.IsUnfinished() && m.State != rollback.MemberRestored {
-			r.interrupted[name] = attempted && !m.IsUntouched && (m.State == rollback.MemberPending || m.Reason != "" ||
-				slices.ContainsFunc(m.Objects, func(o rollback.ObjectResult) bool {
-					return o.State == rollback.Failed
-				}))
+		m, wasAttempted := earlier[name]
+		if !wasAttempted || r.needsAnotherAttempt(m) {
+			r.interrupted[name] = wasAttempted && mayBeInterrupted(m)
 			// Keep the objects that are done, so that a later deploy of the same content is not rolled back too.
-			done := slices.DeleteFunc(m.Objects, func(o rollback.ObjectResult) bool {
-				return o.State != rollback.Restored && o.State != rollback.Removed
-			})
+			done := slices.DeleteFunc(m.Objects, func(o rollback.ObjectResult) bool { return !isReverted(o.State) })
 			m = rollback.MemberResult{Name: name, State: rollback.MemberPending, Objects: done,
 				ResumeCount: m.ResumeCount, LateChangeLimit: m.LateChangeLimit}
 		}
@@ -127,6 +129,28 @@ func (r *rollbackRun) initMembers() {
 		}
 		r.report.Members = append(r.report.Members, m)
 	}
+}
+
+// needsAnotherAttempt reports whether this run covers a member that has a result in the existing rollback.
+func (r *rollbackRun) needsAnotherAttempt(earlier rollback.MemberResult) bool {
+	if earlier.State == rollback.MemberPending || r.resumed[earlier.Name] {
+		return true
+	}
+	isUserRetry := r.isManual && !r.existing.IsUnfinished()
+	return isUserRetry && earlier.State != rollback.MemberRestored
+}
+
+// mayBeInterrupted reports whether an earlier attempt in a member may have stopped between two writes.
+func mayBeInterrupted(earlier rollback.MemberResult) bool {
+	if earlier.IsUntouched {
+		return false
+	}
+	if earlier.State == rollback.MemberPending || earlier.Reason != "" {
+		return true
+	}
+	return slices.ContainsFunc(earlier.Objects, func(o rollback.ObjectResult) bool {
+		return o.State == rollback.Failed
+	})
 }
 
 // rowAge returns the time since the first run of the rollback started.
@@ -147,13 +171,17 @@ func (r *rollbackRun) updatePendingMember(i int, fn func(m *rollback.MemberResul
 	if m.State != rollback.MemberPending {
 		return
 	}
+
 	m.Objects = slices.Clone(m.Objects)
-	if fn(&m); m.State == rollback.MemberNotRestored && !r.DryRun {
+	fn(&m)
+	if m.State == rollback.MemberNotRestored && !r.DryRun {
 		m.Classify(r.report.IsAutomatic, r.later != nil && r.later.IsRedeploying[m.Name])
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.report.Members[i], r.isSaved = m, false
+	r.report.Members[i] = m
+	r.isSaved = false
 }
 
 // execute runs the rollback to its end. An error means that the rollback can be resumed.
@@ -164,15 +192,9 @@ func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
 		return nil, err
 	}
 	if r.DryRun {
-		r.writeCtx = ctx
-		r.revertMembers(ctx)
-		err := r.loadLaterChanges(ctx)
-		if err == nil {
-			err = r.reportOtherRollouts(ctx)
-		}
-		r.report.Finish()
-		return &r.report, cmp.Or(err, ctx.Err())
+		return r.executeDryRun(ctx)
 	}
+
 	if err := r.acquireRow(ctx); err != nil {
 		return nil, err
 	}
@@ -180,6 +202,7 @@ func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
 	if err := r.checkOtherRollouts(ctx); err != nil {
 		return nil, err
 	}
+
 	writeCtx, cancelWrites := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancelWrites()
 	workCtx, stop := context.WithCancelCause(writeCtx)
@@ -190,21 +213,37 @@ func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
 		defer close(done)
 		r.revertMembers(workCtx)
 	}()
-	if err := r.keepLease(ctx, done, stop); err != nil {
-		stop(err)
-		timer := time.AfterFunc(journal.SuspendTimeout, cancelWrites)
-		defer timer.Stop()
-		<-done
-		if !errors.Is(err, journal.ErrTakenOver) {
-			_, _ = r.save(context.WithoutCancel(ctx)) // If the progress is lost, the next owner repeats the decisions.
-		}
-		return nil, err
+	err := r.keepLease(ctx, done, stop)
+	if err == nil {
+		return r.finish(writeCtx, context.Cause(workCtx))
 	}
-	return r.finish(writeCtx, context.Cause(workCtx))
+
+	// Suspend the rollback, and give the writes in progress some time to end.
+	stop(err)
+	timer := time.AfterFunc(journal.SuspendTimeout, cancelWrites)
+	defer timer.Stop()
+	<-done
+	if !errors.Is(err, journal.ErrTakenOver) {
+		_, _ = r.save(context.WithoutCancel(ctx)) // If the progress is lost, the next owner repeats the decisions.
+	}
+	return nil, err
 }
 
-// revertMembers reverts and then completes each member. Each step has its own concurrency limit, so that no member
-// waits for an unhealthy or unavailable member. A member stays pending if ctx ends first.
+func (r *rollbackRun) executeDryRun(ctx context.Context) (*rollback.Report, error) {
+	r.writeCtx = ctx
+	r.revertMembers(ctx)
+
+	err := r.loadLaterChanges(ctx)
+	if err == nil {
+		err = r.reportOtherRollouts(ctx)
+	}
+	r.report.Finish()
+	return &r.report, cmp.Or(err, ctx.Err())
+}
+
+// revertMembers reverts the existing objects of each member, and then completes that member. Each step has its own
+// concurrency limit, so that no member waits for an unhealthy or unavailable member. A member stays pending if ctx ends
+// first.
 func (r *rollbackRun) revertMembers(ctx context.Context) {
 	var timeout time.Duration
 	if spec := r.Directory.FindSpec(r.target.Row.Group); spec != nil {
@@ -212,17 +251,10 @@ func (r *rollbackRun) revertMembers(ctx context.Context) {
 	}
 	var completions sync.WaitGroup
 	defer completions.Wait()
-	slots, names := make(chan struct{}, member.MaxConcurrent), r.target.ChangedMembers()
-	// Start with the connected members, because a disconnected member occupies its slot while it waits for its agent.
-	var connected, disconnected []int
-	for i, name := range names {
-		if len(r.Pool.AgentProcessIDs(name)) > 0 {
-			connected = append(connected, i)
-		} else {
-			disconnected = append(disconnected, i)
-		}
-	}
-	order := slices.Concat(connected, disconnected)
+	slots := make(chan struct{}, member.MaxConcurrent)
+
+	names := r.target.ChangedMembers()
+	order := r.connectedFirst(names)
 	member.ForEach(names, func(turn int, _ string) {
 		r.updatePendingMember(order[turn], func(m *rollback.MemberResult) { r.newReverter(m).revertExisting(ctx) })
 		startedAt := time.Now()
@@ -236,49 +268,77 @@ func (r *rollbackRun) revertMembers(ctx context.Context) {
 	})
 }
 
-// finish reverts the desired state after a complete rollback, and saves the result. stopped is why the rollback was
-// stopped, or nil.
+// connectedFirst returns the indexes of the members, starting with the connected ones. A disconnected member occupies
+// its slot while it waits for its agent.
+func (r *rollbackRun) connectedFirst(names []string) []int {
+	var connected, disconnected []int
+	for i, name := range names {
+		if len(r.Pool.AgentProcessIDs(name)) > 0 {
+			connected = append(connected, i)
+		} else {
+			disconnected = append(disconnected, i)
+		}
+	}
+	return slices.Concat(connected, disconnected)
+}
+
+// finish updates the desired state, and saves the result. stopped is why the rollback was stopped, or nil.
 func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Report, error) {
 	r.forEachPendingMember(func(m *rollback.MemberResult) {
-		m.State, m.Reason = rollback.MemberNotRestored, fmt.Sprintf("the rollback was stopped: %v", stopped)
-		m.ReasonCode = reasoncode.RollbackStopped
+		setFailure(m, reasoncode.RollbackStopped, fmt.Sprintf("the rollback was stopped: %v", stopped))
 	})
 	// Save first, so that a newer rollout keeps waiting until the desired state is reverted.
 	if _, err := r.save(ctx); err != nil {
 		return nil, err
 	}
+
 	if err := r.loadLaterChanges(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.recordDeliveries(ctx); err != nil {
-		return nil, err
-	}
-	if r.report.CountMembers(rollback.MemberNotRestored) == 0 && !r.hasRevertedDesiredState() {
-		if err := r.DesiredState.Revert(ctx, r.target, r.previousDesired, r.later); err != nil {
-			return nil, err
-		}
-	} else if err := r.markDesiredStateOutdated(ctx); err != nil {
+	if err := r.updateDesiredState(ctx); err != nil {
 		return nil, err
 	}
 	if err := r.reportOtherRollouts(ctx); err != nil {
 		return nil, err
 	}
-	if r.report.Finish(); r.abortReason != "" {
+
+	r.report.Finish()
+	if r.abortReason != "" {
 		r.report.Abort(r.abortReason)
 	}
 	r.isSaved = false
 	if _, err := r.save(ctx); err != nil {
 		return nil, err
 	}
-	if !r.report.IsResumed || r.report.State == rollback.Complete {
+	r.countAndLog(ctx)
+	return &r.report, nil
+}
+
+// updateDesiredState reverts the desired state if every member was rolled back. Otherwise, it leaves it outdated.
+func (r *rollbackRun) updateDesiredState(ctx context.Context) error {
+	if err := r.recordDeliveries(ctx); err != nil {
+		return err
+	}
+	if r.hasRevertedDesiredState() {
+		return nil
+	}
+	if r.report.CountMembers(rollback.MemberNotRestored) > 0 {
+		return r.markDesiredStateOutdated(ctx)
+	}
+	return r.DesiredState.Revert(ctx, r.target, r.previousDesired, r.later)
+}
+
+func (r *rollbackRun) countAndLog(ctx context.Context) {
+	isComplete := r.report.State == rollback.Complete
+	if isComplete || !r.report.IsResumed { // The first run has already counted a rollback that stays incomplete.
 		r.rollbacksByOutcome.WithLabelValues(string(r.report.State)).Inc()
 	}
+
 	level := slog.LevelWarn
-	if r.report.State == rollback.Complete {
+	if isComplete {
 		level = slog.LevelInfo
 	}
 	r.Log.Log(ctx, level, "rollback ended", "group", r.target.Row.Group, "rollout", r.RolloutID,
 		"outcome", r.report.State, "automatic", r.report.IsAutomatic, "user", r.report.User, "result",
 		r.report.Message())
-	return &r.report, nil
 }

@@ -32,7 +32,8 @@ const (
 	// failedPollDivisor reduces that rate for a failed rollback, which can only become obsolete.
 	failedPollDivisor = 6
 	// waitingState and failedState are the label values of the gauge of incomplete rollbacks.
-	waitingState, failedState = "waiting", "failed"
+	waitingState = "waiting"
+	failedState  = "failed"
 )
 
 // watchUnresolved counts and reviews the unresolved rollbacks of all bridges, until ctx is done.
@@ -44,12 +45,14 @@ func (rv *Reverter) watchUnresolved(ctx context.Context) error {
 	for range wake.Every(ctx, waitingPollInterval) {
 		polls++
 		for _, id := range rv.pollUnresolved(ctx, polls%failedPollDivisor == 0) {
-			if _, found := active.LoadOrStore(id, true); found {
+			_, hasWorker := active.LoadOrStore(id, true)
+			if hasWorker {
 				continue
 			}
 			workers.Go(func() error {
 				defer active.Delete(id)
-				if err := rv.review(ctx, id); err != nil && ctx.Err() == nil && !errors.Is(err, journal.ErrTakenOver) {
+				err := rv.review(ctx, id)
+				if err != nil && ctx.Err() == nil && !errors.Is(err, journal.ErrTakenOver) {
 					rv.Log.Warn("cannot resume a rollback", "rollout", id, "error", err.Error())
 					_ = backoff.Sleep(ctx, rollbackRetryTimeout) // The error may be permanent.
 				}
@@ -72,22 +75,26 @@ func (rv *Reverter) pollUnresolved(ctx context.Context, includeFailed bool) (ids
 		rv.Log.Debug("failed to look for incomplete rollbacks", "error", err.Error())
 		return nil
 	}
+
 	counts := map[string]float64{waitingState: 0, failedState: 0}
 	for _, row := range rows {
-		report, state := journal.DecodeRollback(row), failedState
+		report := journal.DecodeRollback(row)
 		if report == nil || rv.Directory.FindSpec(row.Group) == nil {
 			continue
 		}
+		state := failedState
 		if report.State == rollback.Running || report.CountWaiting() > 0 {
 			state = waitingState
 		}
 		if report.NeedsAttention() {
 			counts[state]++
 		}
-		if report.State == rollback.Incomplete && (state == waitingState || includeFailed) {
+		isReviewDue := state == waitingState || includeFailed
+		if report.State == rollback.Incomplete && isReviewDue {
 			ids = append(ids, report.RolloutID)
 		}
 	}
+
 	for state, count := range counts {
 		rv.incompleteRollbacks.WithLabelValues(state).Set(count)
 	}
@@ -97,38 +104,32 @@ func (rv *Reverter) pollUnresolved(ctx context.Context, includeFailed bool) (ids
 // review records which members of a rollback are obsolete or have waited too long, or else resumes the available ones.
 func (rv *Reverter) review(ctx context.Context, id string) error {
 	existing, err := rv.Journal.FindRecord(ctx, journal.RollbackID(id))
-	if err != nil || existing == nil || existing.IsUnfinished() || !existing.Summary.Rollback.IsUnresolved {
+	if err != nil || existing == nil {
 		return err
+	}
+	report := existing.Summary.Rollback
+	if existing.IsUnfinished() || !report.IsUnresolved {
+		return nil // Someone has resumed, retried or aborted the rollback since the poll.
 	}
 	target, err := rv.Journal.FindRecord(ctx, id)
 	if err != nil || target == nil {
 		return err
 	}
+
 	ctx = call.WithCaller(ctx, existing.Detail.Caller)
 	req := &rollbackRequest{RollbackOptions: RollbackOptions{RolloutID: id}, resumed: map[string]bool{}}
 	r := rv.newRollbackRun(ctx, req, target, existing)
-	available := r.findAvailableMembers(ctx)
-	report := existing.Summary.Rollback
-	var others []store.Rollout // The rollouts whose rollback a member needs in addition to this one.
-	for _, m := range report.Members {
-		if m.OtherRolloutID != "" {
-			others = append(others, store.Rollout{ID: m.OtherRolloutID, StartedWaveCount: 1})
-		}
-	}
-	otherRollbacks, err := rv.Journal.FindRollbacks(ctx, others)
-	if err = errors.Join(err, r.loadLaterChanges(ctx, available...)); err != nil {
-		return err
-	}
-	// Read this last, because the agent of an available member may have revealed a database restore.
-	restoredAt, err := rv.DesiredState.RestoredAt(ctx)
+	facts, err := r.readReviewFacts(ctx)
 	if err != nil {
 		return err
 	}
-	if r.revise(report, otherRollbacks, available, restoredAt) {
+	hasChanged := r.revise(report, facts)
+	if hasChanged {
 		rv.Log.Warn("incomplete rollback updated", "group", target.Row.Group, "rollout", id, "result", report.Message())
 		return rv.Journal.ReviseReport(ctx, existing.Row, report)
 	}
-	for _, name := range available {
+
+	for _, name := range facts.available {
 		if !r.later.IsBusy(name) {
 			req.resumed[name] = true
 		}
@@ -144,38 +145,93 @@ func (rv *Reverter) review(ctx context.Context, id string) error {
 	return err
 }
 
+// reviewFacts is what a review has read, in addition to rollbackRun.later.
+type reviewFacts struct {
+	// available is the result of findAvailableMembers.
+	available []string
+	// otherRollbacks has the rollbacks that members need in addition to this one, by the ID of their rollout.
+	otherRollbacks map[string]*rollback.Report
+	// restoredAt is when the database was last restored, or 0.
+	restoredAt int64
+}
+
+func (r *rollbackRun) readReviewFacts(ctx context.Context) (facts reviewFacts, err error) {
+	facts.available = r.findAvailableMembers(ctx)
+
+	var others []store.Rollout
+	for _, m := range r.existing.Summary.Rollback.Members {
+		if m.OtherRolloutID != "" {
+			others = append(others, store.Rollout{ID: m.OtherRolloutID, StartedWaveCount: 1})
+		}
+	}
+	facts.otherRollbacks, err = r.Journal.FindRollbacks(ctx, others)
+	err = errors.Join(err, r.loadLaterChanges(ctx, facts.available...))
+	if err != nil {
+		return facts, err
+	}
+
+	// Read this last, because the agent of an available member may have revealed a database restore.
+	facts.restoredAt, err = r.DesiredState.RestoredAt(ctx)
+	return facts, err
+}
+
 // revise updates the members whose result has changed without another attempt, and reports whether there are any.
-func (r *rollbackRun) revise(report *rollback.Report, otherRollbacks map[string]*rollback.Report, available []string,
-	restoredAt int64) (hasChanged bool) {
+func (r *rollbackRun) revise(report *rollback.Report, facts reviewFacts) (hasChanged bool) {
 	if row := r.existing.Row; row.StopCode == reasoncode.Aborted { // The abort arrived just before the last save.
 		report.Abort(row.StopReason)
 		return true
 	}
 	for i := range report.Members {
-		m := &report.Members[i]
-		switch other := otherRollbacks[m.OtherRolloutID].FindMember(m.Name); {
-		case !m.IsUnresolved():
-		case other.IsRestored() && !other.NeedsOtherRollback:
-			m.State, m.ReasonCode, m.Reason = other.State, other.ReasonCode, other.Reason
-			m.NeedsOtherRollback, m.OtherRolloutID, hasChanged = false, "", true
-		case r.later.ReplacedBy(m.Name) != nil:
-			m.EndWait(reasoncode.Superseded, describeReplacement(r.later.ReplacedBy(m.Name))+" has replaced the change")
-			m.IsObsolete, hasChanged = true, true
-		case m.IsWaiting && r.existing.Row.Age > report.WaitLimit:
-			m.EndWait(reasoncode.Timeout, fmt.Sprintf("%s; stopped waiting after %.0f hours",
-				cmp.Or(m.Reason, "the agent is not connected"), rollback.WaitTimeout.Hours()))
+		isRevised := r.reviseMember(&report.Members[i], report.WaitLimit, facts)
+		if isRevised {
 			hasChanged = true
-		case m.IsWaiting && restoredAt > 0 && r.requestedAt().UnixMilli() <= restoredAt:
-			m.EndWait(reasoncode.DatabaseRestored,
-				"the database was restored, so the release may have been deployed again; stopped waiting")
-			hasChanged = true
-		case m.AwaitsRollout && !r.later.IsBusy(m.Name) && !slices.Contains(available, m.Name):
-			m.AwaitsRollout, hasChanged = false, true
-			m.ReasonCode, m.Reason = reasoncode.Unreachable, "the newer rollout has ended; waiting for the cluster"
 		}
 	}
 	report.Finish()
 	return hasChanged
+}
+
+// reviseMember applies the first rule that matches an unresolved member, and reports whether there was one.
+func (r *rollbackRun) reviseMember(m *rollback.MemberResult, waitLimit time.Duration, facts reviewFacts) bool {
+	if !m.IsUnresolved() {
+		return false
+	}
+
+	// The member only needed the rollback of another rollout, which has now succeeded there.
+	other := facts.otherRollbacks[m.OtherRolloutID].FindMember(m.Name)
+	if other.IsRestored() && !other.NeedsOtherRollback {
+		copyState(m, other)
+		m.NeedsOtherRollback = false
+		m.OtherRolloutID = ""
+		return true
+	}
+
+	if replacement := r.later.ReplacedBy(m.Name); replacement != nil {
+		m.EndWait(reasoncode.Superseded, describeReplacement(replacement)+" has replaced the change")
+		m.IsObsolete = true
+		return true
+	}
+
+	if m.IsWaiting && r.existing.Row.Age > waitLimit {
+		m.EndWait(reasoncode.Timeout, fmt.Sprintf("%s; stopped waiting after %.0f hours",
+			cmp.Or(m.Reason, "the agent is not connected"), rollback.WaitTimeout.Hours()))
+		return true
+	}
+
+	predatesRestore := facts.restoredAt > 0 && r.requestedAt().UnixMilli() <= facts.restoredAt
+	if m.IsWaiting && predatesRestore {
+		m.EndWait(reasoncode.DatabaseRestored,
+			"the database was restored, so the release may have been deployed again; stopped waiting")
+		return true
+	}
+
+	if m.AwaitsRollout && !r.later.IsBusy(m.Name) && !slices.Contains(facts.available, m.Name) {
+		m.AwaitsRollout = false
+		m.ReasonCode = reasoncode.Unreachable
+		m.Reason = "the newer rollout has ended; waiting for the cluster"
+		return true
+	}
+	return false
 }
 
 func describeReplacement(s *history.Source) string {
@@ -189,14 +245,25 @@ func describeReplacement(s *history.Source) string {
 func (r *rollbackRun) findAvailableMembers(ctx context.Context) (names []string) {
 	member.ForEach(r.target.ChangedMembers(), func(i int, name string) {
 		m := r.report.Members[i]
-		if m.IsWaiting && r.existing.Row.HeartbeatAge >= m.ResumeDelay() && len(r.Pool.AgentProcessIDs(name)) > 0 &&
-			r.Guard.DescribeFreeze(r.target.Row.Group)+r.Guard.DescribeFreeze(name) == "" && r.probe(ctx, m) {
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			names = append(names, name)
+		if !r.isAttemptDue(m) || !r.probe(ctx, m) {
+			return
 		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		names = append(names, name)
 	})
 	return names
+}
+
+// isAttemptDue reports whether a waiting member has had its delay, is connected and is not frozen.
+func (r *rollbackRun) isAttemptDue(m rollback.MemberResult) bool {
+	if !m.IsWaiting || r.existing.Row.HeartbeatAge < m.ResumeDelay() {
+		return false
+	}
+	if len(r.Pool.AgentProcessIDs(m.Name)) == 0 {
+		return false
+	}
+	return r.Guard.DescribeFreeze(r.target.Row.Group) == "" && r.Guard.DescribeFreeze(m.Name) == ""
 }
 
 // probe reports whether a member responds, and is not only waiting for a late change. It adds nothing to the history.
@@ -206,11 +273,15 @@ func (r *rollbackRun) probe(ctx context.Context, m rollback.MemberResult) bool {
 	changes, _, err := r.loadChanges(ctx, m.Name)
 	awaitsChange := m.LateChangeKey != "" && r.rowAge() < m.LateChangeLimit
 	i := slices.IndexFunc(changes, func(c rollback.Change) bool {
-		return c.Ref.Name != "" && (!awaitsChange || c.PlanKey == m.LateChangeKey)
+		if awaitsChange && c.PlanKey != m.LateChangeKey {
+			return false
+		}
+		return c.Ref.Name != ""
 	})
 	if i < 0 {
 		return err == nil
 	}
+
 	client := r.Pool.RollbackClient(r.target.Row.Group).ForPolling().WithRepeatedReads().
 		InVersionOf(changes[i].Stored())
 	live, result := client.GetObject(ctx, m.Name, member.NewGet(changes[i].Ref))

@@ -40,11 +40,15 @@ func (r *memberReverter) writeIfAllowed(ctx context.Context, c rollback.Change,
 
 // prepareWrite waits until the journal and the desired state are ready for a write.
 func (r *memberReverter) prepareWrite(ctx context.Context) (err error) {
-	for attempt := 1; !r.DryRun && attempt <= maxAttempts; attempt++ {
+	if r.DryRun {
+		return nil
+	}
+	for range maxAttempts {
 		if err := r.awaitLease(ctx); err != nil {
 			return err
 		}
-		if err = r.markDesiredStateOutdated(ctx); err == nil {
+		err = r.markDesiredStateOutdated(ctx)
+		if err == nil {
 			return r.awaitLease(ctx)
 		}
 		_ = backoff.Sleep(ctx, member.RetryInterval) // awaitLease checks ctx.
@@ -54,54 +58,90 @@ func (r *memberReverter) prepareWrite(ctx context.Context) (err error) {
 
 // applyDecision sends the writes of a decision, and returns the first failure.
 func (r *memberReverter) applyDecision(ctx context.Context, c rollback.Change, d rollback.Decision,
-	live plan.Object, deletion *deletion) (result member.Result) {
-	dependents := member.Success(r.result.Name)
+	live plan.Object, deletion *deletion) member.Result {
 	switch d.Action {
 	case rollback.Remove:
-		if result = deletion.deleteRoot(ctx); !result.OK() {
+		result := deletion.deleteRoot(ctx)
+		if !result.OK() {
 			return result
 		}
 		return deletion.deleteDependents(ctx)
 	case rollback.Update:
-		op := c.UpdateOperation(live, d.Target)
-		if op == nil {
-			return member.Success(r.result.Name)
-		}
-		if result = r.sendWrite(ctx, op, r.DryRun); op.GetPatch() != nil {
-			return result
-		}
+		return r.update(ctx, c, d, live)
 	case rollback.Recreate:
-		// Validate the previous object first, so that the member is not left without either object. The API server
-		// checks the name only after validation and admission. A Service is invalid while its address is in use.
-		if result = r.sendWrite(ctx, c.CreateOperation(), true); !result.OK() && !result.FailedWith("AlreadyExists") &&
-			(!c.Ref.HasKind("service") || !result.FailedWith("Invalid")) {
-			return result
-		}
-		if result = deletion.deleteRoot(ctx); !result.OK() {
-			return result
-		}
-		// Create the previous object even if dependents remain, for the same reason.
-		if dependents = deletion.deleteDependents(ctx); r.DryRun {
-			return dependents
-		}
-		result = r.sendFollowUpWrite(ctx, c.CreateOperation())
+		return r.recreate(ctx, c, d, deletion)
 	default:
-		result = r.sendWrite(ctx, c.CreateOperation(), r.DryRun)
+		result := r.sendWrite(ctx, c.CreateOperation(), r.DryRun)
+		return r.completeWrite(ctx, c, d, result)
 	}
-	if !result.OK() || r.DryRun {
+}
+
+func (r *memberReverter) update(ctx context.Context, c rollback.Change, d rollback.Decision,
+	live plan.Object) member.Result {
+	op := c.UpdateOperation(live, d.Target)
+	if op == nil {
+		return member.Success(r.result.Name)
+	}
+	result := r.sendWrite(ctx, op, r.DryRun)
+	if op.GetPatch() != nil {
+		return result // A patch leaves no fields to revert.
+	}
+	return r.completeWrite(ctx, c, d, result)
+}
+
+// recreate deletes the rollout's object, and creates the previous one.
+func (r *memberReverter) recreate(ctx context.Context, c rollback.Change, d rollback.Decision,
+	deletion *deletion) member.Result {
+	// Validate the previous object first, so that the member is not left without either object.
+	result := r.sendWrite(ctx, c.CreateOperation(), true)
+	if !result.OK() && !isCausedByLiveObject(c, result) {
 		return result
 	}
-	if result = r.patchRemainingFields(ctx, c, d, result); !result.OK() {
+	result = deletion.deleteRoot(ctx)
+	if !result.OK() {
+		return result
+	}
+	dependents := deletion.deleteDependents(ctx)
+	if r.DryRun {
+		return dependents
+	}
+
+	// Create the previous object even if dependents remain, for the same reason.
+	result = r.sendFollowUpWrite(ctx, c.CreateOperation())
+	result = r.completeWrite(ctx, c, d, result)
+	if !result.OK() {
 		return result
 	}
 	return dependents
+}
+
+// isCausedByLiveObject reports whether the dry run of a create may have failed only because the object still exists.
+func isCausedByLiveObject(c rollback.Change, result member.Result) bool {
+	if result.FailedWith("AlreadyExists") {
+		return true // The API server checks the name only after validation and admission.
+	}
+	return c.Ref.HasKind("service") && result.FailedWith("Invalid") // Its address is still in use.
+}
+
+// completeWrite patches the remaining fields after a successful create or server-side apply, whose result it takes.
+func (r *memberReverter) completeWrite(ctx context.Context, c rollback.Change, d rollback.Decision,
+	written member.Result) member.Result {
+	if !written.OK() || r.DryRun {
+		return written
+	}
+	patched := r.patchRemainingFields(ctx, c, d, written)
+	if !patched.OK() {
+		return patched
+	}
+	return member.Success(r.result.Name)
 }
 
 // sendWrite does not wait for a disconnected agent, because the rollback may be stopped in the meantime.
 func (r *memberReverter) sendWrite(ctx context.Context, op *linkv1.Operation, dryRun bool) member.Result {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	if op.Caller = member.CallerOf(ctx); dryRun {
+	op.Caller = member.CallerOf(ctx)
+	if dryRun {
 		return r.client.Read(ctx, r.result.Name, plan.AsDryRun(op))
 	}
 	return r.client.Write(ctx, r.result.Name, op, "")
@@ -120,7 +160,9 @@ func (r *memberReverter) patchRemainingFields(ctx context.Context, c rollback.Ch
 	if err != nil {
 		return member.Result{Err: err}
 	}
-	for current, attempt := written, 1; ; attempt++ {
+
+	current := written
+	for attempt := 1; ; attempt++ {
 		target, ok := d.FollowUpTarget(written, current)
 		if !ok {
 			err := errors.New("it was changed during the rollback")
@@ -130,10 +172,13 @@ func (r *memberReverter) patchRemainingFields(ctx context.Context, c rollback.Ch
 		if op == nil {
 			return member.Success(r.result.Name)
 		}
-		if result = r.sendFollowUpWrite(ctx, op); !result.IsStale() || attempt == maxAttempts {
+
+		result = r.sendFollowUpWrite(ctx, op)
+		if !result.IsStale() || attempt == maxAttempts {
 			return result
 		}
-		if current, result = r.readLiveObject(ctx, c); !result.OK() {
+		current, result = r.readLiveObject(ctx, c)
+		if !result.OK() {
 			return result
 		}
 	}
