@@ -100,21 +100,6 @@ func (r *rollbackRun) describeMissingStates(missing []rollout.Member) string {
 
 func compareNames(a, b rollout.Member) int { return cmp.Compare(a.Name, b.Name) }
 
-// teamDenial returns why the team that requests the rollback may not undo the changes in a member, or "". A rollback
-// withdraws the release from the whole group, so one denied object denies the request.
-func (r *rollbackRun) teamDenial(ctx context.Context, member string, changes []rollback.Change) string {
-	if !r.isManual || !r.detail.Caller.IsTeam {
-		return ""
-	}
-	if _, found := r.Directory.Accounts.Find(ctx, member); !found {
-		return "" // The rollback reports the missing member, as it does for an operator.
-	}
-	if err := r.validateScope(ctx, member, changes...); err != nil {
-		return err.Error()
-	}
-	return ""
-}
-
 // loadChanges returns the objects that the rollout changed in a member, or the reason why they are not known.
 func (r *rollbackRun) loadChanges(ctx context.Context, member string) (_ []rollback.Change, reason string, err error) {
 	var entries []rollback.Entry

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -20,7 +18,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 const (
@@ -280,65 +277,4 @@ func (r *rollbackRun) connectedFirst(names []string) []int {
 		}
 	}
 	return slices.Concat(connected, disconnected)
-}
-
-// finish updates the desired state, and saves the result. stopped is why the rollback was stopped, or nil.
-func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Report, error) {
-	r.forEachPendingMember(func(m *rollback.MemberResult) {
-		setFailure(m, reasoncode.RollbackStopped, fmt.Sprintf("the rollback was stopped: %v", stopped))
-	})
-	// Save first, so that a newer rollout keeps waiting until the desired state is reverted.
-	if _, err := r.save(ctx); err != nil {
-		return nil, err
-	}
-
-	if err := r.loadLaterChanges(ctx); err != nil {
-		return nil, err
-	}
-	if err := r.updateDesiredState(ctx); err != nil {
-		return nil, err
-	}
-	if err := r.reportOtherRollouts(ctx); err != nil {
-		return nil, err
-	}
-
-	r.report.Finish()
-	if r.abortReason != "" {
-		r.report.Abort(r.abortReason)
-	}
-	r.isSaved = false
-	if _, err := r.save(ctx); err != nil {
-		return nil, err
-	}
-	r.countAndLog(ctx)
-	return &r.report, nil
-}
-
-// updateDesiredState reverts the desired state if every member was rolled back. Otherwise, it leaves it outdated.
-func (r *rollbackRun) updateDesiredState(ctx context.Context) error {
-	if err := r.recordDeliveries(ctx); err != nil {
-		return err
-	}
-	if r.hasRevertedDesiredState() {
-		return nil
-	}
-	if r.report.CountMembers(rollback.MemberNotRestored) > 0 {
-		return r.markDesiredStateOutdated(ctx)
-	}
-	return r.DesiredState.Revert(ctx, r.target, r.previousDesired, r.later)
-}
-
-func (r *rollbackRun) countAndLog(ctx context.Context) {
-	isComplete := r.report.State == rollback.Complete
-	if isComplete || !r.report.IsResumed { // The first run has already counted a rollback that stays incomplete.
-		r.rollbacksByOutcome.WithLabelValues(string(r.report.State)).Inc()
-	}
-
-	level := slog.LevelWarn
-	if isComplete {
-		level = slog.LevelInfo
-	}
-	r.Log.Log(ctx, level, "rollback ended", "group", r.target.Row.Group, "rollout", r.RolloutID,
-		"outcome", r.report.State, "automatic", r.report.IsAutomatic, "user", r.report.User, "result",
-		r.report.Message())
 }
