@@ -133,7 +133,7 @@ func TestDesiredState_IsOutdatedIfTargetsDiffer(t *testing.T) {
 	}
 }
 
-func TestSync_SkipsReleaseThatItsPeersReject(t *testing.T) {
+func TestSync_SkipsReleaseThatItsRecipientsReject(t *testing.T) {
 	runWithPreview(t, "deleted by hand", func(t *testing.T, w *fixture) {
 		w.kubectl("*", inNamespace("delete deployment/web"))
 		w.addMember()

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file loads the previous states that a rollback reverts.
+// This file loads the previous states to which a rollback returns.
 
 // loadPreviousStates verifies that the previous states are available and that a team may revert to them, and claims the
 // objects to revert. It keeps no member's state, because all states together may not fit in memory.

@@ -15,7 +15,7 @@ import (
 
 // This file reverts the objects of one member.
 
-// memberReverter reverts one member, and records what it did in result.
+// memberReverter rolls back one member, and records what it did in result.
 type memberReverter struct {
 	*rollbackRun
 

@@ -91,7 +91,7 @@ type RollbackOptions struct {
 type rollbackRequest struct {
 	RollbackOptions
 
-	// isManual is true if a user requested the rollback. It then retries every member that is not reverted.
+	// isManual is true if a user requested the rollback. It then retries every member that is not rolled back.
 	isManual bool
 	// resumed is the set of waiting members to retry. It is nil unless an ended rollback resumes automatically.
 	resumed  map[string]bool

@@ -68,7 +68,7 @@ func (p *planner) findReasonToKeep(it *item, gaps map[string]delivery.Gap) (_ re
 
 // findNewerChange returns why the object is or may be newer than the desired state, or "" if it is older.
 func (it *item) findNewerChange() (_ reasoncode.Code, reason string) {
-	receipt, changesSince := it.findReceipt()
+	last, changesSince := it.findLastDelivery()
 	for _, c := range changesSince {
 		if it.isSupersededBy(c) {
 			return reasoncode.Superseded, "changed later by " + c.Description
@@ -80,36 +80,36 @@ func (it *item) findNewerChange() (_ reasoncode.Code, reason string) {
 		if w.IsRestart || it.isRecorded(w) {
 			continue
 		}
-		if it.isCertainlyNewer(w, receipt) {
+		if it.countsAsNewer(w, last) {
 			return reasoncode.ConcurrentChange, "changed in the cluster: " + w.Field
 		}
-		if !it.isCertainlyOlder(w, receipt) {
+		if !it.isCertainlyOlder(w, last) {
 			return reasoncode.Unverified, "may have been changed after the last deploy: " + w.Field
 		}
 	}
 	return "", ""
 }
 
-// receipt describes whether and when a member got the desired manifest.
-type receipt struct {
+// lastDelivery describes whether and when a member got the desired manifest.
+type lastDelivery struct {
 	wasReceived bool
 	// cutoff is when the manifest was stored, or when a sync or a patch last wrote it to the member.
 	cutoff time.Time
 }
 
-// findReceipt returns the last time that the member got the desired manifest, and the recorded changes since. If it
-// never did, those are all of its changes.
-func (it *item) findReceipt() (_ receipt, changesSince []history.Change) {
+// findLastDelivery returns the last time that the member got the desired manifest, and the recorded changes since. If
+// it never did, those are all of its changes.
+func (it *item) findLastDelivery() (_ lastDelivery, changesSince []history.Change) {
 	for i, c := range it.changes {
 		if !it.stored.IsDesired(c) || c.Action == history.Scale { // A scale writes no manifest.
 			continue
 		}
 		if c.Action == history.Deploy {
-			return receipt{wasReceived: true, cutoff: it.Object.DeployedAt}, it.changes[:i]
+			return lastDelivery{wasReceived: true, cutoff: it.Object.DeployedAt}, it.changes[:i]
 		}
-		return receipt{wasReceived: true, cutoff: c.EndedAt}, it.changes[:i]
+		return lastDelivery{wasReceived: true, cutoff: c.EndedAt}, it.changes[:i]
 	}
-	return receipt{cutoff: it.Object.DeployedAt}, it.changes
+	return lastDelivery{cutoff: it.Object.DeployedAt}, it.changes
 }
 
 // isSupersededBy reports whether a change is newer than the desired state, is no part of it, and can be the cause of
@@ -118,32 +118,32 @@ func (it *item) isSupersededBy(c history.Change) bool {
 	return !it.stored.IsDesired(c) && it.isExplainedBy(c) && c.IsAfter(it.Object.DeployedAt)
 }
 
-// isCertainlyNewer reports whether a write that no rollout explains counts as a change after the desired state.
-func (it *item) isCertainlyNewer(w diff.Write, r receipt) bool {
-	if w.Time.After(r.cutoff) {
+// countsAsNewer reports whether a write that no rollout explains counts as a change after the desired state.
+func (it *item) countsAsNewer(w diff.Write, last lastDelivery) bool {
+	if w.Time.After(last.cutoff) {
 		return true
 	}
-	if r.wasReceived {
+	if last.wasReceived {
 		// The member had the manifest, so someone has changed it since, unless only the group's values have changed.
 		return w.IsEdit || !it.HasEarlierValues
 	}
-	return w.IsEdit && !it.isBefore(w, r.cutoff)
+	return w.IsEdit && !it.isBefore(w, last.cutoff)
 }
 
 // isCertainlyOlder reports whether a write is known to precede the desired state.
-func (it *item) isCertainlyOlder(w diff.Write, r receipt) bool {
-	if !it.isBefore(w, r.cutoff) {
+func (it *item) isCertainlyOlder(w diff.Write, last lastDelivery) bool {
+	if !it.isBefore(w, last.cutoff) {
 		return false
 	}
 	if w.MayBeRemoval { // Managed fields do not record a removal, so only a missed deploy explains an absent field.
-		return it.hasMissedDeploy(r)
+		return it.hasMissedDeploy(last)
 	}
 	return true
 }
 
 // hasMissedDeploy reports whether the member is known not to have got the desired manifest.
-func (it *item) hasMissedDeploy(r receipt) bool {
-	if r.wasReceived {
+func (it *item) hasMissedDeploy(last lastDelivery) bool {
+	if last.wasReceived {
 		return false
 	}
 	if it.stored.RolloutID != "" {
@@ -242,7 +242,7 @@ func (it *item) isBefore(w diff.Write, cutoff time.Time) bool {
 	}
 
 	return slices.ContainsFunc(it.changes, func(c history.Change) bool {
-		// isRecorded has already compared any other change that has a result.
+		// Any other change with a result would have matched in isRecorded if it had made the write.
 		mayExplain := it.stored.IsDesired(c) || c.FingerprintAfter == nil
 		wasRunning := !c.StartedAt.After(cutoff) && !c.EndedAt.Before(w.Time)
 		return mayExplain && wasRunning
