@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/testing/seed"
 	"github.com/fairlead/fairlead/testenv"
+	"github.com/fairlead/fairlead/testenv/testdb"
 )
 
 const (
@@ -35,6 +36,9 @@ func TestFastReads_IsolateDatabaseFaults(t *testing.T) {
 				f := startBehindProxy(t, version, database)
 				t.Run("failed queries", f.checkFailedQueries)
 				t.Run("stalled query", f.checkStalledQuery)
+				if database == testenv.PostgresDatabase {
+					t.Run("locked table", f.checkLockedTable)
+				}
 				if hasAccountStorage(version) {
 					t.Run("stalled account load", f.checkStalledAccountLoad)
 				}
@@ -143,6 +147,35 @@ func (f *faultFixture) checkStalledQuery(t *testing.T) {
 		t.Errorf("the stalled request returned %v, want a server error", err)
 	}
 	must.NoError(t, f.readViews(ctx))
+}
+
+// checkLockedTable verifies that a request that gives up leaves no session behind in PostgreSQL.
+func (f *faultFixture) checkLockedTable(t *testing.T) {
+	ctx := must.Context(t, stallTimeout)
+	db, err := testenv.OpenDatabase(f.MySQL.DSN)
+	must.NoError(t, err)
+	defer db.Close()
+	lock, err := db.BeginTx(ctx, nil)
+	must.NoError(t, err)
+	defer func() { _ = lock.Rollback() }()
+	_, err = lock.ExecContext(ctx, "LOCK TABLE cats_v1_clusters")
+	must.NoError(t, err)
+
+	if _, err := f.read(ctx, fast, testenv.AdminUser, applicationsPath); !isServerError(err) {
+		t.Errorf("the request returned %v, want a server error", err)
+	}
+	// The probe and the repetition of the failed read keep starting queries.
+	time.Sleep(15 * time.Second)
+	var abandoned int
+	must.NoError(t, db.QueryRowContext(ctx, "SELECT COUNT(*) FROM pg_stat_activity WHERE usename = '"+
+		testdb.ClouddriverUser+"' AND query LIKE 'SELECT %' AND wait_event_type = 'Lock' "+
+		"AND query_start < now() - interval '30 seconds'").Scan(&abandoned))
+	if abandoned > 0 {
+		t.Errorf("%d abandoned sessions still wait for the lock", abandoned)
+	}
+
+	must.NoError(t, lock.Rollback())
+	f.awaitViews(t)
 }
 
 func (f *faultFixture) checkStalledAccountLoad(t *testing.T) {

@@ -10,6 +10,7 @@ import org.jooq.Configuration;
 import org.jooq.DSLContext;
 import org.jooq.ExecuteContext;
 import org.jooq.ExecuteListenerProvider;
+import org.jooq.SQLDialect;
 import org.jooq.impl.DefaultExecuteListener;
 import org.jooq.impl.DefaultExecuteListenerProvider;
 import org.slf4j.Logger;
@@ -41,8 +42,12 @@ final class QueryListener extends DefaultExecuteListener {
     }
     try {
       Connection connection = context.connection().unwrap(Connection.class);
-      if (NetworkTimeout.setIfAbsent(connection)) {
-        context.data(CONNECTION_KEY, connection);
+      if (!NetworkTimeout.setIfAbsent(connection)) {
+        return;
+      }
+      context.data(CONNECTION_KEY, connection);
+      if (context.configuration().dialect().family() == SQLDialect.POSTGRES) {
+        context.statement().setQueryTimeout(NetworkTimeout.POSTGRES_TIMEOUT_SECONDS);
       }
     } catch (SQLException e) {
       log.debug("Fairlead: cannot set a network timeout", e); // The query reports a broken connection.

@@ -5,6 +5,7 @@ import io.fairlead.clouddriver.reads.CacheDatabase;
 import io.fairlead.clouddriver.reads.FastReads;
 import java.lang.reflect.Field;
 import java.net.SocketTimeoutException;
+import java.sql.SQLException;
 import java.sql.SQLTransientConnectionException;
 import java.time.Duration;
 import java.util.Arrays;
@@ -14,6 +15,7 @@ import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BiConsumer;
 import java.util.function.LongSupplier;
@@ -30,6 +32,7 @@ final class ReadInterceptor implements AutoCloseable {
   /** How often a read that keeps failing is repeated. At most one failure is logged in that time. */
   private static final Duration REPEAT_INTERVAL = Duration.ofSeconds(30);
   private static final int MAX_CONNECTION_ATTEMPTS = 5;
+  private static final String LOCK_TIMEOUT_STATE = "55P03";
 
   /** The values of the protocol's {@code ReadPath}. */
   enum ReadPath { FAST, DISABLED, UNSUPPORTED, UNAVAILABLE, FAILING }
@@ -138,7 +141,7 @@ final class ReadInterceptor implements AutoCloseable {
       } catch (QueryScope.FailedReadException e) {
         throw e; // Clouddriver has already retried its own search, and a user's invalid pattern can be the cause.
       } catch (RuntimeException | LinkageError e) {
-        if (isNetworkTimeout(e)) { // Clouddriver's own code would wait for the same database without a deadline.
+        if (isDatabaseTimeout(e)) { // Clouddriver's own code would wait for the same database without a deadline.
           recordFailure(method, repeat, e, "because the database did not respond");
           throw e;
         }
@@ -169,11 +172,14 @@ final class ReadInterceptor implements AutoCloseable {
     return e != null && (e instanceof SQLTransientConnectionException || isPoolTimeout(e.getCause()));
   }
 
-  private static boolean isNetworkTimeout(Throwable e) {
+  private static boolean isDatabaseTimeout(Throwable e) {
     if (e == null || e instanceof SQLTransientConnectionException) {
       return false; // The cause of a pool timeout is the failure of another connection.
     }
-    return e instanceof SocketTimeoutException || isNetworkTimeout(e.getCause());
+    if (e instanceof SQLException && LOCK_TIMEOUT_STATE.equals(((SQLException) e).getSQLState())) {
+      return true;
+    }
+    return e instanceof SocketTimeoutException || e instanceof TimeoutException || isDatabaseTimeout(e.getCause());
   }
 
   private void recordFailure(String method, Supplier<Object> repeat, Throwable cause, String explanation) {

@@ -140,7 +140,14 @@ final class TaskLeases implements SmartInitializingSingleton {
    * still wait. It lists them last, because that fails with SQL up to Spinnaker 1.28,
    * and with an expired task in Redis.
    */
-  synchronized List<Task> handOver(TaskRepository repository) {
+  List<Task> handOver(TaskRepository repository) {
+    releaseResumableTasks(); // The query must not hold the lock, because the other leases still need renewals.
+    return repository.listByThisInstance().stream()
+        .filter(task -> resumer == null || leases.containsKey(task.getId()) || !GroupOperation.isRollout(task))
+        .collect(Collectors.toList());
+  }
+
+  private synchronized void releaseResumableTasks() {
     isStopping = true;
     leases.forEach((task, lease) -> {
       if (lease.isResumable && lease.state == State.HELD) {
@@ -151,8 +158,5 @@ final class TaskLeases implements SmartInitializingSingleton {
     if (!leases.isEmpty()) {
       sync();
     }
-    return repository.listByThisInstance().stream()
-        .filter(task -> resumer == null || leases.containsKey(task.getId()) || !GroupOperation.isRollout(task))
-        .collect(Collectors.toList());
   }
 }

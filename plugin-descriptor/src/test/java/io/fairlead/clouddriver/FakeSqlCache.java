@@ -105,6 +105,12 @@ final class FakeSqlCache implements ConnectionProvider, AutoCloseable {
     return wrapConnection();
   }
 
+  /** Replaces the connection that a stalled request holds, as a larger pool would. */
+  void abandonConnection() {
+    timeouts.add(timeouts.get(0));
+    pool.release();
+  }
+
   private int currentTimeout() {
     return timeouts.get(timeouts.size() - 1);
   }

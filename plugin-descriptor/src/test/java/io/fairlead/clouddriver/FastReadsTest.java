@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.netflix.spinnaker.cats.cache.Cache;
 import com.netflix.spinnaker.cats.cache.CacheData;
@@ -15,6 +16,7 @@ import java.sql.SQLException;
 import java.sql.SQLTransientConnectionException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -24,6 +26,8 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -272,6 +276,50 @@ class FastReadsTest {
     assertThrows(IllegalStateException.class, provider::getApplications);
     checkApplications("[shop=2]", "shop=2");
     assertEquals(List.of(), clouddriverReads);
+  }
+
+  @Test
+  void doesNotFallBackToALockedTable() {
+    sql.onQuery = query -> {
+      throw new IllegalStateException(new SQLException("lock timeout", "55P03"));
+    };
+    assertThrows(IllegalStateException.class, provider::getApplications);
+    assertEquals(List.of(), clouddriverReads);
+  }
+
+  @Test
+  void waitsForOtherScansWithoutAConnection() throws InterruptedException {
+    Semaphore stall = new Semaphore(0);
+    List<Thread> requests = new ArrayList<>();
+    sql.onQuery = query -> {
+      if (query.endsWith("FROM clusters")) {
+        sql.abandonConnection();
+        stall.acquireUninterruptibly();
+        throw new IllegalStateException(new SocketTimeoutException());
+      }
+    };
+    try {
+      for (int i = 0; i < 3; i++) { // Two requests stall in their scans, and the third waits for them.
+        Thread request = new Thread(new FutureTask<>(provider::getApplications));
+        requests.add(request);
+        request.start();
+        while (request.isAlive() && !isParkedIn(request, i < 2 ? "FakeSqlCache" : "ScanLimiter")) {
+          Thread.sleep(1);
+        }
+        assertTrue(request.isAlive());
+      }
+      checkView("{a=[up], b=[up]}"); // This read needs the pool's only connection.
+    } finally {
+      stall.release(requests.size());
+      for (Thread request : requests) {
+        request.join();
+      }
+    }
+  }
+
+  static boolean isParkedIn(Thread thread, String className) {
+    String stack = Arrays.toString(thread.getStackTrace());
+    return stack.contains("LockSupport.park") && stack.contains("Semaphore") && stack.contains(className);
   }
 
   @Test

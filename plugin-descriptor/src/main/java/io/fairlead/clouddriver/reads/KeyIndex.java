@@ -22,8 +22,10 @@ final class KeyIndex {
   /** If more than one in this many accounts has changed, one scan is faster than a query for each. */
   private static final int SCAN_RATIO = 4;
   private static final AccountKeys NO_KEYS = new AccountKeys(List.of(), "", 0);
+  /** A waiting request outlasts the stalled scans before it. */
+  private static final Duration SCAN_WAIT_TIMEOUT = Duration.ofMillis(2L * NetworkTimeout.TIMEOUT_MILLIS);
 
-  private final ScanLimiter scanLimiter = new ScanLimiter(Duration.ofMillis(NetworkTimeout.TIMEOUT_MILLIS));
+  private final ScanLimiter scanLimiter = new ScanLimiter(SCAN_WAIT_TIMEOUT);
   private final String type;
   private final TableCopy<Long> slotRevisions;
   /**
@@ -69,17 +71,21 @@ final class KeyIndex {
 
   /** Returns the current IDs by account. One stalled query blocks no other request. */
   Map<String, AccountKeys> refresh(SqlSession session, Revisions revisions) {
-    Map<String, Long> revisionsByAccount = slotRevisions.read(session);
-    Map<String, Fence> fences = revisions.allFences();
-    Function<Boolean, Optional<Map<String, AccountKeys>>> attempt =
-        mayScan -> update(session, revisions, revisionsByAccount, fences, mayScan);
-    // The second attempt compares again, because another request may have scanned during the wait.
-    return attempt.apply(false).or(() -> scanLimiter.run(() -> attempt.apply(true))).orElseThrow();
+    Optional<Map<String, AccountKeys>> current = update(session, revisions, false);
+    if (current.isPresent()) {
+      return current.get();
+    }
+
+    // The next connection can lead to another replica, and another request may scan during the wait.
+    session.release();
+    revisions.forgetFences();
+    return scanLimiter.run(() -> update(session, revisions, true)).orElseThrow();
   }
 
   /** Returns nothing if the update needs a scan and mayScan is false. */
-  private Optional<Map<String, AccountKeys>> update(SqlSession session, Revisions revisions,
-      Map<String, Long> revisionsByAccount, Map<String, Fence> fences, boolean mayScan) {
+  private Optional<Map<String, AccountKeys>> update(SqlSession session, Revisions revisions, boolean mayScan) {
+    Map<String, Long> revisionsByAccount = slotRevisions.read(session);
+    Map<String, Fence> fences = revisions.allFences();
     Map<String, AccountKeys> kept = accounts;
     boolean isFirstScan = kept == null;
     Map<String, AccountKeys> previous = isFirstScan ? Map.of() : kept;

@@ -6,6 +6,11 @@ import java.sql.SQLException;
 /** Limits how long the database may be silent. Unlike a query timeout, that also ends the wait on a dead connection. */
 public final class NetworkTimeout {
   static final int TIMEOUT_MILLIS = 30_000;
+  /**
+   * PostgreSQL keeps waiting for a lock after its client has disconnected. Unless the server gives up first, each
+   * timeout leaves a connection behind, until the server has none left.
+   */
+  public static final int POSTGRES_TIMEOUT_SECONDS = 25;
 
   private NetworkTimeout() {}
 

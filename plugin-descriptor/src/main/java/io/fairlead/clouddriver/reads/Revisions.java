@@ -65,6 +65,10 @@ final class Revisions {
     return allFences;
   }
 
+  void forgetFences() {
+    allFences = null;
+  }
+
   /** Reads which of the accounts are tracked. It must precede {@link #loadSlots}. */
   void loadAccounts(Collection<String> accounts) {
     session.queryIn(ACCOUNTS_SQL + " WHERE f.account IN", List.of(), accounts, row -> {

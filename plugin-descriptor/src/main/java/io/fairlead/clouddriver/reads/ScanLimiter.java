@@ -3,6 +3,7 @@ package io.fairlead.clouddriver.reads;
 import java.time.Duration;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 
 /** Limits the concurrent scans of a table to two, so that one stalled scan blocks no other request. */
@@ -14,15 +15,15 @@ final class ScanLimiter {
     this.waitTimeout = waitTimeout;
   }
 
-  /** Runs a scan. After waitTimeout it exceeds the limit, because the caller holds a connection. */
+  /** Runs a scan, or throws after waitTimeout. The caller must not hold a connection. */
   <T> T run(Supplier<T> scan) {
-    boolean hasPermit = awaitPermit();
+    if (!awaitPermit()) {
+      throw new IllegalStateException("other requests are still reading the cache's keys", new TimeoutException());
+    }
     try {
       return scan.get();
     } finally {
-      if (hasPermit) {
-        permits.release();
-      }
+      permits.release();
     }
   }
 

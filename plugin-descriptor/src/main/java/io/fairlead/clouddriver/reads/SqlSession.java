@@ -4,6 +4,7 @@ import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -47,6 +48,11 @@ final class SqlSession implements AutoCloseable {
     ownsTimeout = NetworkTimeout.setIfAbsent(connection);
     ownsTransaction = connection.getAutoCommit();
     connection.setAutoCommit(false);
+    if (database.isPostgres && ownsTimeout) {
+      try (Statement statement = connection.createStatement()) {
+        statement.execute("SET LOCAL lock_timeout = '" + NetworkTimeout.POSTGRES_TIMEOUT_SECONDS + "s'");
+      }
+    }
     return connection;
   }
 

@@ -22,8 +22,9 @@ class ScanLimiterTest {
   }
 
   @Test
-  void scansAfterTheTimeout() {
+  void failsAfterTheTimeout() {
     ScanLimiter limiter = new ScanLimiter(Duration.ZERO);
-    assertEquals("done", limiter.run(() -> limiter.run(() -> limiter.run(() -> "done"))));
+    assertThrows(IllegalStateException.class, () -> limiter.run(() -> limiter.run(() -> limiter.run(() -> "done"))));
+    assertEquals("done", limiter.run(() -> limiter.run(() -> "done")));
   }
 }
