@@ -84,7 +84,7 @@ func startBehindProxy(t *testing.T, version, database string) *faultFixture {
 }
 
 // clusterPaths returns views that read the table of clusters. Clouddriver's own code serves the last one.
-// It omits /search and /applications/NAME, whose controllers hide each failure in some releases.
+// It omits /applications/NAME, whose controller hides each failure in older releases.
 func (f *faultFixture) clusterPaths() []string {
 	return []string{applicationsPath, "/applications/shop/serverGroups",
 		"/applications/shop/clusters/" + f.Clusters[0].Account}
@@ -116,11 +116,17 @@ func isServerError(err error) bool {
 
 func (f *faultFixture) checkFailedQueries(t *testing.T) {
 	f.proxy.failAll("cats_v1_clusters")
-	for _, path := range f.clusterPaths() {
+	for _, path := range append(f.clusterPaths(), "/search?type=clusters&q=shop") {
 		view, err := f.read(must.Context(t, stallTimeout), fast, testenv.AdminUser, path)
 		if !isServerError(err) {
 			t.Errorf("%s = %.200q, %v; want a server error", path, view, err)
 		}
+	}
+
+	const otherProviderPath = "/applications/shop/clusters/aws-prod"
+	view, err := f.read(must.Context(t, stallTimeout), fast, testenv.AdminUser, otherProviderPath)
+	if view != http.StatusText(http.StatusNotFound) {
+		t.Errorf("%s = %.200q, %v; want the answer of the other providers", otherProviderPath, view, err)
 	}
 
 	f.proxy.failAll("")

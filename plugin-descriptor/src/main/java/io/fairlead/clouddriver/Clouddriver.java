@@ -101,7 +101,8 @@ import org.springframework.util.ReflectionUtils;
  *                       OkHttpClientConfigurationProperties (getReadTimeoutMs), BasicCredentialsLoader (its parser),
  *                       NamedDatabaseContextHolder (set), RedisClientDelegate (withCommandsClient), Jedis (rpushx)
  *          Spring       WebServerInitializedEvent, and through it the address and header limit of Tomcat's connector;
- *                       ContextClosedEvent, HealthIndicator and Health
+ *                       ContextClosedEvent, HealthIndicator, Health, RequestMappingHandlerAdapter and
+ *                       ResponseBodyAdvice
  * </pre>
  */
 final class Clouddriver implements CacheProbe.Source {
@@ -147,6 +148,10 @@ final class Clouddriver implements CacheProbe.Source {
   static final String FIAT_EVALUATOR = "com.netflix.spinnaker.fiat.shared.FiatPermissionEvaluator";
   static final String JOB_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.JobController";
   static final String SEARCH_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.SearchController";
+  private static final String SEARCH_RESULT_SET = "com.netflix.spinnaker.clouddriver.search.SearchResultSet";
+  private static final String WEB_METHODS = "org.springframework.web.servlet.mvc.method.annotation.";
+  static final String HANDLER_ADAPTER = WEB_METHODS + "RequestMappingHandlerAdapter";
+  static final String RESPONSE_ADVICE = WEB_METHODS + "ResponseBodyAdvice";
   static final String SQL_CONTEXT = "org.jooq.impl.DefaultDSLContext";
   private static final String DEPLOY_DESCRIPTION =
       KUBERNETES + "description.manifest.KubernetesDeployManifestDescription";
@@ -231,6 +236,15 @@ final class Clouddriver implements CacheProbe.Source {
   /** Reports whether a class belongs to the Kubernetes provider. */
   static boolean isKubernetesClass(Class<?> type) {
     return type.getName().startsWith(KUBERNETES);
+  }
+
+  /** Reports whether an item of a response is a SearchResultSet without results. */
+  static boolean isEmptySearchResult(Object item) {
+    if (item == null || !item.getClass().getName().equals(SEARCH_RESULT_SET)) {
+      return false;
+    }
+    Collection<?> results = (Collection<?>) callGetter(item, "getResults");
+    return results == null || results.isEmpty();
   }
 
   /** Returns the account of a Kubernetes operation, or null for any other operation. */

@@ -105,7 +105,7 @@ final class Hooks implements BeanPostProcessor {
       registerBean("fairleadReads", ReadInterceptor.class, () -> reads);
       registerBean("fairleadReadsStarter", SmartInitializingSingleton.class,
           () -> () -> reads.start(clouddriver::cacheDatabase, () -> accounts().snapshot()::isAgentAccount,
-              ReadInterceptor.CHECK_INTERVAL));
+              isAgentAccount.or(clouddriver::serves), ReadInterceptor.CHECK_INTERVAL));
     } else if (selfCheck.usesSqlCache()) {
       selfCheck.setReadPath(ReadInterceptor.ReadPath.DISABLED, "");
     }
@@ -198,6 +198,8 @@ final class Hooks implements BeanPostProcessor {
         selfCheck.addWarning("the plugin cannot extend " + type + ", so Deck's resource pickers are empty for groups");
       } else if (type.equals(Clouddriver.JOB_CONTROLLER)) {
         new StatusInterceptor(limiter, isAgentAccount).installForJobs(bean);
+      } else if (usesFastReads && type.equals(Clouddriver.HANDLER_ADAPTER)) {
+        guardEmptyResponses(bean);
       } else if (Clouddriver.isLoader(bean)) {
         ParserGuard.install(bean, isAgentAccount);
       } else if (type.equals(Clouddriver.SQL_CONTEXT)) {
@@ -239,6 +241,15 @@ final class Hooks implements BeanPostProcessor {
       }
       return usesFastReads ? reads.wrap(bean) : bean;
     });
+  }
+
+  private void guardEmptyResponses(Object adapter) {
+    try {
+      EmptyResponseGuard.install(adapter);
+    } catch (ReflectiveOperationException e) {
+      selfCheck.addWarning("the plugin cannot extend " + Clouddriver.HANDLER_ADAPTER + " (" + e
+          + "), so a failed search returns an empty result");
+    }
   }
 
   private Object indexGrants(Object evaluator) {

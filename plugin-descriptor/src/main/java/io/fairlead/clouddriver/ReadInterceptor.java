@@ -99,7 +99,8 @@ final class ReadInterceptor implements AutoCloseable {
   }
 
   /** Enables fast reads. Call it after Clouddriver has created all beans. */
-  void start(Supplier<CacheDatabase> database, Supplier<Predicate<String>> agentAccounts, Duration checkInterval) {
+  void start(Supplier<CacheDatabase> database, Supplier<Predicate<String>> agentAccounts,
+      Predicate<String> isKubernetesAccount, Duration checkInterval) {
     if (!missingBeans.isEmpty()) {
       report(ReadPath.UNSUPPORTED, "the plugin cannot extend " + missingBeans.iterator().next());
       return;
@@ -107,9 +108,7 @@ final class ReadInterceptor implements AutoCloseable {
     try {
       Field field = cacheUtils.getClass().getDeclaredField("cache");
       field.setAccessible(true);
-      Object unchecked = field.get(cacheUtils);
-      Cache cache = Proxies.wrap(Cache.class,
-          (method, arguments) -> QueryScope.checked(() -> ReflectionUtils.invokeMethod(method, unchecked, arguments)));
+      Cache cache = CheckedCache.wrap(field.get(cacheUtils), isKubernetesAccount);
       reads = new FastReads(database.get(), agentAccounts, clockMillis, cache::filterIdentifiers);
       if (hasPostProcessors) {
         reads.stopSharingServerGroups();
@@ -143,6 +142,7 @@ final class ReadInterceptor implements AutoCloseable {
       } catch (RuntimeException | LinkageError e) {
         if (isDatabaseTimeout(e)) { // Clouddriver's own code would wait for the same database without a deadline.
           recordFailure(method, repeat, e, "because the database did not respond");
+          EmptyResponseGuard.recordFailure(e);
           throw e;
         }
         if (!isPoolTimeout(e)) {
@@ -150,6 +150,7 @@ final class ReadInterceptor implements AutoCloseable {
         }
         recordFailure(method, repeat, e, "because Clouddriver's connection pool timed out");
         if (attempt == MAX_CONNECTION_ATTEMPTS) {
+          EmptyResponseGuard.recordFailure(e);
           throw e;
         }
       }

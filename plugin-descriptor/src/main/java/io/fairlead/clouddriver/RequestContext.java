@@ -14,6 +14,7 @@ final class RequestContext {
   static final String USER = "X-SPINNAKER-USER", EXECUTION = "X-SPINNAKER-EXECUTION-ID";
   static final String APPLICATION = "X-SPINNAKER-APPLICATION", ACCOUNTS = "X-SPINNAKER-ACCOUNTS";
   static final String ORIGIN = "X-SPINNAKER-USER-ORIGIN";
+  private static final String HANDLER_MAPPING = "org.springframework.web.servlet.HandlerMapping.";
   /** Whether a pool thread is working for Deck. Its logging context is empty or belongs to an earlier request. */
   private static final ThreadLocal<Boolean> PROPAGATED_FROM_DECK = new ThreadLocal<>();
   private static final Map<String, String> HEADERS_BY_FIELD =
@@ -45,12 +46,29 @@ final class RequestContext {
 
   /** Returns the path pattern of the current request, such as "/task/{id}", or an empty string if it is unknown. */
   static String route() {
+    return Objects.toString(attribute(HANDLER_MAPPING + "bestMatchingPattern"), "");
+  }
+
+  /** Returns a variable of the current request's path pattern, or null. */
+  static String pathVariable(String name) {
+    Map<?, ?> variables = (Map<?, ?>) attribute(HANDLER_MAPPING + "uriTemplateVariables");
+    return variables == null ? null : (String) variables.get(name);
+  }
+
+  /** Returns an attribute of the request that this thread serves, or null. */
+  static Object attribute(String name) {
     try {
       RequestAttributes request = RequestContextHolder.getRequestAttributes();
-      return request == null ? "" : Objects.toString(request.getAttribute(
-          "org.springframework.web.servlet.HandlerMapping.bestMatchingPattern", RequestAttributes.SCOPE_REQUEST), "");
+      return request == null ? null : request.getAttribute(name, RequestAttributes.SCOPE_REQUEST);
     } catch (LinkageError e) {
-      return "";
+      return null;
+    }
+  }
+
+  static void setAttribute(String name, Object value) {
+    RequestAttributes request = RequestContextHolder.getRequestAttributes();
+    if (request != null) {
+      request.setAttribute(name, value, RequestAttributes.SCOPE_REQUEST);
     }
   }
 

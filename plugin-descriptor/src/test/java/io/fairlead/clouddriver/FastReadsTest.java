@@ -97,7 +97,7 @@ class FastReadsTest {
     interceptor = createInterceptor();
     interceptor.wrap(utils);
     provider = (FakeProvider) interceptor.wrap(new FakeProvider());
-    interceptor.start(sql::database, () -> agentAccounts::contains, Duration.ofDays(1));
+    interceptor.start(sql::database, () -> agentAccounts::contains, account -> true, Duration.ofDays(1));
     assertEquals(ReadInterceptor.ReadPath.FAST, path);
     checkView("{a=[up], b=[up]}", "a", "b");
   }
@@ -347,7 +347,7 @@ class FastReadsTest {
       other.wrap(utils);
       other.wrap(Proxies.wrap(ServerGroupViewModelPostProcessor.class, (method, arguments) -> null));
       provider = (FakeProvider) other.wrap(new FakeProvider());
-      other.start(sql::database, () -> agentAccounts::contains, Duration.ofDays(1));
+      other.start(sql::database, () -> agentAccounts::contains, account -> true, Duration.ofDays(1));
       checkView("{a=[up], b=[up]}", "a", "b");
       checkView("{a=[up], b=[up]}", "a", "b");
     }
@@ -421,7 +421,7 @@ class FastReadsTest {
   void reportsAReleaseWithoutTheExpectedBeans() {
     try (ReadInterceptor other = createInterceptor()) {
       provider = (FakeProvider) other.wrap(new FakeProvider());
-      other.start(sql::database, () -> agentAccounts::contains, Duration.ofDays(1));
+      other.start(sql::database, () -> agentAccounts::contains, account -> true, Duration.ofDays(1));
       assertEquals(ReadInterceptor.ReadPath.UNSUPPORTED, path);
       checkView("{}");
     }
