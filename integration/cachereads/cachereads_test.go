@@ -60,7 +60,7 @@ func (f *fixture) faults() []fault {
 			f.script("RENAME TABLE hidden TO task_states"), "cannot store tasks, so deployments fail: Table"},
 		{"locked task table", f.script("LOCK TABLES tasks READ"), f.script("UNLOCK TABLES"), "cannot store tasks"},
 		{"read-only tasks", f.script("SET GLOBAL read_only = 1"), f.script("SET GLOBAL read_only = 0"),
-			"cannot store tasks"},
+			"deployments fail: The MariaDB server is running with the --read-only"},
 		{"stuck web server", f.occupyWebServer, f.releaseWebServer, "does not serve requests"},
 		{"hung Clouddriver", func(t *testing.T) { must.NoError(t, f.env.Pause("clouddriver", 0)) },
 			func(t *testing.T) { must.NoError(t, f.env.Resume("clouddriver", 0)) }, "has stopped reporting"},

@@ -4,6 +4,7 @@ import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import io.fairlead.clouddriver.ServiceProbe.Answer;
 import java.lang.reflect.Method;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
@@ -37,9 +38,14 @@ final class TaskRepositoryCheck implements Callable<Answer> {
       return Answer.UNUSED;
     }
     return QueryScope.withDeadline(() -> {
-      repository.get(MISSING_ID);
-      write.run();
-      return Answer.SUCCEEDED;
+      try {
+        repository.get(MISSING_ID);
+        write.run();
+        return Answer.SUCCEEDED;
+      } catch (RuntimeException e) {
+        // Clouddriver's listeners drop the cause of some errors, such as that of a read-only database.
+        throw Objects.requireNonNullElse(QueryScope.current().failure, e);
+      }
     });
   }
 
