@@ -28,6 +28,14 @@ type rawStream interface {
 	WriteStatus(st *status.Status) error
 }
 
+// invalidFrameError means that the content or the size of a frame is not acceptable.
+type invalidFrameError struct{ status *status.Status }
+
+func (e invalidFrameError) Error() string { return e.status.Err().Error() }
+
+// GRPCStatus returns the status that ends the frame's stream.
+func (e invalidFrameError) GRPCStatus() *status.Status { return e.status }
+
 // messageHeader precedes each gRPC message. It is a one-byte compression flag and a four-byte length.
 type messageHeader [5]byte
 
@@ -53,7 +61,7 @@ func readFrame(stream rawStream, header messageHeader, maxBytes int, frame proto
 	plain, err := decompressFrame(stream.RecvCompress(), message, maxBytes+1)
 	defer plain.Free()
 	if err != nil {
-		return status.Errorf(codes.Internal, "cannot decompress the frame: %v", err)
+		return invalidFrameError{status.Newf(codes.Internal, "cannot decompress the frame: %v", err)}
 	}
 	if plain.Len() > maxBytes {
 		return frameTooLargeError(maxBytes)
@@ -63,7 +71,9 @@ func readFrame(stream rawStream, header messageHeader, maxBytes int, frame proto
 
 // frameTooLargeError uses gRPC's wording, by which released agents recognize the error.
 func frameTooLargeError(maxBytes int) error {
-	return status.Errorf(codes.ResourceExhausted, "received message larger than max (%d bytes)", maxBytes)
+	return invalidFrameError{
+		status.Newf(codes.ResourceExhausted, "received message larger than max (%d bytes)", maxBytes),
+	}
 }
 
 // decompressFrame returns the first maxBytes of a compressed message. The caller frees them, even after an error.
@@ -90,7 +100,7 @@ func unmarshalFrame(message mem.BufferSlice, frame proto.Message) error {
 	buffer := message.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer buffer.Free()
 	if err := protolimit.Unmarshal(buffer.ReadOnlyData(), frame); err != nil {
-		return status.Errorf(codes.Internal, "cannot decode the frame: %v", err)
+		return invalidFrameError{status.Newf(codes.Internal, "cannot decode the frame: %v", err)}
 	}
 	return nil
 }

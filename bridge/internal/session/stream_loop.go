@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/internal/wake"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
@@ -67,6 +69,7 @@ func newReceiveLoop[F any, P framePointer[F]](sess *session, stream grpc.ServerS
 		frame := P(new(F))
 		if err := readFrame(raw, header, link.MaxFrameBytes, frame); err != nil {
 			_ = raw.WriteStatus(status.Convert(err)) // An error means that the stream has already ended.
+			sess.closeIfInvalidFrame(err)
 			hasFailed = true
 			return
 		}
@@ -79,6 +82,18 @@ func newReceiveLoop[F any, P framePointer[F]](sess *session, stream grpc.ServerS
 		sess.cancel()
 		return <-finished
 	}
+}
+
+// closeIfInvalidFrame ends the session with a reason if the bridge has rejected a frame. The status of an inventory or
+// operations stream alone would reach neither the session stream nor the bridge's log.
+func (sess *session) closeIfInvalidFrame(err error) {
+	invalid, isInvalid := errors.AsType[invalidFrameError](err)
+	if !isInvalid {
+		return // The connection has failed.
+	}
+	sess.updateStateMachine(func(now time.Time) {
+		sess.stateMachine.Close(now, linkv1.Close_CODE_PROTOCOL, invalid.status.Message(), 0)
+	})
 }
 
 // runOnNewStack calls f in another goroutine and waits for it. A waiting handler uses too much of its stack for Go to
