@@ -98,6 +98,8 @@ linters:
         - pattern: '^\w+\.(Unmarshal(Strict)?|New\w*(Decoder|Reader)|YAMLToJSON\w*|ToJSON|(Must)?Parse|ReadFile|FromBytes|ByteReader)$'
           pkg: '^(go\.yaml\.in|gopkg\.in|k8s\.io|sigs\.k8s\.io|github\.com/(ghodss|goccy))/.*yaml'
           msg: decode YAML with internal/safeyaml
+        - pattern: '^safeyaml\.(VisitManifests|DecodeWith)$'
+          msg: the callback holds a decoder that the process shares, so it must not wait or do I/O
         - pattern: '^clientcmd\.(Load\w*|\w+From(Bytes|KubeConfig|Flags|File\w*)|NewDefault(ClientConfigLoadingRules|PathOptions))$'
           msg: read kubeconfigs with internal/kubeconfig, or through safeyaml.DecodeWith
         - pattern: '^(resource\.(Builder\.(Stream|Stdin|Path|URL|FilenameParam)|NewStreamVisitor)|krusty\.MakeKustomizer)$'

@@ -101,10 +101,14 @@ func (p *fixture) runCommand(ctx context.Context, account string, arguments []st
 	if err != nil {
 		return "", err
 	}
-	envelope := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(content))), content...)
 	response, err := post(ctx, p.Bridges[0].Plugin+executePath, p.Bridges[0].PluginSecretFile,
-		"application/connect+json", bytes.NewReader(envelope))
+		"application/connect+json", bytes.NewReader(envelope(content)))
 	return appendDecodedStderr(response), err
+}
+
+// envelope frames a message for a streaming call.
+func envelope(message []byte) []byte {
+	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)
 }
 
 // appendDecodedStderr appends the base64-decoded stderr of the frames to their text.

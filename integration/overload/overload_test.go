@@ -42,6 +42,16 @@ var testedElsewhere = map[string]string{
 	"ExpansionBytes":         "integration/overload TestExpansion_BridgeSurvivesUnderMemoryCap",
 	"ManifestValues":         "integration/overload TestExpansion_BridgeSurvivesUnderMemoryCap",
 	"MappingKeys":            "internal/safeyaml TestParse_LimitsMappings",
+	"DecoderQueueTimeout":    "internal/safeyaml TestReader_WaitsForDecoderUntilDeadline",
+	"UnbudgetedRequestBytes": "bridge/internal/requestbudget TestBudget_AdmitsOrdinaryWorkWhileFull",
+	"SmallRequestBytes":      "bridge/internal/requestbudget TestBudget_AdmitsOrdinaryWorkWhileFull",
+	"PluginBudgetBytes":      "integration/overload TestConcurrentRequests_BridgeSurvivesUnderMemoryCap",
+	"AdminBudgetBytes":       "integration/overload TestConcurrentRequests_BridgeSurvivesUnderMemoryCap",
+	"LoginFormBytes":         "bridge/internal/console TestLogin_RejectsOversizedForm",
+	"RequestQueueTimeout":    "bridge/internal/requestbudget TestBudget_RejectsAfterBoundedWait",
+	"PluginReceiveTimeout":   "bridge/internal/requestbudget TestBudget_EvictsSlowSenders",
+	"AdminReceiveTimeout":    "bridge/internal/requestbudget TestBudget_EvictsSlowSenders",
+	"ReservationTTL":         "bridge/internal/requestbudget TestBudget_LongRequestsStopCounting",
 	"AssignedAccounts":       "agent/internal/fleet TestFleet_EnforcesDynamicAccountLimit",
 	"Tables":                 "bridge/internal/cache TestKindAndTableLimits_HoldAtTenTimesTheLimit",
 	"KindsPerAccount":        "bridge/internal/cache TestKindAndTableLimits_HoldAtTenTimesTheLimit",
@@ -82,8 +92,7 @@ func TestLimits_RejectTenfoldInput(t *testing.T) {
 		t.Run(a.limit, func(t *testing.T) {
 			pids := map[string]int{testenv.BridgeProgram: env.Bridges[0].PID, testenv.AgentProgram: env.Agents[0].PID}
 			for _, pid := range pids {
-				// reset the peak RSS
-				must.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0))
+				resetPeakRSS(t, pid)
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
@@ -203,6 +212,11 @@ func limitNames(t *testing.T) (all []string) {
 		}
 	}
 	return all
+}
+
+func resetPeakRSS(t *testing.T, pid int) {
+	t.Helper()
+	must.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0))
 }
 
 // peakRSS returns the peak resident memory of a process, in bytes.

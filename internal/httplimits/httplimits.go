@@ -41,6 +41,7 @@ func applyLimits(server *http.Server, maxConns int) *connTracker {
 func (c *connTracker) withDeadlines(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		controller := http.NewResponseController(w)
+		writer := &deadlineWriter{ResponseWriter: w, controller: controller}
 		if r.Body != http.NoBody {
 			original := r.Body
 			// Copy the request before replacing its body, because net/http inspects the original request's body when
@@ -56,13 +57,14 @@ func (c *connTracker) withDeadlines(next http.Handler) http.Handler {
 				_ = controller.SetReadDeadline(time.Now().Add(bodyDrainTimeout))
 			}
 			r.Body = limited
+			writer.body = limited
 		}
 		// Set a final write deadline, because net/http writes the last buffered data after the handler returns.
 		defer func() { _ = controller.SetWriteDeadline(time.Now().Add(clientIdleTimeout)) }()
 		if c.draining.Load() && r.ProtoMajor == 1 {
 			w.Header().Set("Connection", "close") // Make the client reconnect, which takes it to another server.
 		}
-		next.ServeHTTP(&deadlineWriter{ResponseWriter: w, controller: controller}, r)
+		next.ServeHTTP(writer, r)
 	})
 }
 
@@ -72,6 +74,20 @@ type deadlineWriter struct {
 	http.ResponseWriter
 
 	controller *http.ResponseController
+	// body is nil if the request has no body.
+	body *deadlineBody
+}
+
+// SetReadDeadline lets a handler shorten the time to receive the body, through http.ResponseController. It must not be
+// called during a read.
+func (a *deadlineWriter) SetReadDeadline(deadline time.Time) error {
+	if a.body == nil || deadline.IsZero() {
+		return nil
+	}
+	if deadline.Before(a.body.deadline) {
+		a.body.deadline = deadline
+	}
+	return nil
 }
 
 // Write implements http.ResponseWriter. It writes a large response in chunks, each with its own deadline, to allow for

@@ -98,6 +98,8 @@ const (
 	RequestBytes = 24 << 20
 	// FormBytes is the size of a console form: the form is rejected.
 	FormBytes = 2 << 20
+	// LoginFormBytes is the size of the console's login form: the login fails.
+	LoginFormBytes = 32 << 10
 	// GroupOutputBytes is the total buffered output of group members: the command fails; query the accounts
 	// individually.
 	GroupOutputBytes = 64 << 20
@@ -135,9 +137,35 @@ const (
 	// MappingKeys is the number of keys in one mapping of a configuration, kubeconfig or values file: the file is
 	// rejected.
 	MappingKeys = 20_000
-	// DecodedMessageBytes is the memory for the elements of an admin API request or agent message: the request is
-	// rejected, or the session is closed.
+	// DecodedMessageBytes is the memory for the elements of an admin API request, plugin request or agent message: the
+	// request is rejected, or the session is closed.
 	DecodedMessageBytes = 128 << 20
+	// DecoderQueueTimeout is the time that large YAML or JSON waits for a decoder: the input is rejected; retry it.
+	DecoderQueueTimeout = 30 * time.Second
+)
+
+// Concurrent requests.
+const (
+	// UnbudgetedRequestBytes is the size of a request that never waits: the request counts toward a total below.
+	UnbudgetedRequestBytes = 64 << 10
+	// SmallRequestBytes is the size of a small request: the request counts as large.
+	SmallRequestBytes = 2 << 20
+	// PluginBudgetBytes is the total size of small plugin requests, and separately of large ones: additional requests
+	// are queued.
+	PluginBudgetBytes = 48 << 20
+	// AdminBudgetBytes is the total size of small admin API and console requests, and separately of large ones:
+	// additional requests are queued.
+	AdminBudgetBytes = 24 << 20
+	// RequestQueueTimeout is the time in a queue: the request is rejected as unavailable (HTTP 503); retry it.
+	RequestQueueTimeout = 10 * time.Second
+	// PluginReceiveTimeout is the time to receive a plugin request that counts toward a total: the request is rejected,
+	// and the plugin retries.
+	PluginReceiveTimeout = 5 * time.Second
+	// AdminReceiveTimeout is the time to receive an admin API or console request that counts toward a total: the
+	// request is rejected.
+	AdminReceiveTimeout = 2 * time.Minute
+	// ReservationTTL is the time that a running request counts toward a total: the request continues without counting.
+	ReservationTTL = time.Minute
 )
 
 // HTTP connections.

@@ -7,6 +7,6 @@
 // Invariants:
 //   - All documents of an input share its limits.
 //   - Input is rejected as a whole, before any of it is decoded.
-//   - A process decodes one large input at a time.
+//   - A process decodes one large input at a time, and a few of medium size. Every wait ends with ErrBusy.
 //   - A rejection never quotes the input. A library's syntax error can. Callers add the name of the input.
 package safeyaml

@@ -48,7 +48,11 @@ func DecodeWith[T any](content []byte, decode func([]byte) (T, error)) (result T
 	if err != nil {
 		return result, err
 	}
-	defer lockIf(isLargeYAML(b.values, b.bytes))()
+	release, err := poolForYAML(b.values, b.bytes).acquire()
+	if err != nil {
+		return result, err
+	}
+	defer release()
 	return decode(content)
 }
 
@@ -70,7 +74,11 @@ func (b *budget) addYAML(text []byte) error {
 	if err != nil {
 		return err
 	}
-	defer lockIf(isLargeYAML(nodes, len(text)))()
+	release, err := poolForYAML(nodes, len(text)).acquire()
+	if err != nil {
+		return err
+	}
+	defer release()
 
 	var document yaml.Node
 	syntaxErr := yaml.Unmarshal(text, &document)

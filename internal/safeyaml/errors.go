@@ -14,6 +14,10 @@ func (e rejectionError) Error() string { return string(e) }
 
 func reject(format string, args ...any) error { return rejectionError(fmt.Sprintf(format, args...)) }
 
+// ErrBusy is the rejection for input that has waited too long for a decoder. The input may be valid, so a caller must
+// not skip a check because of this error.
+var ErrBusy = reject("too much other large input is being decoded (waited %s); retry later", limits.DecoderQueueTimeout)
+
 // IsRejection reports whether err means that the input exceeds a limit or cannot be measured. Such an error is safe to
 // show, because it does not quote the input.
 func IsRejection(err error) bool {

@@ -22,7 +22,7 @@ const sniffBytes = 4096
 type manifestStream struct {
 	// jsonDocuments is nil unless the whole stream is JSON.
 	jsonDocuments [][]byte
-	isLarge       bool
+	decoders      decoderPool
 }
 
 // CheckManifests returns a rejection if kubectl's libraries cannot safely decode a stream. It leaves other errors to
@@ -39,7 +39,11 @@ func VisitManifests(content []byte, visit func(document []byte) error) error {
 	if err != nil {
 		return err
 	}
-	defer lockIf(stream.isLarge)()
+	release, err := stream.decoders.acquire()
+	if err != nil {
+		return err
+	}
+	defer release()
 
 	visitUnlessEmpty := func(document []byte) error {
 		if len(document) == 0 || string(document) == "null" {
@@ -88,7 +92,7 @@ func measureManifests(content []byte) (manifestStream, error) {
 		return manifestStream{}, err
 	}
 	if isAllJSON := len(bytes.TrimLeft(rest, " \t\r\n")) == 0; isAllJSON {
-		return manifestStream{jsonDocuments: documents, isLarge: b.values >= minLargeJSONValues}, nil
+		return manifestStream{jsonDocuments: documents, decoders: poolForJSON(b.values, b.bytes)}, nil
 	}
 	rest = bytes.TrimLeftFunc(rest, func(r rune) bool { return r != '\n' && unicode.IsSpace(r) })
 	return b.addYAMLStream(bytes.TrimPrefix(rest, []byte("\n")))
@@ -99,7 +103,7 @@ func (b *budget) addYAMLStream(content []byte) (manifestStream, error) {
 	for {
 		text, _ := reader.Read() // The text is empty at the end, and at an error that also stops kubectl's decoder.
 		if len(text) == 0 {
-			return manifestStream{isLarge: isLargeYAML(b.values, b.bytes)}, nil
+			return manifestStream{decoders: poolForYAML(b.values, b.bytes)}, nil
 		}
 		if err := b.addYAML(text); err != nil {
 			return manifestStream{}, err

@@ -17,7 +17,11 @@ func Parse(content []byte) (documents []*yaml.Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer lockIf(isLargeYAML(nodes, len(content)))()
+	release, err := poolForYAML(nodes, len(content)).acquire()
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 
 	b := newBudget(content, limits.ConfigurationValues)
 	b.checksKeys = true

@@ -235,11 +235,12 @@ func (c *Console) requireLogin(handler func(*pageRequest) error) http.HandlerFun
 				c.renderError(req, errors.New("failed to render this page; check the bridge log for details"))
 			}
 		}()
-		if req.Method == http.MethodPost && req.ParseForm() != nil {
-			c.renderError(req, connect.NewError(connect.CodeInvalidArgument,
-				fmt.Errorf("the submitted form is invalid or larger than %d MiB", limits.FormBytes>>20)))
+		release, err := c.receiveForm(req)
+		if err != nil {
+			c.renderError(req, err)
 			return
 		}
+		defer release()
 		if query, _ := url.QueryUnescape(r.URL.RawQuery); !utf8.ValidString(query) {
 			c.renderError(req, connect.NewError(connect.CodeInvalidArgument,
 				errors.New("the query in this address is not valid UTF-8")))
@@ -249,6 +250,30 @@ func (c *Console) requireLogin(handler func(*pageRequest) error) http.HandlerFun
 			c.renderError(req, err)
 		}
 	}
+}
+
+// receiveForm parses the form of a POST request. The caller must call release when it has handled the request.
+func (c *Console) receiveForm(req *pageRequest) (release func(), err error) {
+	if req.Method != http.MethodPost {
+		return func() {}, nil
+	}
+	release, err = c.backend.Admit(req.w, req.Request)
+	if connect.CodeOf(err) == connect.CodeUnavailable {
+		return nil, err
+	}
+	if err != nil {
+		return nil, invalidFormError()
+	}
+	if req.ParseForm() != nil {
+		release()
+		return nil, invalidFormError()
+	}
+	return release, nil
+}
+
+func invalidFormError() error {
+	return connect.NewError(connect.CodeInvalidArgument,
+		fmt.Errorf("the submitted form is invalid or larger than %d MiB", limits.FormBytes>>20))
 }
 
 // page is the template data that all pages share. ActiveTab names the active navigation tab, and Body holds the

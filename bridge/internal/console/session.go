@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/limits"
 )
 
 const (
@@ -251,6 +252,8 @@ func (c *Console) renderLoginForm(w http.ResponseWriter, r *http.Request, status
 }
 
 func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
+	// The caller is not authenticated, so the request has no share of the bridge's budget.
+	r.Body = &drainingBody{ReadCloser: http.MaxBytesReader(w, r.Body, limits.LoginFormBytes), originalBody: r.Body}
 	form := loginPage{RedirectURL: safeRedirectURL(r.FormValue("to"))}
 	token := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(r.PostFormValue("token")), "Bearer "))
 	user, err := c.backend.LogIn(r, token)

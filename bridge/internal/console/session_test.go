@@ -167,6 +167,17 @@ func TestForm_RejectsOversizedBody(t *testing.T) {
 	}
 }
 
+func TestLogin_RejectsOversizedForm(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for size, want := range map[int]int{100: http.StatusOK, 10 * limits.LoginFormBytes: http.StatusUnauthorized} {
+		form := url.Values{"token": {f.adminToken()}, "padding": {strings.Repeat("x", size)}}
+		if code, text := f.newClient().post("/console/login", form); code != want {
+			t.Errorf("with %d bytes, got %d %.500s", size, code, text)
+		}
+	}
+}
+
 func TestRoot_RedirectsOnlyBrowsers(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/requestbudget"
 	"github.com/fairlead/fairlead/internal/shell"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -82,7 +83,11 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 			}
 		}
 	})
-	if err := s.opts.Groups.Rollout(ctx, m, send); err != nil {
+	sendProgress := func(frame *clouddriverv1.RolloutResponse) {
+		requestbudget.Release(ctx) // The manifests are decoded, and a running rollout must not delay other deploys.
+		send(frame)
+	}
+	if err := s.opts.Groups.Rollout(ctx, m, sendProgress); err != nil {
 		return connect.NewError(connect.CodeUnavailable, err)
 	}
 	return nil

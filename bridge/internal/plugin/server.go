@@ -22,6 +22,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/prefetch"
+	"github.com/fairlead/fairlead/bridge/internal/protolimit"
+	"github.com/fairlead/fairlead/bridge/internal/requestbudget"
 	"github.com/fairlead/fairlead/internal/httplimits"
 	"github.com/fairlead/fairlead/internal/limits"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -221,14 +223,14 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle(clouddriverv1connect.NewClouddriverServiceHandler(s,
-		connect.WithReadMaxBytes(maxRequestBytes),
+		protolimit.HandlerOption(maxRequestBytes),
 		connect.WithRecover(func(_ context.Context, spec connect.Spec, _ http.Header, p any) error {
 			s.opts.Log.Error("panic while handling a request", "procedure", spec.Procedure, "panic", p,
 				"stack", string(debug.Stack()))
 			return connect.NewError(connect.CodeInternal, errors.New("internal error in the bridge (see the bridge log)"))
 		}),
 	))
-	handler := s.requirePluginCaller(s.callTracker.track(mux))
+	handler := s.requirePluginCaller(s.callTracker.track(requestbudget.ForPlugin().Limit(mux)))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// An account stream lasts until the shutdown, so its connection must never return to the plugin's pool.
 		if s.noKeepAlives.Load() || r.URL.Path == clouddriverv1connect.ClouddriverServiceWatchAccountsProcedure {

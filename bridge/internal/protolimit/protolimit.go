@@ -70,9 +70,17 @@ func decodedBytes(content []byte, message protoreflect.MessageDescriptor, depth 
 
 // checkJSON applies the limit of Unmarshal to the JSON encoding of a message.
 func checkJSON(content []byte) error {
+	if jsonElementBytes(content) > limits.DecodedMessageBytes {
+		return errTooManyElements
+	}
+	return nil
+}
+
+// jsonElementBytes is like decodedBytes, for JSON.
+func jsonElementBytes(content []byte) int {
 	size := 0
 	isInString := false
-	for i := 0; i < len(content); i++ {
+	for i := 0; i < len(content) && size <= limits.DecodedMessageBytes; i++ {
 		switch c := content[i]; {
 		case c == '\\':
 			i++
@@ -83,9 +91,6 @@ func checkJSON(content []byte) error {
 		case c == ',' && !isInString:
 			size += elementBytes
 		}
-		if size > limits.DecodedMessageBytes {
-			return errTooManyElements
-		}
 	}
-	return nil
+	return size
 }

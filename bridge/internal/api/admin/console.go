@@ -54,6 +54,11 @@ func (d ConsoleBackend) RequestContext(r *http.Request, id identity.Identity) (c
 	return WithCaller(ctx, d.server.newCaller(r, id)), cancel
 }
 
+// Admit is requestbudget.Budget.Admit for a request of a logged-in user. The calls to API need no further admission.
+func (d ConsoleBackend) Admit(w http.ResponseWriter, r *http.Request) (release func(), err error) {
+	return d.server.budget.Admit(w, r)
+}
+
 // DropUnusedRoles removes the Spinnaker roles that currently give a user access to no account.
 func (d ConsoleBackend) DropUnusedRoles(access *identity.ReadAccess) {
 	if declarations, complete := d.server.opts.Fleet.Accounts(); complete {

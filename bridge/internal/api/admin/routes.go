@@ -1,9 +1,13 @@
 package admin
 
 import (
+	"errors"
 	"net/http"
 
+	"connectrpc.com/connect"
+
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/requestbudget"
 )
 
 // Route is one method and path of a REST API.
@@ -35,6 +39,32 @@ func ReadRoute(pattern string, handle http.HandlerFunc) Route {
 // WriteRoute returns a mutating route.
 func WriteRoute(pattern string, handle http.HandlerFunc) Route {
 	return Route{Pattern: pattern, Mutating: true, Handle: handle}
+}
+
+// withBudget returns routes whose requests must fit in a budget.
+func withBudget(budget *requestbudget.Budget, routes []Route) (limited []Route) {
+	for _, route := range routes {
+		handle := route.Handle
+		route.Handle = func(w http.ResponseWriter, r *http.Request) {
+			release, err := budget.Admit(w, r)
+			if err != nil {
+				writeAdmissionError(w, err)
+				return
+			}
+			defer release()
+			handle(w, r)
+		}
+		limited = append(limited, route)
+	}
+	return limited
+}
+
+func writeAdmissionError(w http.ResponseWriter, err error) {
+	if connect.CodeOf(err) == connect.CodeResourceExhausted {
+		respond.ErrorMessage(w, http.StatusRequestEntityTooLarge, errors.Unwrap(err).Error())
+		return
+	}
+	respond.Error(w, err)
 }
 
 // MountRoutes registers routes on a mux whose requests are already authenticated.

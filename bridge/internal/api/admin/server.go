@@ -27,6 +27,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
 	"github.com/fairlead/fairlead/bridge/internal/protolimit"
+	"github.com/fairlead/fairlead/bridge/internal/requestbudget"
 	"github.com/fairlead/fairlead/internal/httplimits"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/wake"
@@ -40,6 +41,8 @@ const (
 	// maxConnections limits the connections to one port. Each running CLI command uses one connection, and scripts keep
 	// their connections open.
 	maxConnections = limits.AdminConnections
+	// streamWindowBytes keeps a queued HTTP/2 request from filling the window that its whole connection shares.
+	streamWindowBytes = 64 << 10
 )
 
 // Options configures a Server.
@@ -74,6 +77,7 @@ type Options struct {
 type Server struct {
 	opts       Options
 	adminToken string
+	budget     *requestbudget.Budget
 }
 
 // New returns a Server. It reads the token file, and creates the file if it does not exist.
@@ -82,7 +86,7 @@ func New(opts Options) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("admin.tokenFile: %w", err)
 	}
-	return &Server{opts: opts, adminToken: token}, nil
+	return &Server{opts: opts, adminToken: token, budget: requestbudget.ForAdmin()}, nil
 }
 
 // Run listens and serves until ctx is done.
@@ -119,8 +123,8 @@ func (s *Server) Handler() http.Handler {
 				"panic", p, "stack", string(debug.Stack()))
 			return connect.NewError(connect.CodeInternal, errors.New("internal error; see the bridge log"))
 		}))
-	authenticated.Handle(path, api)
-	MountRoutes(authenticated, s.opts.Audit, s.opts.Routes)
+	authenticated.Handle(path, s.budget.Limit(api))
+	MountRoutes(authenticated, s.opts.Audit, withBudget(s.budget, s.opts.Routes))
 	authenticated.HandleFunc("/debug/pprof/", requireOperator(pprof.Index))
 	authenticated.HandleFunc("/debug/pprof/cmdline", requireOperator(pprof.Cmdline))
 	authenticated.HandleFunc("/debug/pprof/profile", requireOperator(pprof.Profile))
@@ -154,6 +158,7 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler, log
 			handler.ServeHTTP(w, r)
 		}),
 		Protocols:         protocols,
+		HTTP2:             &http.HTTP2Config{MaxReceiveBufferPerStream: streamWindowBytes},
 		ConnContext:       withConn,
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,

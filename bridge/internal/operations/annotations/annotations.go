@@ -43,7 +43,11 @@ func SingleAccountProblems(manifests []plan.Object) []string {
 
 // RejectVerification returns an error if an operation for a single account has a verification Job.
 func RejectVerification(op *linkv1.Operation) error {
-	return joinProblems(SingleAccountProblems(manifestsOf(op)))
+	manifests, err := manifestsOf(op)
+	if err != nil {
+		return err
+	}
+	return joinProblems(SingleAccountProblems(manifests))
 }
 
 func collectProblems(manifests []plan.Object, check func(map[string]any) []string) (problems []string) {
@@ -66,21 +70,39 @@ func collectProblems(manifests []plan.Object, check func(map[string]any) []strin
 // ValidateOperations returns an error if a manifest or a patch of any operation has an invalid annotation. It ignores
 // nil operations.
 func ValidateOperations(ops ...*linkv1.Operation) error {
-	return joinProblems(ValidateManifests(manifestsOf(ops...)))
+	manifests, err := manifestsOf(ops...)
+	if err != nil {
+		return err
+	}
+	return joinProblems(ValidateManifests(manifests))
 }
 
 // manifestsOf returns the manifests of operations. For a patch, it returns a manifest with the patched annotations.
-func manifestsOf(ops ...*linkv1.Operation) (manifests []plan.Object) {
+// It skips invalid input, for which the agent reports kubectl's error, so its only error is safeyaml.ErrBusy.
+func manifestsOf(ops ...*linkv1.Operation) (manifests []plan.Object, err error) {
 	for _, op := range ops {
-		if patch := op.GetPatch(); patch != nil {
-			manifests = append(manifests, plan.Object{"kind": patch.GetKind(), "metadata": map[string]any{
-				"name": patch.GetName(), "namespace": patch.GetNamespace(), "annotations": patchedAnnotations(patch),
-			}})
-		} else if decoded, err := plan.DecodeManifests(plan.Manifests(op)); err == nil {
-			manifests = append(manifests, decoded...)
+		decoded, err := decodeOperation(op)
+		if errors.Is(err, safeyaml.ErrBusy) {
+			return nil, err
 		}
+		manifests = append(manifests, decoded...)
 	}
-	return manifests
+	return manifests, nil
+}
+
+func decodeOperation(op *linkv1.Operation) ([]plan.Object, error) {
+	patch := op.GetPatch()
+	if patch == nil {
+		return plan.DecodeManifests(plan.Manifests(op))
+	}
+	content, err := safeyaml.ToJSON(patch.GetPatch())
+	if err != nil {
+		return nil, err
+	}
+	metadata := map[string]any{
+		"name": patch.GetName(), "namespace": patch.GetNamespace(), "annotations": patchedAnnotations(patch, content),
+	}
+	return []plan.Object{{"kind": patch.GetKind(), "metadata": metadata}}, nil
 }
 
 func joinProblems(problems []string) error {
@@ -91,12 +113,8 @@ func joinProblems(problems []string) error {
 }
 
 // patchedAnnotations returns the annotations that a patch sets. It omits the annotations that the patch removes, so
-// that a patch can remove an invalid annotation.
-func patchedAnnotations(patch *linkv1.Patch) map[string]any {
-	content, err := safeyaml.ToJSON(patch.GetPatch())
-	if err != nil {
-		return nil
-	}
+// that a patch can remove an invalid annotation. content is the patch as JSON.
+func patchedAnnotations(patch *linkv1.Patch, content []byte) map[string]any {
 	set := map[string]any{}
 	if patch.GetType() != "json" {
 		object, _ := plan.Decode(content) // An invalid patch has no annotations.
@@ -142,7 +160,10 @@ func (g Guard) Run(ctx context.Context, account string, op *linkv1.Operation, op
 	if !opts.IsMutation {
 		return g.Next.Run(ctx, account, op, opts, output)
 	}
-	manifests := manifestsOf(op)
+	manifests, err := manifestsOf(op)
+	if err != nil && opts.Resumption.Token == "" {
+		return &linkv1.Outcome{State: linkv1.Outcome_STATE_NOT_STARTED, Reason: err.Error()}, nil
+	}
 	problems := SingleAccountProblems(manifests)
 	if len(problems) == 0 || g.IsGroup != nil && g.IsGroup(account) {
 		problems = ValidateManifests(manifests)

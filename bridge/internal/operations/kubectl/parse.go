@@ -201,7 +201,7 @@ func (f *flags) requireManifests(positional []string, stdin []byte) error {
 		return err
 	}
 	if err := safeyaml.CheckManifests(stdin); err != nil {
-		return usageErrorf("cannot read the manifests: %v", err)
+		return inputError("manifests", err)
 	}
 	return f.requireJSON()
 }

@@ -123,7 +123,7 @@ func parsePatch(f *flags, arguments []string, _ []byte) (*linkv1.Operation, erro
 		return nil, usageErrorf("must specify --patch or --patch-file containing the contents of the patch")
 	}
 	if err := safeyaml.CheckDocument([]byte(f.patch)); err != nil {
-		return nil, usageErrorf("cannot read the patch: %v", err)
+		return nil, inputError("patch", err)
 	}
 	f.patchType = cmp.Or(f.patchType, "strategic")
 	if !slices.Contains(patchTypes, strings.ToLower(f.patchType)) {

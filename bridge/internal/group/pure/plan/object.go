@@ -47,6 +47,7 @@ func Decode(content []byte) (Object, error) {
 // DecodeManifests returns the objects in a stream of manifests, with lists flattened. It uses kubectl's decoder.
 func DecodeManifests(manifests []byte) (objects []Object, err error) {
 	var objectErr error
+	//nolint:forbidigo // the callback only computes
 	err = safeyaml.VisitManifests(manifests, func(document []byte) error {
 		o, err := Decode(document)
 		if err != nil {

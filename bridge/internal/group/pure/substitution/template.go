@@ -80,6 +80,9 @@ func parseStep(step plan.Step) (*document, error) {
 	if patch := step.Op.GetPatch(); patch != nil {
 		d.isSecret = step.MayTouchSecret // A patch has no manifest that states its kind.
 		content, err := safeyaml.ToJSON(patch.GetPatch())
+		if errors.Is(err, safeyaml.ErrBusy) {
+			return nil, err
+		}
 		decoder := json.NewDecoder(bytes.NewReader(content))
 		decoder.UseNumber()
 		if d.root, d.isJSONPatch = nil, patch.GetType() == "json"; err == nil {
@@ -108,7 +111,10 @@ func validateSelector(command *linkv1.Operation) error {
 	}
 	// plan.New has already validated the selector and the manifests.
 	requirements, _ := labels.ParseToRequirements(selector)
-	manifests, _ := plan.DecodeManifests(plan.Manifests(command))
+	manifests, err := plan.DecodeManifests(plan.Manifests(command))
+	if errors.Is(err, safeyaml.ErrBusy) {
+		return err
+	}
 	for _, manifest := range manifests {
 		for _, r := range requirements {
 			if markerPattern.MatchString(manifest.Labels()[r.Key()]) {
