@@ -11,5 +11,6 @@
 //   - an operation may touch a Secret unless every kind in it is known to be another kind;
 //   - a stored message about a Secret comes from a fixed set, and no part of it is copied from the cluster's message;
 //   - redacting a stored message again does not change it;
+//   - memory and time are bounded, and a message is omitted beyond those bounds (limits.go);
 //   - redaction never turns a failure into an empty message, which would mean success.
 package redact

@@ -32,13 +32,15 @@ func NewValueFilter(op *linkv1.Operation) func(message string) string {
 	if inner := op.GetRehearsal().GetOperation(); inner != nil {
 		op = inner
 	}
-	r := inspectRequest(op)
-	payload := slices.Concat(op.GetApply().GetManifests(), op.GetCreate().GetManifests(),
-		op.GetReplace().GetManifests(), op.GetPatch().GetPatch())
-	documents, _ := r.decodeDocuments(payload)
-	r.addManifestValues(documents)
-	slices.Sort(r.values)
-	r.values = slices.Compact(r.values)
+	var r *secretRequest
+	inspectRequest(op, func(request *secretRequest) {
+		r = request
+		payload := slices.Concat(op.GetApply().GetManifests(), op.GetCreate().GetManifests(),
+			op.GetReplace().GetManifests(), op.GetPatch().GetPatch())
+		documents, _ := r.decodeDocuments(payload)
+		r.addManifestValues(documents)
+		slices.Sort(r.values)
+	})
 
 	return func(message string) string {
 		message = specDiffPattern.ReplaceAllString(message, " "+omittedValue)
@@ -78,8 +80,7 @@ func (r *secretRequest) addManifestField(name string, value any) {
 func (r *secretRequest) addValuesWithinLimits(value any) {
 	r.measureValues(value)
 	if r.manifestLines > maxManifestValueLines || r.manifestBytes > maxManifestValueBytes {
-		r.isIncomplete = true
-		r.values = nil
+		r.giveUp()
 		return
 	}
 	r.addValues(value)

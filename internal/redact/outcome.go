@@ -15,7 +15,8 @@ import (
 // This file removes Secret values from the messages that the caller of an operation receives.
 
 const (
-	omittedValue = "(omitted)"
+	omittedValue   = "(omitted)"
+	omittedMessage = "(omitted, because the request is too large or has invalid YAML, and may contain Secret values)"
 	// ellipsis ends a text that the bridge or an agent has truncated.
 	ellipsis = "…"
 	// maxMessageBytes limits the text that is searched for values, because each line of each value needs a search.
@@ -40,26 +41,42 @@ var (
 // messages without the objects and Secret values that they quote. API servers rarely name a malformed value of a
 // Secret, so a failure that such a value can explain also gets the value's path.
 func Outcome(op *linkv1.Operation, outcome *linkv1.Outcome) *linkv1.Outcome {
-	request := inspectRequest(op)
 	outcome = proto.CloneOf(outcome)
-	for _, lines := range [][]string{outcome.GetWarnings(), outcome.GetNotes()} {
-		for i, line := range lines {
-			lines[i] = request.redactMessage(line)
+	inspectRequest(op, func(r *secretRequest) { r.redactOutcome(outcome) })
+	return outcome
+}
+
+func (r *secretRequest) redactOutcome(outcome *linkv1.Outcome) {
+	var searchedBytes int64
+	redact := func(text string) string {
+		searchedBytes += r.searchedBytes(text)
+		if searchedBytes > maxSearchedBytes {
+			return omitMessage(text, nil)
 		}
+		return r.redactMessage(text)
 	}
-	problems := request.problems
-	for _, f := range outcome.GetFailures() {
-		f.Context, f.Message = request.redactMessage(f.GetContext()), request.redactMessage(f.GetMessage())
+
+	problems := r.problems
+	for _, f := range outcome.GetFailures() { // Failures come first, because they matter most.
+		f.Context = redact(f.GetContext())
+		f.Message = redact(f.GetMessage())
 		if len(problems) > 0 && mayBeDecodingError(f) {
 			f.Message = strings.TrimSpace(f.GetMessage()) + " (" + strings.Join(problems, "; ") + ")"
 			problems = nil
 		}
 	}
-	return outcome
+	for _, lines := range [][]string{outcome.GetWarnings(), outcome.GetNotes()} {
+		for i, line := range lines {
+			lines[i] = redact(line)
+		}
+	}
 }
 
 // Text is like Outcome, for a single text from the cluster, such as the status of a resource that op deployed.
-func Text(op *linkv1.Operation, text string) string { return inspectRequest(op).redactMessage(text) }
+func Text(op *linkv1.Operation, text string) string {
+	inspectRequest(op, func(r *secretRequest) { text = r.redactMessage(text) })
+	return text
+}
 
 func mayBeDecodingError(f *linkv1.Failure) bool {
 	switch f.GetReason() {
@@ -71,8 +88,8 @@ func mayBeDecodingError(f *linkv1.Failure) bool {
 
 // redactMessage removes quoted objects first, because they can have live values that are not in the request.
 func (r *secretRequest) redactMessage(text string) string {
-	if r.isIncomplete && text != "" {
-		return r.omitMessage(text)
+	if r.isIncomplete {
+		return omitMessage(text, r.phrases)
 	}
 	text = kubectlPatchPattern.ReplaceAllString(text, "$1 "+omittedValue+" for:")
 	text = parserExcerptPattern.ReplaceAllString(text, "$1$2$3$4"+omittedValue)
@@ -81,9 +98,19 @@ func (r *secretRequest) redactMessage(text string) string {
 }
 
 // omitMessage replaces a message that may quote unknown values. It keeps only the phrases that classify the error.
-func (r *secretRequest) omitMessage(text string) string {
-	parts := []string{"(omitted, because YAML in the request is too large or invalid and may contain Secret values)"}
-	for _, phrase := range r.phrases {
+// It looks for the request's phrases only in the start of the message.
+func omitMessage(text string, requestPhrases []string) string {
+	if text == "" {
+		return ""
+	}
+	parts := []string{omittedMessage}
+	for _, phrase := range fixedPhrases() {
+		if strings.Contains(text, phrase) {
+			parts = append(parts, phrase)
+		}
+	}
+	text = text[:min(len(text), maxMessageBytes)]
+	for _, phrase := range requestPhrases {
 		if strings.Contains(text, phrase) && !slices.Contains(parts, phrase) {
 			parts = append(parts, phrase)
 		}

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/fairlead/fairlead/internal/safeyaml"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -29,6 +31,8 @@ var secretKeyPattern = regexp.MustCompile(`^[\w.-]{1,253}$`)
 type secretRequest struct {
 	// values has all Secret values, in each form in which a message is likely to quote them. It is sorted.
 	values []string
+	// isStored is the set of values.
+	isStored map[string]bool
 	// phrases are the texts that must stay intact in a message, because callers classify errors by them.
 	phrases []string
 	// problems describes the malformed values, by path only.
@@ -37,17 +41,35 @@ type secretRequest struct {
 	embeddedBytes int
 	// manifestLines and manifestBytes measure the values that NewValueFilter has found.
 	manifestLines, manifestBytes int
+	// scannedBytes measures the values that were read, and storedBytes their forms in values.
+	scannedBytes, storedBytes int
 	// isIncomplete is true if a limit has stopped the search, so that values may be missing.
 	isIncomplete bool
 }
 
-func inspectRequest(op *linkv1.Operation) *secretRequest {
+// fixedPhrases returns the phrases that do not depend on the request.
+func fixedPhrases() []string {
+	return []string{
+		"does not support dry run", "this agent does not support the operation", "denied the request", `" not found`,
+	}
+}
+
+// inspectRequest finds the Secret values in op, and calls use with them. use must not wait or do I/O.
+func inspectRequest(op *linkv1.Operation, use func(*secretRequest)) {
 	if inner := op.GetRehearsal().GetOperation(); inner != nil {
 		op = inner
 	}
-	r := &secretRequest{phrases: []string{
-		"does not support dry run", "this agent does not support the operation", "denied the request", `" not found`,
-	}}
+	r := &secretRequest{phrases: fixedPhrases(), isStored: map[string]bool{}}
+	if release, isAcquired := acquireSlot(proto.Size(op)); isAcquired {
+		defer release()
+		r.addOperation(op)
+	} else {
+		r.giveUp()
+	}
+	use(r)
+}
+
+func (r *secretRequest) addOperation(op *linkv1.Operation) {
 	r.addName(op.GetApply().GetNamespace() + op.GetCreate().GetNamespace() + op.GetReplace().GetNamespace() +
 		op.GetPatch().GetNamespace())
 	r.addName(op.GetPatch().GetName())
@@ -65,16 +87,15 @@ func inspectRequest(op *linkv1.Operation) *secretRequest {
 		r.addEmbeddedSecrets(document)
 	}
 	slices.Sort(r.values)
-	r.values = slices.Compact(r.values)
-	return r
 }
 
 // decodeDocuments returns the YAML or JSON documents that precede the first syntax error, and their size as JSON.
 // Numbers keep their text.
 func (r *secretRequest) decodeDocuments(text []byte) (documents []any, size int) {
-	if len(text) == 0 {
+	if len(text) == 0 || r.isIncomplete {
 		return nil, 0
 	}
+	//nolint:forbidigo // the callback only computes
 	err := safeyaml.VisitManifests(text, func(content []byte) error {
 		decoder := json.NewDecoder(bytes.NewReader(content))
 		decoder.UseNumber()
@@ -87,14 +108,18 @@ func (r *secretRequest) decodeDocuments(text []byte) (documents []any, size int)
 		return nil
 	})
 	if safeyaml.IsRejection(err) {
-		r.isIncomplete = true
+		r.giveUp()
 	}
 	return documents, size
 }
 
 func (r *secretRequest) addName(name any) {
-	if text, _ := name.(string); text != "" {
-		r.phrases = append(r.phrases, strconv.Quote(text))
+	text, _ := name.(string)
+	if text == "" || len(text) > maxNameBytes || len(r.phrases) >= maxNames {
+		return
+	}
+	if phrase := strconv.Quote(text); !slices.Contains(r.phrases, phrase) {
+		r.phrases = append(r.phrases, phrase)
 	}
 }
 
@@ -182,7 +207,7 @@ func (r *secretRequest) addEmbeddedSecrets(value any) {
 		documents, size := r.decodeDocuments([]byte(value))
 		r.embeddedBytes += size
 		if r.embeddedBytes > maxEmbeddedBytes {
-			r.isIncomplete = true
+			r.giveUp()
 			return
 		}
 		for _, document := range documents {
@@ -195,6 +220,9 @@ func (r *secretRequest) addEmbeddedSecrets(value any) {
 
 // addValues adds all strings and numbers in a value, each also encoded as and decoded from base64.
 func (r *secretRequest) addValues(value any) {
+	if !r.mayScan(value) {
+		return
+	}
 	switch value := value.(type) {
 	case map[string]any:
 		for _, inner := range value {
@@ -219,26 +247,44 @@ func (r *secretRequest) addValues(value any) {
 func (r *secretRequest) addText(text string) {
 	text = strings.TrimSpace(text)
 	r.addForms(text)
-	if strings.Contains(text, "\n") {
-		for line := range strings.Lines(text) {
-			r.addForms(strings.TrimSpace(line))
+	if !strings.Contains(text, "\n") {
+		return
+	}
+	for line := range strings.Lines(text) {
+		if !r.mayScan(line) {
+			return
 		}
+		r.addForms(strings.TrimSpace(line))
 	}
 }
 
 // addForms adds a text verbatim, with the escape sequences of Go and JSON, and with single spaces as in a health check.
 func (r *secretRequest) addForms(text string) {
-	if len(text) < minValueBytes {
+	if len(text) < minValueBytes || r.isIncomplete {
 		return
 	}
-	asJSON, _ := json.Marshal(text) // A string can always be encoded.
-	asGo := strconv.Quote(text)
-	r.values = append(r.values, text)
-	for _, form := range []string{
-		asGo[1 : len(asGo)-1], string(asJSON[1 : len(asJSON)-1]), strings.Join(strings.Fields(text), " "),
-	} {
-		if form != text && len(form) >= minValueBytes {
-			r.values = append(r.values, form)
+	start := text[:min(len(text), maxFormBytes)]
+	asJSON, _ := json.Marshal(start) // A string can always be encoded.
+	asGo := strconv.Quote(start)
+	r.store(start)
+	for _, form := range []string{asGo[1 : len(asGo)-1], string(asJSON[1 : len(asJSON)-1]), withSingleSpaces(text)} {
+		if form != start && len(form) >= minValueBytes {
+			r.store(strings.Clone(form[:min(len(form), maxFormBytes)])) // A copy frees the rest of the form.
 		}
 	}
+}
+
+// withSingleSpaces returns the words of a text, separated by single spaces, up to maxFormBytes.
+func withSingleSpaces(text string) string {
+	var words []byte
+	for word := range strings.FieldsSeq(text) {
+		if len(words) > 0 {
+			words = append(words, ' ')
+		}
+		words = append(words, word[:min(len(word), maxFormBytes)]...)
+		if len(words) >= maxFormBytes {
+			return string(words[:maxFormBytes])
+		}
+	}
+	return string(words)
 }

@@ -83,6 +83,7 @@ func manifestsMayHoldSecret(manifests []byte) bool {
 		return true
 	}
 	var hasDocuments, hasSecret bool
+	//nolint:forbidigo // the callback only computes
 	err := safeyaml.VisitManifests(manifests, func(content []byte) error {
 		var document any
 		err := json.Unmarshal(content, &document)
