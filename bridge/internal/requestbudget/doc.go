@@ -1,7 +1,7 @@
 // Package requestbudget limits the total size of the HTTP requests that an endpoint receives and processes at once.
 //
 // A request passes two stages, each with its own budget. It reserves its declared length while its body arrives, and
-// then its decoded size while its handler runs. Each endpoint has its own Budget, and admits only authenticated callers.
+// then its decoded size while its handler runs. Each endpoint has its own Budget, for authenticated callers only.
 //
 // Invariants:
 //   - An ordinary request reserves nothing, and a small request never waits for a large one.
