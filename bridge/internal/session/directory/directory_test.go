@@ -191,3 +191,27 @@ func TestDirectory_ReconnectAffectsOnlyItsAccount(t *testing.T) {
 		t.Errorf("got epoch %d and %d sessions, want 2 and 3", epoch, count)
 	}
 }
+
+func TestDirectory_KeepsBridgesWhileNoHeartbeatCanBeWritten(t *testing.T) {
+	t.Parallel()
+	d := storetest.Migrated(t)
+	dir := New(Options{Store: d.Open(t), BridgeName: "here", Log: slog.New(slog.DiscardHandler)})
+	for _, name := range []string{"here", "there"} {
+		must.NoError(t, dir.opts.Store.RegisterBridge(t.Context(), store.Bridge{Name: name}))
+	}
+	must.NoError(t, dir.opts.Store.PutAgents(t.Context(),
+		[]store.Agent{{SessionID: "remote", BridgeName: "there", Accounts: []string{"a"}}}))
+	must.NoError(t, dir.Refresh(t.Context()))
+
+	d.Exec(t, `UPDATE fairlead_bridge SET heartbeat = heartbeat - 60000`)
+	must.NoError(t, dir.Refresh(t.Context()))
+	if !dir.IsServed("a") {
+		t.Error("a read-only database disconnected the other bridge's account")
+	}
+
+	must.NoError(t, dir.heartbeat(t.Context()))
+	must.NoError(t, dir.Refresh(t.Context()))
+	if dir.IsServed("a") {
+		t.Error("the other bridge still counts, although only its heartbeats are missing")
+	}
+}

@@ -7,7 +7,8 @@
 //
 // Invariants:
 //   - Local sessions are always current. Remote sessions are as of the last refresh.
-//   - A bridge and its agents count as disconnected after store.BridgeHeartbeatTimeout without a heartbeat.
+//   - A bridge and its agents count as disconnected after store.BridgeHeartbeatTimeout without a heartbeat,
+//     unless this bridge cannot write its own heartbeats either.
 //   - The tables are written only by reconciliation: whenever one of this bridge's sessions or its rows change, the
 //     differences are written. This recreates rows after a database restore, and deletes those of an earlier process.
 //   - A refresh reads only the sessions and fences that the change log names (store.ApplyChanges).

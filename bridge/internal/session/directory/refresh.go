@@ -65,8 +65,15 @@ func (d *Directory) refreshSessions(ctx context.Context) (disconnected []*localS
 // holds d.mu.
 func (d *Directory) setBridges(bridges []store.Bridge) {
 	previous := d.otherBridges
+	isOwnHeartbeatLate := slices.ContainsFunc(bridges, func(b store.Bridge) bool {
+		return b.Name == d.opts.BridgeName && b.HeartbeatAgeMillis > store.BridgeHeartbeatTimeout.Milliseconds()/2
+	})
 	d.registeredBridges = slices.DeleteFunc(bridges, func(b store.Bridge) bool { return b.Name == d.opts.BridgeName })
 	d.otherBridges = slices.DeleteFunc(slices.Clone(d.registeredBridges), func(b store.Bridge) bool {
+		wasRunning := slices.ContainsFunc(previous, func(p store.Bridge) bool { return p.Name == b.Name })
+		if isOwnHeartbeatLate && wasRunning {
+			return false // The database may accept no heartbeats at all, as when it is read-only.
+		}
 		return !b.IsAlive()
 	})
 	isSame := func(a, b store.Bridge) bool { return a.Name == b.Name && a.Address == b.Address }
