@@ -59,7 +59,7 @@ func testPartialAuthorization(p *fixture) {
 	id, token := p.createToken(0, "mine-*")
 	configure := withToken(p.t, token)
 	a := p.startAgent(p.env.Bridges[0].Agents, configure, "mine-a", "theirs")
-	const rejection = `is not authorized for account \"theirs\" (it allows mine-*); create a new token with \"fairlead token create --accounts 'mine-*,theirs'\" and save it in the agent's clouddriver.auth.tokenFile`
+	const rejection = `is not authorized for account \"theirs\" (it allows mine-*); correct the account's name in the agent configuration, or create a new token with \"fairlead token create --accounts 'mine-*,theirs'\" and save it in the agent's clouddriver.auth.tokenFile`
 	a.awaitOutput("bridge rejected the account", "the enrollment token "+id+" "+rejection,
 		"msg=attached account=mine-a")
 	p.awaitBridgeLog("agent rejected", "what=account", "the enrollment token "+id+" "+rejection)

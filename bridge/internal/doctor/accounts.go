@@ -177,8 +177,8 @@ func describeAccountProblem(a *adminv1.Account, now time.Time) Finding {
 		f.Fix = accounthealth.WaitingAdvice
 	case a.GetState() == "refused" && code == reasoncode.DeclarationRejected:
 		f.Level, f.Code = Warning, code
-		f.Text = "the bridge rejected an agent's declaration of " + namesPlaceholder + ", so deployments go to the " +
-			"built-in account or group of that name, or fail if there is none: " + a.GetProblem()
+		f.Text = "the bridge rejected an agent's declaration of " + namesPlaceholder +
+			", so that agent gets no deployments: " + a.GetProblem()
 	case accounthealth.ForAccount(a) == accounthealth.Disconnected:
 		f.Level, f.Code = Warning, reasoncode.Disconnected
 		if findings := a.GetFindings(); len(findings) > 0 { // The account's problem can predate the disconnection.

@@ -90,7 +90,7 @@ func checkPluginConnection(_ context.Context, env *checkInput) []Finding {
 				"secretFile to it")
 	case len(p.SilentClouddrivers) > 0:
 		return errorFinding(reasoncode.Timeout, nameClouddrivers(p.SilentClouddrivers...)+
-			" is connected, but has stopped reporting, so its accounts and views may be outdated", hungClouddriverFix)
+			" is connected, but has stopped reporting, so its deployments and views can fail", hungClouddriverFix)
 	case p.Connected && !p.LastRequestAt.IsZero() && env.Now.Sub(p.LastRequestAt) > pluginSilenceTimeout:
 		return errorFinding(reasoncode.Timeout,
 			fmt.Sprintf("the Clouddriver plugin is connected, but has sent no request for %s",

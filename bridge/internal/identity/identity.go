@@ -104,6 +104,7 @@ func (i Identity) DenialReason(account string) string {
 		return fmt.Sprintf("%s is not authorized for account %q: the bridge's %s rules allow only %s; add the account to a rule", i.Name, account, i.RulesConfigKey, patterns)
 	}
 	return fmt.Sprintf("the enrollment token %s is not authorized for account %q (it allows %s); "+
+		"correct the account's name in the agent configuration, or "+
 		`create a new token with "fairlead token create --accounts %s" and save it in the agent's clouddriver.auth.tokenFile`,
 		i.TokenID, account, patterns, shell.Quote(patterns+","+account))
 }
