@@ -85,6 +85,14 @@ func (f fields) with(path, value string) fields {
 	return result
 }
 
+// merged returns the values of both arguments, which can be nil. Those of the second take precedence.
+func merged(first, second fields) fields {
+	result := fields{}
+	maps.Copy(result, first)
+	maps.Copy(result, second)
+	return result
+}
+
 // lacking returns the paths of stated for which f has no value or another value.
 func (f fields) lacking(stated fields) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(stated)), func(path string) bool {

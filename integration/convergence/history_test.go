@@ -1,7 +1,6 @@
 package convergence
 
 import (
-	"maps"
 	"slices"
 )
 
@@ -61,28 +60,74 @@ type desiredState struct {
 	// stated is nil if the resource was never deployed or was deleted, or if isUnknown is true.
 	stated fields
 	source *record
-	// isUnknown is true after an incomplete rollout, or a patch of a resource that the group has not deployed.
+	// isUnknown is true after an incomplete rollout, or a patch that a sync cannot repeat.
 	isUnknown bool
+	// patched has the values that patches and scales have set, and that no later manifest has stated.
+	patched fields
+	// unrepeatable has those of the values that a sync may refuse to copy.
+	unrepeatable fields
 }
 
 func (h history) desired(k kind) (d desiredState) {
 	for _, r := range h {
 		switch {
 		case r.route != groupRoute || r.stated[k] == nil:
-		case r.isIncomplete || r.verb == patchVerb && d.stated == nil:
-			d = desiredState{isUnknown: true}
+		case r.isIncomplete:
+			d = d.unknown()
 		case r.verb == deleteVerb:
 			d = desiredState{}
 		case r.verb == patchVerb:
-			d.stated = maps.Clone(d.stated)
-			maps.Copy(d.stated, r.expected(k, d.stated))
+			d = d.afterPatch(r, k)
 		case r.verb == deployVerb:
-			d = desiredState{stated: r.stated[k], source: r}
-		case r.verb == scaleVerb && d.stated != nil:
-			d.stated = d.stated.with(replicasPath, r.stated[k][replicasPath])
+			d = d.afterDeploy(r, k)
+		case r.verb == scaleVerb:
+			d = d.with(r.stated[k])
 		}
 	}
 	return d
+}
+
+func (d desiredState) unknown() desiredState {
+	return desiredState{isUnknown: true, patched: d.patched, unrepeatable: d.unrepeatable}
+}
+
+// with returns the state after a patch or a scale that sets the values.
+func (d desiredState) with(values fields) desiredState {
+	d.patched = merged(d.patched, values)
+	if d.stated == nil {
+		d.unrepeatable = merged(d.unrepeatable, values)
+	} else {
+		d.stated = merged(d.stated, values)
+	}
+	return d
+}
+
+func (d desiredState) afterPatch(r *record, k kind) desiredState {
+	if d.stated == nil {
+		return d.with(r.stated[k]).unknown()
+	}
+	return d.with(r.expected(k, d.stated))
+}
+
+// afterDeploy returns the manifest of a deploy with the patched values that a member still has.
+func (d desiredState) afterDeploy(r *record, k kind) desiredState {
+	next := desiredState{source: r, patched: fields{}, unrepeatable: fields{}}
+	for path, value := range d.patched {
+		isDefault := path == replicasPath && value == "1"
+		isKept := slices.ContainsFunc(r.clusters, func(n int) bool { return r.after[n][k][path] == value })
+		if r.stated[k][path] != "" || isDefault || !isKept {
+			continue
+		}
+		next.patched[path] = value
+		if d.unrepeatable[path] != "" {
+			next.unrepeatable[path] = value
+		}
+	}
+	if len(next.unrepeatable) > 0 {
+		return next.unknown()
+	}
+	next.stated = merged(r.stated[k], next.patched)
+	return next
 }
 
 // hasReceived reports whether cluster n got a resource of r, from r itself or from a sync.

@@ -21,6 +21,7 @@ func TestFleet(t *testing.T) {
 		"values_diff_and_drift":      valuesDiffAndDrift,
 		"rollback_in_second_wave":    rollbackInSecondWave,
 		"reads_after_rollout":        readsAfterRollout,
+		"new_member_gets_patch":      newMemberGetsPatch,
 		"wave_matches_nobody":        waveMatchesNobody,
 		"waves_overlap":              wavesOverlap,
 		"unknown_placeholder":        unknownPlaceholder,

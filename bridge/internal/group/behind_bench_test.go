@@ -36,7 +36,7 @@ func BenchmarkMonitor_Check(b *testing.B) {
 		}
 		must.NoError(b, state.UpdateDeliveries(ctx, group, func(r *delivery.Record) {
 			for _, key := range keys {
-				r.RecordDeploy(deploy, key, false)
+				r.RecordDeploy(deploy, key, false, delivery.Kept{})
 			}
 		}))
 	}

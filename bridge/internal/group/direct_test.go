@@ -1,8 +1,11 @@
 package group
 
 import (
+	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
@@ -107,5 +110,80 @@ func TestWaitingRollback_NamesWhatDirectDeployLeavesBehind(t *testing.T) {
 		w.runRollbacks(t, time.Minute)
 		w.expect(t, "configmap/n/b", "2 1 1", dataField)
 		expectText(t, toJSON(w.storedRollback(s.id).FindMember("shop-00")), `"name":"a"`, "also deploys it")
+	})
+}
+
+func TestSync_KeepsDeleteOfNamespaceOrCRD(t *testing.T) {
+	const namespace = `{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"n","labels":{"pr":"1"}}}`
+	crd := func(name string) string {
+		return `{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition",` +
+			`"metadata":{"name":"` + name + `"}}`
+	}
+	widget := applyCommand(`{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":"a"}}`)
+	for name, c := range map[string]struct {
+		container, args string
+		content         command
+	}{
+		"namespace":        {namespace, "delete ns/n", applyWeb("1")},
+		"selector":         {namespace, "delete namespace -l pr=1", applyWeb("1")},
+		"CRD":              {crd("widgets.example.com"), "delete crd/widgets.example.com", widget},
+		"irregular plural": {crd("widgetry.example.com"), "delete crd/widgetry.example.com", widget},
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.kubectl("*", applyCommand(c.container))
+			w.mustRollOut(t, deployStage(c.content))
+			w.runDirectly(t, "shop-01", command{args: c.args})
+			w.runDirectly(t, "shop-01", applyCommand(c.container))
+			w.expectSync(t, "- Superseded -", "(delete) through the account")
+		})
+	}
+
+	run := func(name string, test func(t *testing.T, w *fixture)) {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.kubectl("*", applyCommand(namespace))
+			w.mustRollOut(t, deployStage(applyWeb("1")))
+			test(t, w)
+		})
+	}
+	run("in every member", func(t *testing.T, w *fixture) {
+		for _, name := range []string{"shop-00", "shop-01", "shop-02"} {
+			w.runDirectly(t, name, command{args: "delete ns/n"})
+		}
+		w.addMember()
+		w.expectSync(t, "Superseded Superseded Superseded MembersDisagree")
+	})
+	run("through another group", func(t *testing.T, w *fixture) {
+		w.rollOutToHotfixGroup(t, newStage("Delete", command{args: "delete ns/n"}))
+		w.expectSync(t, "- Superseded -")
+	})
+	run("before the deploy", func(t *testing.T, w *fixture) {
+		w.runDirectly(t, "shop-01", command{args: "delete ns/n"})
+		time.Sleep(time.Millisecond)
+		w.mustRollOut(t, deployStage(applyWeb("2")))
+		w.kubectl("shop-01", inNamespace("delete deployment/web"))
+		w.expectSync(t, "- ok -")
+	})
+	run("another namespace", func(t *testing.T, w *fixture) {
+		w.kubectl("shop-01", applyCommand(strings.Replace(namespace, `"n"`, `"other"`, 1)),
+			inNamespace("delete deployment/web"))
+		w.runDirectly(t, "shop-01", command{args: "delete ns/other"})
+		w.expectSync(t, "- ok -")
+	})
+}
+
+func TestSync_KeepsDeleteOfDefaultNamespaceOfAccount(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyCommand(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"n"}}`))
+		w.intercept = func(name string, op *linkv1.Operation) (outcome *linkv1.Outcome, text string, _ error) {
+			if op = proto.CloneOf(op); op.GetApply() != nil {
+				op.GetApply().Namespace = "n"
+				w.withLock(func() { outcome, text = w.clusters[name].run(op) })
+			}
+			return outcome, text, nil
+		}
+		w.mustRollOut(t, deployStage(applyCommand(strings.Replace(configMap("a", "1"), `,"namespace":"n"`, "", 1))))
+		w.runDirectly(t, "shop-01", command{args: "delete ns/n"})
+		w.sync(t)
+		w.expect(t, "configmap/n/a", "1 - 1", dataField)
 	})
 }

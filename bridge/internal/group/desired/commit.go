@@ -30,8 +30,8 @@ type commit struct {
 	// plan is the plan of a member that has the change, and is empty if there is none.
 	plan *plan.Plan
 	jobs []plan.Step
-	// live is the object of a JSON patch in one member before the patch, or nil.
-	live plan.Object
+	// results is nil unless the rollout is a patch, or follows a patch or a scale.
+	results memberResults
 	// missedLabels has the labels of the members that missed the rollout. It is nil if the values are unknown.
 	missedLabels map[string]map[string]string
 }
@@ -109,12 +109,9 @@ func (u *Update) newDeployer(caller call.Caller) delivery.Deployer {
 // Commit stores the changes of a successful rollout, and which members have received them. It is idempotent.
 func (u *Update) Commit(ctx context.Context) (err error) {
 	c := u.newCommit(ctx)
-	first := slices.IndexFunc(u.Rollout.Members, rollout.Member.HasSucceeded)
-	if first >= 0 && c.isJSONPatch() {
-		c.live, _, err = u.State.Journal.Previous.LoadSingleChange(ctx, u.RolloutID, u.Rollout.Members[first].Name)
-		if err != nil {
-			return err
-		}
+	c.results, err = u.loadResults(ctx)
+	if err != nil {
+		return err
 	}
 
 	keys := u.keys()
@@ -147,21 +144,34 @@ func (c commit) store(tx transaction) (err error) {
 func (c commit) storeDeploy(tx transaction, step plan.Step, position int) error {
 	key := step.Ref.Key()
 	shared, isTemplate, err := c.desiredStep(step)
+	e := c.findEvidence(tx, key)
+	var k kept
 	var failed []delivery.FailedStage
 	if err == nil && c.canSyncRepeat(tx, step, shared) {
 		r := release{RolloutID: c.RolloutID, PipelineID: c.pipelineID, Position: position,
 			op: shared.Op, isTemplate: isTemplate, LiveNamespace: c.findLiveNamespace(key)}
 		r.Later, failed = c.keepFailedStages(tx, shared)
 		r.stage, err = c.stageOf(&plan.Plan{Steps: []plan.Step{shared}, Verifications: c.jobsOf(step)})
-		err = cmp.Or(err, tx.putRelease(store.GroupObject{Object: key, User: c.User, AppliedAt: tx.UpdatedAt}, r))
+		k = c.findKept(tx, shared, isTemplate, e)
+		err = cmp.Or(err, c.putDeploy(tx, key, r, k))
 	}
 
-	tx.record.RecordDeploy(c.delivery, key, step.Manifest.IsVersioned())
+	tx.record.RecordDeploy(c.delivery, key, step.Manifest.IsVersioned(), k.forRecord(e))
 	for _, s := range failed {
 		tx.record.RecordVerification(delivery.Verification{Jobs: s.Jobs,
 			Rollout: delivery.Rollout{ID: s.RolloutID, Members: c.Rollout.Members}}, key)
 	}
 	return err
+}
+
+// putDeploy stores the release of a deploy with what that deploy has kept.
+func (c commit) putDeploy(tx transaction, key string, r release, k kept) error {
+	row := store.GroupObject{Object: key, User: c.User, AppliedAt: tx.UpdatedAt, Replicas: k.replicas}
+	if len(k.unstoredPaths) > 0 {
+		row.UntrackedChangeCount = 1 // A sync would leave a member without fields that the others have.
+	}
+	r, err := k.addTo(r)
+	return cmp.Or(err, tx.putRelease(row, r))
 }
 
 // canSyncRepeat reports whether a sync can repeat a step in any member. shared is the result of desiredStep.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
@@ -15,7 +14,7 @@ import (
 // FindDeletedContents returns the keys of the objects that the rollout deletes only by deleting their Namespace or CRD.
 func (u *Update) FindDeletedContents(ctx context.Context) ([]string, error) {
 	deleted := newDeletedContainers(u.Detail.DeletedObjects)
-	if len(deleted.namespaces)+len(deleted.kinds) == 0 {
+	if len(deleted) == 0 {
 		return nil, nil
 	}
 
@@ -36,39 +35,30 @@ func (u *Update) FindDeletedContents(ctx context.Context) ([]string, error) {
 	return keys, cmp.Or(recordErr, err)
 }
 
-// deletedContainers has the Namespaces and CRDs that a rollout deletes.
-type deletedContainers struct {
-	namespaces map[string]bool
-	// kinds has the names of the CRDs, and the kinds of those that the group has deployed.
-	kinds map[string]bool
-}
+// deletedContainers is the set of Namespaces and CRDs that a rollout deletes, by their keys without a namespace.
+type deletedContainers map[string]bool
 
 func newDeletedContainers(deletedObjects map[string]bool) deletedContainers {
-	d := deletedContainers{namespaces: map[string]bool{}, kinds: map[string]bool{}}
+	d := deletedContainers{}
 	for key := range deletedObjects {
-		ref := history.RefOf(key)
-		if ref.HasKind("namespace") {
-			d.namespaces[ref.Name] = true
-		} else if ref.HasKind("customResourceDefinition") {
-			d.kinds[ref.Name] = true
+		if ref := history.RefOf(key); ref.HasKind("namespace", "customResourceDefinition") {
+			d[containerKey(ref)] = true
 		}
 	}
 	return d
 }
 
-// addKindOf adds the kind that a stored object defines, if that object is one of the deleted CRDs.
+func containerKey(ref plan.Ref) string { return plan.Ref{Kind: ref.Kind, Name: ref.Name}.Key() }
+
+// addKindOf adds the conventional name of a stored object, if that object is one of the deleted CRDs.
 func (d deletedContainers) addKindOf(o *Object) {
-	if !d.kinds[o.Step.Ref.Name] {
+	ref := o.Step.Ref
+	if !ref.HasKind("customResourceDefinition") || !d[containerKey(ref)] {
 		return
 	}
 	spec := o.Step.Manifest.NestedObject("spec")
-	kind := spec.NestedObject("names").StringField("kind")
-	d.kinds[strings.ToLower(kind)+"."+spec.StringField("group")] = true
-}
-
-func (d deletedContainers) hasKind(kind string) bool {
-	name, group, _ := strings.Cut(strings.ToLower(kind), ".")
-	return d.kinds[name+"."+group] || d.kinds[plan.Plural(name)+"."+group]
+	ref.Name = plan.Plural(spec.NestedObject("names").StringField("kind")) + "." + spec.StringField("group")
+	d[containerKey(ref)] = true
 }
 
 // deletesIndirectly reports whether the rollout deletes an object without naming its key. liveNamespace can be nil.
@@ -85,11 +75,12 @@ func (u *Update) deletesIndirectly(key string, liveNamespace *string, deleted de
 	if existed {
 		return false // The rollout has deleted it by name.
 	}
-	namespace := ref.Namespace
 	if liveNamespace != nil {
-		namespace = *liveNamespace
+		ref.Namespace = *liveNamespace
 	}
-	return deleted.namespaces[namespace] || deleted.hasKind(ref.Kind)
+	return slices.ContainsFunc(history.Object{Ref: ref}.Containers(), func(container plan.Ref) bool {
+		return deleted[containerKey(container)]
+	})
 }
 
 // storeDeletes removes the deleted objects, and records which members still have them.

@@ -6,6 +6,8 @@
 //     rollback. A new object is added as outdated, so a drift check reports it as not checked.
 //   - A deploy or a patch is stored only if one manifest gives every member the same result. Otherwise, and after an
 //     undo, the object stays outdated.
+//   - A stored manifest is what an apply leaves: a deploy keeps the fields of earlier patches that the members keep.
+//     If those fields cannot be stored, the object stays outdated.
 //   - Objects and their deliveries change in one transaction, whose statements each cover many objects.
 //   - The desired state has templates, never the values of a member. It keeps the settings that determined the values
 //     separately, for automatic syncs.

@@ -136,7 +136,7 @@ func (o *Object) CompareOrder(other *Object) int {
 
 // HasPatched reports whether patches through the group have changed every one of the fields.
 func (o *Object) HasPatched(fields []diff.Change) bool {
-	unpatched, _ := plan.Decode(o.release.Unpatched)
+	unpatched := o.release.unpatched()
 	if unpatched == nil {
 		return false
 	}

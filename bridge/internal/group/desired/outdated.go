@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/internal/english"
 )
 
 // This file finds out why the desired state of an object is outdated, so that a drift check or a sync can name the next
@@ -23,6 +25,8 @@ type OutdatedCause struct {
 	Text string
 	// IsIncomplete is true if the object's last rollout or rollback has not succeeded.
 	IsIncomplete bool
+
+	isDeploy bool
 }
 
 // ExplainOutdated returns the cause for each key that a recent rollout of the group explains. If the journal cannot be
@@ -40,6 +44,7 @@ func (s *State) ExplainOutdated(ctx context.Context, visible registry.Visibility
 			return true
 		}
 		cause := OutdatedCause{Text: outdatedCause(e.Source), IsIncomplete: e.Rollback != nil || !e.Outcome.Succeeded()}
+		cause.isDeploy = e.Action == history.Deploy
 		for key := range history.ManifestKeys(e.Claims) {
 			if cause.Text != "" && causes[key].Text == "" && slices.Contains(keys, key) {
 				causes[key] = cause
@@ -47,10 +52,31 @@ func (s *State) ExplainOutdated(ctx context.Context, visible registry.Visibility
 		}
 		return len(causes) < len(keys)
 	})
-	if err := cmp.Or(listErr, visitErr); err != nil {
+	rowsErr := s.explainUnstoredPatches(ctx, group, keys, causes)
+	if err := cmp.Or(listErr, visitErr, rowsErr); err != nil {
 		s.Log.Warn("cannot find out why resources are outdated", "group", group, "error", err)
 	}
 	return causes
+}
+
+// explainUnstoredPatches names the patched fields of each object whose last successful deploy has kept them.
+func (s *State) explainUnstoredPatches(ctx context.Context, group string, keys []string,
+	causes map[string]OutdatedCause) error {
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	rows, err := s.FindGroupObjects(ctx, group, keys)
+	for _, row := range rows {
+		cause, isExplained := causes[row.Object]
+		if isExplained && (!cause.isDeploy || cause.IsIncomplete) {
+			continue
+		}
+		if paths := s.releaseOf(row).UnstoredPaths; len(paths) > 0 {
+			causes[row.Object] = OutdatedCause{Text: "a patch that cannot be stored has set " +
+				english.AndMore(paths[0], len(paths)-1) + "; deploy a manifest that sets the patched fields, " +
+				"or remove them with a patch and deploy again"}
+		}
+	}
+	return err
 }
 
 const deployAdvice = "deploy the version that you want"

@@ -59,6 +59,10 @@ func (c commit) storePatch(tx transaction, key string, variants [][]plan.Step, i
 
 	steps := variants[0]
 	after := applyPatches(before, steps)
+	replicas := serverSideReplicas(r, before, after, steps)
+	if replicas != nil {
+		after = after.With(nil, "spec", "replicas")
+	}
 	wasOutdated := row.UntrackedChangeCount > 1 // One untracked change is this rollout.
 	canStore := isCommon && !wasOutdated && c.isFaithfulResult(r, before, after, variants)
 	if canStore {
@@ -66,12 +70,12 @@ func (c commit) storePatch(tx transaction, key string, variants [][]plan.Step, i
 	}
 	if !canStore {
 		tx.record.RecordPatch(c.delivery, key)
-		return nil
+		return c.storeWrittenPaths(tx, row, steps)
 	}
 
 	row.UntrackedChangeCount = 0
 	if setsReplicas(before, steps) { // The replicas of a patch replace those of an earlier scale.
-		row.Replicas = nil
+		row.Replicas = replicas
 	}
 	// A patch makes a new version, but the other fields are no newer than before, compared with changes by others.
 	if !diff.Compare(before, after).IsEmpty() {
@@ -84,6 +88,42 @@ func (c commit) storePatch(tx transaction, key string, variants [][]plan.Step, i
 	err = cmp.Or(err, tx.putRelease(row, r))
 	tx.record.RecordStoredPatch(c.delivery, key, tx.UpdatedAt)
 	return err
+}
+
+// serverSideReplicas returns the replicas that a patch adds to the manifest of a server-side apply, or nil. They are
+// stored as a scale, because a sync that applied them would own them.
+func serverSideReplicas(r release, before, after plan.Object, steps []plan.Step) *int32 {
+	replicas, found := after.NestedObject("spec").LookupInt("replicas")
+	if !r.op.GetApply().GetServerSide() || !found || !setsReplicas(before, steps) {
+		return nil
+	}
+	if r.unpatched().NestedObject("spec")["replicas"] != nil {
+		return nil // The deploy owns them already.
+	}
+	if !before.Ref().IsController() {
+		return nil // Another kind may have no scale subresource.
+	}
+	return new(int32(replicas))
+}
+
+// storeWrittenPaths records the fields of a patch that cannot be stored, because later deploys keep them too.
+func (c commit) storeWrittenPaths(tx transaction, row store.GroupObject, steps []plan.Step) error {
+	r := tx.releaseOf(row.Object)
+	paths := findWrittenPaths(r.manifest(), steps)
+	for _, changes := range c.results {
+		paths = append(paths, findWrittenPaths(changes[steps[0].Ref.Key()].Before, steps)...)
+	}
+	if len(paths) == 0 || r.manifest() == nil {
+		return nil
+	}
+	r.UnstoredPaths = sortedPaths(append(paths, r.UnstoredPaths...))
+	return tx.putRelease(row, r)
+}
+
+// findWrittenPaths returns the fields that patches write in an object, which can be nil. Unlike the result in a
+// cluster, they include no defaults, which a later manifest would have to set.
+func findWrittenPaths(o plan.Object, steps []plan.Step) []string {
+	return diff.WrittenPaths(o, applyPatches(o, steps))
 }
 
 // isFaithfulResult reports whether a patched manifest describes what the patch has done in every member. after is nil
@@ -149,19 +189,23 @@ func (c commit) isJSONPatch() bool {
 // matchesLiveObject reports whether patching both a manifest and its live object adds no drift. A JSON patch selects
 // list items by index, and a webhook may have inserted some.
 func (c commit) matchesLiveObject(before, after plan.Object, steps []plan.Step) bool {
-	live := applyPatches(c.live, steps)
-	if live == nil {
-		return !c.isJSONPatch()
+	if !c.isJSONPatch() {
+		return true
 	}
-	known := diff.Drift(before, nil, c.live).Changes(diff.Public)
+	first := slices.IndexFunc(c.Rollout.Members, rollout.Member.HasSucceeded)
+	liveBefore := c.results[c.Rollout.Members[first].Name][steps[0].Ref.Key()].Before
+	live := applyPatches(liveBefore, steps)
+	if live == nil {
+		return false
+	}
+	known := diff.Drift(before, nil, liveBefore).Changes(diff.Public)
 	return !slices.ContainsFunc(diff.Drift(after, nil, live).Changes(diff.Public),
 		func(c diff.Change) bool { return !hasPath(known, c.Path) })
 }
 
 // canRepeat reports whether a sync of the patched manifest leaves a member as the patch would have.
 func (c commit) canRepeat(r release, after plan.Object) bool {
-	unpatched, _ := plan.Decode(r.Unpatched)
-	sinceDeploy := diff.Compare(unpatched, after).Changes(diff.Public)
+	sinceDeploy := diff.Compare(r.unpatched(), after).Changes(diff.Public)
 	addsField := slices.ContainsFunc(sinceDeploy, func(c diff.Change) bool { return c.Type == diff.FieldAdded })
 	if r.op.GetApply().GetServerSide() && addsField {
 		return false // The next server-side apply would remove an added field only from the synced members.
@@ -211,7 +255,10 @@ func (c commit) withPatchValues(r release, steps []plan.Step) (release, bool) {
 
 // hasPath reports whether one of the changes covers a field.
 func hasPath(changes []diff.Change, path string) bool {
-	return slices.ContainsFunc(changes, func(c diff.Change) bool {
-		return strings.HasPrefix(path+".", c.Path+".") || strings.HasPrefix(path, c.Path+"[")
-	})
+	return slices.ContainsFunc(changes, func(c diff.Change) bool { return covers(c.Path, path) })
+}
+
+// covers reports whether a field is another field, or contains it.
+func covers(parent, path string) bool {
+	return strings.HasPrefix(path+".", parent+".") || strings.HasPrefix(path, parent+"[")
 }

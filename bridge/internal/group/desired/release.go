@@ -39,8 +39,11 @@ type release struct {
 	PipelineID string `json:"pipeline,omitempty"`
 	// LiveNamespace is the object's namespace in the clusters. It is nil if that is unknown or differs between them.
 	LiveNamespace *string `json:"namespace,omitempty"`
-	// Unpatched is the manifest of the deploy, if op has the result of later patches.
+	// Unpatched is the manifest of the deploy, if op also has the result of patches.
 	Unpatched json.RawMessage `json:"unpatched,omitempty"`
+	// UnstoredPaths has the fields that patches have written in the members, and that op lacks. The object stays
+	// outdated for as long as its deploys keep one of them.
+	UnstoredPaths []string `json:"unstored,omitempty"`
 	// PatchCount is the number of milliseconds that patches have added to the row's time.
 	PatchCount int64 `json:"patches,omitempty"`
 	// Later has the verification stages that have tested the deploy.
@@ -86,6 +89,13 @@ func (tx transaction) releaseOf(key string) release {
 	return r
 }
 
+// releaseOf returns a release without a manifest if the row is unusable.
+func (s *State) releaseOf(row store.GroupObject) release {
+	content, _ := s.Encrypter.Decrypt(row.SecretName(), row.EncryptedManifest)
+	r, _ := decodeRelease(content)
+	return r
+}
+
 // resolveKey returns the key of a stored object in the clusters.
 func (tx transaction) resolveKey(key string) string {
 	ref := history.RefOf(key)
@@ -100,6 +110,26 @@ func (tx transaction) resolveKey(key string) string {
 func (r release) manifest() plan.Object {
 	manifest, _ := plan.Decode(plan.Manifests(r.op))
 	return manifest
+}
+
+// unpatched returns the manifest of the deploy, or nil if op has that manifest.
+func (r release) unpatched() plan.Object {
+	manifest, _ := plan.Decode(r.Unpatched)
+	return manifest
+}
+
+func (r release) hasPatches() bool { return r.Unpatched != nil || len(r.UnstoredPaths) > 0 }
+
+// patchedReplicas returns the replicas of the manifest if a patch has changed them, or nil.
+func (r release) patchedReplicas() *int32 {
+	if r.Unpatched == nil || !r.manifest().Ref().IsController() { // Another kind may have no scale subresource.
+		return nil
+	}
+	replicas, found := r.manifest().NestedObject("spec").LookupInt("replicas")
+	if !found || hasReplicas(r.unpatched(), int32(replicas)) {
+		return nil
+	}
+	return new(int32(replicas))
 }
 
 func decodeRelease(content []byte) (release, error) {
@@ -124,6 +154,14 @@ func decodeRelease(content []byte) (release, error) {
 // RolloutID returns the rollout that stored the object, or "" if release 0.4.0 or earlier did. Those releases stored
 // neither values nor verification Jobs.
 func (o *Object) RolloutID() string { return o.release.RolloutID }
+
+// LiveNamespace returns the namespace that all members have assigned to the object, or "".
+func (o *Object) LiveNamespace() string {
+	if o.release.LiveNamespace == nil {
+		return ""
+	}
+	return *o.release.LiveNamespace
+}
 
 // Application returns the object's Spinnaker application, or "" if it was deployed without Spinnaker.
 func (o *Object) Application() string { return o.Step.Manifest.Annotation(plan.ApplicationAnnotation) }

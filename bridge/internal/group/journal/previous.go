@@ -144,6 +144,35 @@ func (p *PreviousStates) Load(ctx context.Context, id, account string, values ..
 	return found, nil
 }
 
+// ObjectChange is a live object before and after a rollout. Each is nil if it does not exist or is not available.
+type ObjectChange struct{ Before, After plan.Object }
+
+// LoadChanges returns the objects that a rollout has recorded in one member, by the keys of their steps.
+func (p *PreviousStates) LoadChanges(ctx context.Context, id, account string) (map[string]ObjectChange, error) {
+	var entries []rollback.Entry
+	var outcomes []rollback.Outcome
+	if _, err := p.Load(ctx, id, account, &entries, &outcomes); err != nil && !errors.Is(err, ErrStateUnreadable) {
+		return nil, err
+	}
+
+	changes := map[string]ObjectChange{}
+	for _, entry := range entries {
+		if !entry.IsUncertain {
+			before, _ := plan.Decode(entry.Before) // An empty value yields nil.
+			changes[entry.Ref.Key()] = ObjectChange{Before: before}
+		}
+	}
+	for _, outcome := range outcomes {
+		c := changes[outcome.Ref.Key()]
+		c.After, _ = plan.Decode(outcome.After)
+		if outcome.IsUnchanged {
+			c.After = c.Before
+		}
+		changes[outcome.Ref.Key()] = c
+	}
+	return changes, nil
+}
+
 // LoadSingleChange returns the object before and after a rollout that has one step. Each is nil if it is not available.
 func (p *PreviousStates) LoadSingleChange(ctx context.Context, id, account string) (before, after plan.Object,
 	err error) {

@@ -1,12 +1,14 @@
 package syncer
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 )
@@ -15,7 +17,19 @@ import (
 
 // object returns the identity of the item's object in its member.
 func (it *item) object() history.Object {
-	return history.Object{Ref: it.Step.Ref, LiveNamespace: it.LiveRef.Namespace}
+	return history.Object{Ref: it.Step.Ref, LiveNamespace: cmp.Or(it.LiveRef.Namespace, it.Object.LiveNamespace())}
+}
+
+// objectsToLookUp returns the objects whose rollouts can explain the item. Another group may have deleted a missing
+// object only through its Namespace or CRD.
+func (it *item) objectsToLookUp() []history.Object {
+	objects := []history.Object{it.object()}
+	if it.Action == diff.Missing {
+		for _, container := range it.object().Containers() {
+			objects = append(objects, history.Object{Ref: container})
+		}
+	}
+	return objects
 }
 
 // loadHistory sets the changes and the release of each item.
@@ -29,7 +43,7 @@ func (p *planner) loadHistory(ctx context.Context, items []*item) error {
 				StoredAt: it.Object.DeployedAt}
 		}
 		it.stored = releases[it.Object]
-		objects = append(objects, it.object())
+		objects = append(objects, it.objectsToLookUp()...)
 		byMember[it.account] = append(byMember[it.account], it)
 	}
 	addChanges := func(e *history.Event) {

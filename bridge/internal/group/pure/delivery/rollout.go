@@ -34,8 +34,30 @@ func (r *Record) forEachMember(c Rollout, fn func(slot int, m rollout.Member)) {
 	}
 }
 
+// Kept describes what the desired state of an object has kept of earlier patches and scales in a deploy.
+type Kept struct {
+	HasPatch, HasScale bool
+	// Holders is the set of members that are known to have all of that.
+	Holders map[string]bool
+}
+
+// isMissedBy reports whether a member still lacks a patch or a scale, because the deploy applied only its manifest. A
+// current member that lacks one was edited, and so is not behind.
+func (k Kept) isMissedBy(name string, wasCurrent bool) bool {
+	keepsAnything := k.HasPatch || k.HasScale
+	return keepsAnything && !wasCurrent && !k.Holders[name]
+}
+
+// hasOtherAuthor reports whether an entry, which can be nil, has a change by someone other than a user.
+func (r *Record) hasOtherAuthor(e *Entry, user string) bool {
+	if e == nil {
+		return false
+	}
+	return e.HasSeveralAuthors || r.Deployers[e.DeployerID].User != user
+}
+
 // RecordDeploy records that a rollout has applied the manifest of an object.
-func (r *Record) RecordDeploy(c Rollout, key string, isVersioned bool) {
+func (r *Record) RecordDeploy(c Rollout, key string, isVersioned bool, kept Kept) {
 	o, exists := r.objects[key]
 	if !exists {
 		return
@@ -43,6 +65,7 @@ func (r *Record) RecordDeploy(c Rollout, key string, isVersioned bool) {
 
 	previous := r.Entries[key]
 	e := &Entry{Version: o.Version, DeployerID: c.Deployer.id(), IsUnversioned: !isVersioned}
+	e.HasSeveralAuthors = kept.HasPatch && r.hasOtherAuthor(previous, c.Deployer.User)
 	r.Entries[key] = e
 	r.Deployers[e.DeployerID] = c.Deployer
 	for slot := range r.Members {
@@ -55,6 +78,9 @@ func (r *Record) RecordDeploy(c Rollout, key string, isVersioned bool) {
 	r.forEachMember(c, func(slot int, m rollout.Member) {
 		if m.HasSucceeded() {
 			e.markCurrent(slot)
+			if kept.isMissedBy(m.Name, previous.isCurrent(slot)) {
+				e.markBehind(slot, Blocker{})
+			}
 			return
 		}
 		e.markBehind(slot, c.blockerFor(m))
@@ -114,9 +140,7 @@ func (r *Record) RecordStoredPatch(c Rollout, key string, now int64) {
 	}
 
 	e.Version = r.objects[key].Version
-	if r.Deployers[e.DeployerID].User != c.Deployer.User {
-		e.HasSeveralAuthors = true
-	}
+	e.HasSeveralAuthors = r.hasOtherAuthor(e, c.Deployer.User)
 
 	members := map[int]rollout.Member{}
 	r.forEachMember(c, func(slot int, m rollout.Member) { members[slot] = m })

@@ -23,6 +23,14 @@ type segment struct {
 	isOnlyItem bool
 }
 
+// selects reports whether the segment names the item at an index of a list.
+func (s segment) selects(index int, item any) bool {
+	if s.mergeKey == "" {
+		return strconv.Itoa(index) == s.name
+	}
+	return keyOf(item, s.mergeKey) == s.name
+}
+
 // path locates a value in an object.
 type path []segment
 
@@ -72,7 +80,7 @@ func (p path) valueIn(o map[string]any) any {
 		items, _ := value.([]any)
 		value = fields[s.name]
 		for i, item := range items {
-			if s.mergeKey == "" && strconv.Itoa(i) == s.name || s.mergeKey != "" && keyOf(item, s.mergeKey) == s.name {
+			if s.selects(i, item) {
 				value = item
 			}
 		}

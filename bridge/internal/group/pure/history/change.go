@@ -15,7 +15,7 @@ type Change struct {
 	*Source
 	TrackedObject
 	Member rollout.Member
-	// Key is the object's key in the event's plan, and Digest is the value of its claim.
+	// Key is the key of the object, or of its deleted container, in the event's plan. Digest is the value of its claim.
 	Key, Digest string
 	// IsWritten is true if the event, or an earlier attempt that it continues, may have written the object.
 	IsWritten bool
@@ -65,6 +65,9 @@ func (e *Event) Change(member string, o Object) (Change, bool) {
 		return Change{}, false
 	}
 	key, isAmbiguous, found := e.findKey(member, o)
+	if !found {
+		key, isAmbiguous, found = e.findContainerKey(o)
+	}
 	if !found {
 		return Change{}, false
 	}

@@ -4,6 +4,7 @@
 //   - Event.Change is the only definition of what an event did to one object in one member.
 //   - A change is in effect if it may have been written, and was not rolled back. It has succeeded only if it is
 //     certainly in effect, its event has succeeded, and its member has not failed.
+//   - The delete of a Namespace or a CRD is also a delete of each object in it (Object.Containers).
 //   - A scale or a restart keeps the version that runs, so it replaces no deploy (Action.Replaces).
 //   - A sync copies the desired state, and is no release of its own.
 //   - Decisions use actions and object keys, never display text. All times come from the database's clock.
