@@ -53,14 +53,20 @@ func finishAutomaticSync(s *sequence) *adminv1.BehindMembers {
 	return behind
 }
 
-// requireCaughtUp fails unless the follower has the desired state. It reports false if an apply has lost a port, in
-// which case the members cannot be expected to agree.
+// requireCaughtUp fails unless the follower has the desired state. It reports false if an apply has lost a port, or
+// a sync cannot repeat a patch, in which case the members cannot be expected to agree.
 func requireCaughtUp(s *sequence, behind *adminv1.BehindMembers) bool {
 	for n := range clusterCount {
 		if live := s.live[n][service]; live != nil &&
 			slices.ContainsFunc(live.lacking(s.history.desired(service).stated), s.mayLose) {
 			return false
 		}
+	}
+	if slices.ContainsFunc(s.random.kinds, func(k kind) bool { return s.history.desired(k).isUnknown }) {
+		if behind == nil {
+			s.report(behindIsReported, "the follower has missed a patch, and is not listed as behind")
+		}
+		return false
 	}
 	if behind != nil {
 		s.fail(automaticSyncCatchesUp, "the follower is behind: %v", behind)
@@ -77,7 +83,7 @@ func missedReleaseStep(s *sequence) {
 	excludeFollower(s)
 	deploy(s, s.random.withVerification(s.random.uniqueRelease()))
 	if s.random.chance(40) {
-		rollOut(s, chooseUpdate(s, pick(s.random, s.random.kinds...)), 0)
+		rollOut(s, s.random.update(pick(s.random, s.random.kinds...)), 0)
 	}
 	checkVerification := expectVerification(s, follower)
 	returnFollower(s)

@@ -1,6 +1,11 @@
 package convergence
 
-import adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+import (
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
 
 func deleteStep(s *sequence) {
 	if k := pick(s.random, s.random.kinds...); len(s.members) == clusterCount && s.existsInMembers(s.live, k) {
@@ -25,16 +30,30 @@ func deleteThroughGroup(s *sequence, c change) {
 // deleteNamespaceStep deletes the sequence's namespace through the group, and creates an empty one directly.
 func deleteNamespaceStep(s *sequence) {
 	s.addAllMembers()
-	c := s.random.deletion(namespace)
-	for _, k := range s.random.kinds {
-		if k.isNamespaced() {
-			c.stated[k] = fields{}
-		}
-	}
-	deleteThroughGroup(s, c)
+	deleteThroughGroup(s, s.random.namespaceDeletion())
 	for n := range clusterCount {
 		s.clusters.createNamespace(n)
 	}
+}
+
+// deleteNamespaceDirectlyStep deletes the namespace through the accounts of one or all members, and creates an empty
+// one. A sync must not bring back its resources.
+func deleteNamespaceDirectlyStep(s *sequence) {
+	c := s.random.namespaceDeletion()
+	clusters := pick(s.random, []int{canary}, []int{follower}, []int{canary, follower})
+	s.logStep("through the accounts of %s, %s", s.describeClusters(clusters), c.description)
+	var deletes errgroup.Group
+	for _, n := range clusters {
+		deletes.Go(func() error { return executeOnAccount(s.scope, n, c) })
+	}
+	must.NoError(s.t, deletes.Wait())
+	for _, n := range clusters {
+		s.clusters.awaitDeletion(n, namespace, s.name)
+		s.clusters.createNamespace(n)
+	}
+	s.refresh()
+	s.history = append(s.history, &record{change: c, route: otherRoute, clusters: clusters, after: s.live})
+	runSync(s, false)
 }
 
 // preview is another application of the group, in its own namespace.

@@ -13,7 +13,7 @@ func ordinaryEpisodes() [][]step {
 		{deployStep, routineStep, rollbackStep}, {deployStep, routineStep, routineStep, rollbackStep},
 		{deployStep, editStep, rollbackStep}, {deployStep, updateStep, rollbackStep},
 		{editStep, syncStep}, {membershipStep, syncStep}, {otherRouteStep, syncStep}, {deleteStep, syncStep},
-		{updateStep, editStep, syncStep},
+		{updateStep, editStep, syncStep}, {updateStep, deployStep, syncStep},
 	}
 }
 
@@ -44,8 +44,8 @@ func faultEpisodes() []episode {
 		{steps: afterDeploy(resumedRollbackStep, supersededDeployStep)},
 		{steps: []step{verifiedDeployStep, failedVerificationStep}, needsHealth: true},
 		{steps: []step{hookJobStep}, needsHealth: true, needsCurrentAgent: true},
-		{steps: afterDeploy(deletedPreviewStep)},
-		{steps: afterDeploy(rejectedPreviewStep)},
+		{steps: afterDeploy(deletedPreviewStep, keptPatchStep)},
+		{steps: afterDeploy(rejectedPreviewStep, keptPatchStep, deleteNamespaceDirectlyStep)},
 		{steps: []step{deleteNamespaceStep, deployStep, syncStep}},
 		{steps: []step{withAPIErrors(deployEverywhereStep), withAPIErrors(updateStep), withAPIErrors(rollbackStep),
 			editStep, withAPIErrors(syncStep)}, needsCurrentAgent: true},

@@ -20,6 +20,9 @@ const (
 	restartPath   = ".spec.template.metadata.annotations.kubectl.kubernetes.io/restartedAt"
 	// optionPath is the ConfigMap key that releases add and drop. Nothing else writes it.
 	optionPath = ".data.option"
+	// Only patches set addedLabelPath and addedVariablePath.
+	addedLabelPath    = ".metadata.labels.added"
+	addedVariablePath = containerPath + ".env[ADDED]"
 )
 
 // fields maps the paths of a resource to their values. It is nil if the resource does not exist.

@@ -38,6 +38,8 @@ type change struct {
 	stated map[kind]fields
 	// appendedArgument is the argument that a JSON patch appends to the container.
 	appendedArgument string
+	// addsToServerSideApply is true for a patch that a sync cannot repeat, because the sync would own its field.
+	addsToServerSideApply bool
 }
 
 // expected returns the values that a resource must have after one application of the change.
@@ -169,6 +171,9 @@ func (g *generator) scale() change {
 func (g *generator) update(k kind) change {
 	value, replicas := g.uniqueValue(), fmt.Sprint(1+g.IntN(3))
 	label := g.newPatch(k, fields{".metadata.labels.tier": value}, "merge", labelPatch("tier", `"`+value+`"`))
+	if g.chance(25) {
+		return g.addition(k)
+	}
 	if k != deployment {
 		return label
 	}
@@ -182,6 +187,29 @@ func (g *generator) update(k kind) change {
 		g.newPatch(k, fields{containerPath + ".image": value}, "strategic", containerPatch(`"image":"`+value+`"`)),
 		g.newPatch(k, fields{replicasPath: replicas}, "json",
 			`[{"op":"replace","path":"/spec/replicas","value":`+replicas+`}]`))
+}
+
+// addition returns a patch of a field that no manifest states, so that later deploys keep it.
+func (g *generator) addition(k kind) change {
+	value := g.uniqueValue()
+	c := g.newPatch(k, fields{addedLabelPath: value}, "merge", labelPatch("added", `"`+value+`"`))
+	if k == deployment {
+		c = g.newPatch(k, fields{addedVariablePath + ".name": "ADDED", addedVariablePath + ".value": value},
+			"strategic", containerPatch(`"env":[{"name":"ADDED","value":"`+value+`"}]`))
+	}
+	c.addsToServerSideApply = g.serverSide
+	return c
+}
+
+// namespaceDeletion returns a delete of the sequence's namespace, and so of the resources in it.
+func (g *generator) namespaceDeletion() change {
+	c := g.deletion(namespace)
+	for _, k := range g.kinds {
+		if k.isNamespaced() {
+			c.stated[k] = fields{}
+		}
+	}
+	return c
 }
 
 // invalidChange returns a change that every API server rejects.

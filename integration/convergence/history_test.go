@@ -87,6 +87,10 @@ func (h history) desired(k kind) (d desiredState) {
 	return d
 }
 
+func (d desiredState) hasUnrepeatableAddition() bool {
+	return d.unrepeatable[addedLabelPath] != "" || d.unrepeatable[addedVariablePath+".value"] != ""
+}
+
 func (d desiredState) unknown() desiredState {
 	return desiredState{isUnknown: true, patched: d.patched, unrepeatable: d.unrepeatable}
 }
@@ -103,8 +107,8 @@ func (d desiredState) with(values fields) desiredState {
 }
 
 func (d desiredState) afterPatch(r *record, k kind) desiredState {
-	if d.stated == nil {
-		return d.with(r.stated[k]).unknown()
+	if d.stated == nil || r.addsToServerSideApply {
+		return d.unknown().with(r.stated[k])
 	}
 	return d.with(r.expected(k, d.stated))
 }

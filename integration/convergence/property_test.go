@@ -7,6 +7,7 @@ const (
 	validChangeSucceeds      property = "ValidChangeSucceeds"
 	changeReachesMembers     property = "ChangeReachesMembers"
 	droppedKeyIsRemoved      property = "DroppedKeyIsRemoved"
+	patchedFieldStays        property = "PatchedFieldStays"
 	nonMemberIsUnchanged     property = "NonMemberIsUnchanged"
 	abortStopsRollout        property = "AbortStopsRollout"
 	retryChangesOnce         property = "RetryChangesOnce"

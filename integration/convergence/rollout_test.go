@@ -15,19 +15,8 @@ func deployStep(s *sequence) { rollOut(s, s.random.release(), 25) }
 func updateStep(s *sequence) {
 	k := pick(s.random, deployment, deployment, deployment, pick(s.random, s.random.kinds...))
 	if s.existsInMembers(s.live, k) {
-		rollOut(s, chooseUpdate(s, k), 70)
+		rollOut(s, s.random.update(k), 70)
 	}
-}
-
-// chooseUpdate returns a patch, scale or restart. It avoids a known limit: the desired state cannot follow a patch that
-// adds a field to a manifest that was deployed with server-side apply.
-func chooseUpdate(s *sequence, k kind) change {
-	c, source := s.random.update(k), s.history.desired(k).source
-	if s.random.serverSide && c.patchType == "json" && c.stated[k][replicasPath] != "" &&
-		source != nil && source.stated[k][replicasPath] == "" {
-		return s.random.scale()
-	}
-	return c
 }
 
 // rollout is a change through the sequence's group while it runs.
@@ -65,6 +54,12 @@ func deploy(s *sequence, c change) *record {
 // deployEverywhereStep makes all clusters members, and gives them the same release of all resources.
 func deployEverywhereStep(s *sequence) {
 	s.addAllMembers()
+	for _, k := range s.random.kinds {
+		if s.history.desired(k).hasUnrepeatableAddition() { // A deploy would keep the resource out of syncs.
+			deleteDirectly(s, canary, k)
+			deleteDirectly(s, follower, k)
+		}
+	}
 	deploy(s, s.random.uniqueRelease())
 }
 

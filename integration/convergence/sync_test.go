@@ -18,6 +18,30 @@ func syncStep(s *sequence) {
 	}
 }
 
+// keptPatchStep checks that a member whose resource a sync creates has a field that was patched before the last deploy,
+// and keeps it in the next deploy as its peer does.
+func keptPatchStep(s *sequence) {
+	k := pick(s.random, s.random.kinds...)
+	if slices.Contains(s.random.kinds, deployment) {
+		k = deployment
+	}
+	patch := s.random.addition(k)
+	rollOut(s, patch, 0)
+	deploy(s, s.random.uniqueRelease(k))
+	checkDrift(s)
+	deleteDirectly(s, follower, k)
+	runSync(s, false)
+	if s.live[follower][k] == nil && patch.addsToServerSideApply {
+		return // The sync has refused the resource.
+	}
+	checkApplied(s, patchedFieldStays, patch, s.live, follower)
+
+	deploy(s, s.random.uniqueRelease(k))
+	for n := range clusterCount {
+		checkApplied(s, patchedFieldStays, patch, s.live, n)
+	}
+}
+
 // runSync runs and checks a sync, and reports whether it succeeded.
 func runSync(s *sequence, overwrite bool) bool {
 	run := syncRun{s: s, overwrite: overwrite}
