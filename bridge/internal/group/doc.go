@@ -7,6 +7,7 @@
 //	revert, query, compare      run a rollback, merged reads, and diffs and drift checks
 //	supervise, check, capture   stop a rollout from outside, wait for health, and record previous states
 //	verify                      runs the verification Jobs in one member
+//	scaling                     decides whether a controller or a person has set an object's replicas
 //	desired, rolloutstatus      the last deployed manifests, and the status that users see
 //	planset, tasklease          the plans of one change, and the Clouddriver process that makes them
 //	journal                     records, the lease and previous states

@@ -34,6 +34,8 @@ type fakeCluster struct {
 	objects map[string]plan.Object
 	// previous has the pod template that an undo restores.
 	previous map[string]any
+	// statuses has the status fields that a fake controller has written.
+	statuses map[string]plan.Object
 	// behavior, if set, replaces the image of every workload when its status is computed.
 	behavior string
 	// crashingSince, if set, is the start of the crash loop that the agent reports as a cause.
@@ -60,7 +62,7 @@ type fakeCluster struct {
 func newFakeCluster() *fakeCluster {
 	return &fakeCluster{
 		objects: map[string]plan.Object{}, previous: map[string]any{}, updated: make(chan struct{}), process: "1",
-		ledger: map[string]bool{}, capabilities: []link.Capability{link.Current},
+		ledger: map[string]bool{}, capabilities: []link.Capability{link.Current}, statuses: map[string]plan.Object{},
 	}
 }
 
@@ -335,6 +337,9 @@ func (c *fakeCluster) withStatus(stored plan.Object) plan.Object {
 	case ref.IsJobOrPod():
 		o["status"] = fromJSON(`{"phase":"Succeeded","succeeded":1,` +
 			`"conditions":[{"type":"Complete","status":"True"}]}`)
+	}
+	for name, value := range c.statuses[o.Ref().Key()] {
+		o = o.With(value, "status", name)
 	}
 	return o
 }

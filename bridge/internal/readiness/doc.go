@@ -1,12 +1,14 @@
 // Package readiness decides whether a stage or a rollout keeps waiting for a resource, and explains why. It combines
 // the health checks of package health, the rules for custom resources, and the causes that an agent reported.
 //
-// The package does no I/O and reads no clock. Each cause carries its own age, so every bridge gives the same result.
+// The package reads no clock, and reads other objects only through the caller's Cluster. Each cause carries its own
+// age, so every bridge gives the same result.
 //
 // These invariants hold:
 //
 //   - A workload that has a cause is not healthy, even if its own status is. A completed Job is always healthy.
 //   - A resource whose health is unknown is Progressing.
+//   - A status from before a change proves nothing, also if the change arrives through another object.
 //   - Without settings and annotations, an assessment can make a stage wait, but never fails it.
 //   - A reason is one line of bounded length, and never contains container log lines.
 //

@@ -1,7 +1,6 @@
 package readiness
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -103,23 +102,6 @@ func requireGeneration(object map[string]any, result health.Status) health.Statu
 		return progressing(notObservedReason)
 	}
 	return result
-}
-
-// checkArgoRollout reads the phase that Argo Rollouts 1.0 and later report. A paused Rollout is Progressing.
-func checkArgoRollout(object map[string]any, _ health.Status) health.Status {
-	status := mapField(object, "status")
-	// If the pod template comes from spec.workloadRef, a change of the template does not change the generation.
-	workloadGeneration, hasWorkload := intField(annotations(object), "rollout.argoproj.io/workload-generation")
-	observedWorkloadGeneration, observedWorkload := intField(status, "workloadObservedGeneration")
-	switch phase := stringField(status, "phase"); {
-	case !hasGeneration(status), hasWorkload && observedWorkload && workloadGeneration != observedWorkloadGeneration:
-		return progressing(notObservedReason)
-	case phase == "Healthy":
-		return healthy()
-	case phase == "Degraded":
-		return failed(describeStatus(object))
-	}
-	return progressing(cmp.Or(describeStatus(object), "the status has no phase yet"))
 }
 
 // checkHelmRetry fails a release with the strategy RetryOnFailure, which never stalls. Flux updates

@@ -66,6 +66,19 @@ func intField(object map[string]any, name string) (int64, bool) {
 	return number, err == nil
 }
 
+func nameOf(object map[string]any) string { return stringField(mapField(object, "metadata"), "name") }
+
+func namespaceOf(object map[string]any) string {
+	return stringField(mapField(object, "metadata"), "namespace")
+}
+
+// IsScaledToZero reports whether an object has the field spec.replicas, with the value zero.
+func IsScaledToZero(object map[string]any) bool {
+	spec := mapField(object, "spec")
+	replicas, _ := intField(spec, "replicas")
+	return spec["replicas"] != nil && replicas == 0
+}
+
 func isBeingDeleted(object map[string]any) bool {
 	return stringField(mapField(object, "metadata"), "deletionTimestamp") != ""
 }

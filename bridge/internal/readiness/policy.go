@@ -45,6 +45,10 @@ type Assessment struct {
 	OverridesClouddriver bool
 	// IsDegraded is true if a workload has a cause that is not transient, such as a crash loop.
 	IsDegraded bool
+	// IsUnknown is true if the resource is Progressing because an object on which it depends could not be read.
+	IsUnknown bool
+	// HasNoPods is true if the resource is healthy, but proves nothing, because no replica runs its pod template.
+	HasNoPods bool
 	// TimeUntilFailure is the time until fail-after expires for a current cause. It is 0 if there is no such cause.
 	TimeUntilFailure time.Duration
 	// TimeUntilHealthy is positive if the resource is Progressing only because its ready containers have not stayed up
@@ -56,28 +60,47 @@ type Assessment struct {
 	causeType linkv1.Cause_Type
 }
 
-// Assess returns the health of an object, which is decoded JSON. causes are the causes that the agent reported for the
-// object, with the most serious first.
+// Assess is like AssessIn, but reads no other object. Its result is final unless NeedsCluster is true.
 func (p Policy) Assess(object map[string]any, causes []*linkv1.Cause) Assessment {
+	return p.AssessIn(nil, object, causes)
+}
+
+// AssessIn returns the health of an object, which is decoded JSON. causes are the causes that the agent reported for
+// the object, with the most serious first.
+func (p Policy) AssessIn(cluster Cluster, object map[string]any, causes []*linkv1.Cause) Assessment {
 	var a Assessment
 	switch t := typeOf(object); {
 	case t.isWorkload():
 		a = p.assessWorkload(object, causes)
+		if a.State == health.Healthy && cluster != nil {
+			a = p.assessThroughUsers(cluster, object)
+		}
 	case p.ShouldWaitFor(object):
-		a = newAssessment(p.Rules.find(t).check(object))
-		a.OverridesClouddriver = a.State != health.Healthy
+		a = p.assessCustomResource(cluster, object)
 	default:
 		a = newAssessment(health.Check(object))
 	}
 	if a.State == health.Healthy {
 		return a
 	}
+	a.HasNoPods = false
 	// An object can have an invalid annotation if it was deployed by other means.
 	if problems := annotationProblems(object); len(problems) > 0 {
 		note := " (ignored " + problems[0] + ")"
 		a.Reason += note
 		a.Summary += note
 	}
+	return a
+}
+
+// assessCustomResource returns the health of an awaited custom resource. cluster may be nil.
+func (p Policy) assessCustomResource(cluster Cluster, object map[string]any) (a Assessment) {
+	if IsTemplateUser(object) {
+		a = p.assessTemplateUser(cluster, object)
+	} else {
+		a = overridingAssessment(p.Rules.find(typeOf(object)).check(object))
+	}
+	a.HasNoPods = IsScaledToZero(object)
 	return a
 }
 
@@ -107,4 +130,17 @@ func (p Policy) NeedsWholeObject(object map[string]any) bool {
 
 func newAssessment(status health.Status) Assessment {
 	return Assessment{Status: status, Summary: status.Reason}
+}
+
+// overridingAssessment returns the assessment for the result of a rule that Clouddriver does not have.
+func overridingAssessment(status health.Status) Assessment {
+	a := newAssessment(status)
+	a.OverridesClouddriver = status.State != health.Healthy
+	return a
+}
+
+func unknownAssessment(err error) Assessment {
+	a := overridingAssessment(progressing("health is unknown: " + err.Error()))
+	a.IsUnknown = true
+	return a
 }

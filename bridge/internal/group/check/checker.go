@@ -66,6 +66,7 @@ func (c *Checker) WaitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 	if result.Code == rollout.Success {
 		c.Detail.WasHealthy = true
 	}
+	result.IsUnproven = c.isUnproven()
 	result.UptimeWasShortened = c.hasShortenedUptime()
 	return result
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/podrestart"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -62,7 +63,8 @@ func (c *Checker) checkSoakedPods(ctx context.Context, key string, o objectStatu
 	})
 
 	wereReady := t.Soak.ReadyPodUIDs
-	if pods != nil && len(wereReady) > 0 && countRemainingPods(wereReady, pods) == 0 {
+	hasLostAllPods := pods != nil && len(wereReady) > 0 && countRemainingPods(wereReady, pods) == 0
+	if hasLostAllPods && !readiness.IsScaledToZero(o.live) { // Without replicas, there are no new pods to soak.
 		r = unknownHealth(rollout.Problemf(reasoncode.PodsReplaced, "%s: all pods were replaced", t.Ref))
 		r.PodsWereReplaced = true
 	}

@@ -113,7 +113,7 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 	if t.FingerprintAfter == nil { // Release 0.2.0 stored no fingerprint after a change, so use the current one.
 		t.FingerprintAfter = new(live.Fingerprint())
 	}
-	o := c.assessObject(step, &t, live, a)
+	o := c.assessObject(ctx, step, &t, live, a)
 	c.Detail.Objects[key] = t
 	return o
 }
@@ -137,12 +137,18 @@ func newStatusGet(t history.TrackedObject, afterVersion string, wait time.Durati
 }
 
 // assessObject returns the status of an object that was read, and updates t. live is nil if the object does not exist.
-func (c *Checker) assessObject(step plan.Step, t *history.TrackedObject, live plan.Object,
+func (c *Checker) assessObject(ctx context.Context, step plan.Step, t *history.TrackedObject, live plan.Object,
 	a member.Result) objectStatus {
 	o := objectStatus{live: live, restartCount: a.Outcome.RestartCount}
 	o.result = c.findConcurrentChange(step, *t, live, a.Decoder.ContentFingerprint(live))
 	if o.result != nil {
 		return o
+	}
+	switch r := c.checkReplicas(ctx, step, t, live); r.Code {
+	case rollout.Conflict:
+		return objectStatus{result: &r}
+	case rollout.Unknown:
+		return objectStatus{problem: r.Problem}
 	}
 	if step.Op.GetRolloutPause() != nil { // A paused workload makes no progress.
 		o.result = &rollout.Result{Code: rollout.Success}
@@ -150,10 +156,16 @@ func (c *Checker) assessObject(step plan.Step, t *history.TrackedObject, live pl
 	}
 
 	recordProgress(t, live)
-	status := c.applyPolicy(t, live, a.Outcome)
+	status := c.applyPolicy(ctx, t, live, a.Outcome)
 	problem := healthProblem(step, t.Ref, status, a.Outcome)
+	if status.IsUnknown {
+		return objectStatus{problem: problem}
+	}
 	switch status.State {
 	case health.Healthy:
+		if status.HasNoPods && c.IsNewRevision(step.Ref.Key()) {
+			t.WasEmpty = true
+		}
 		t.RanToCompletion = hasCompleted(t.Ref, live)
 		t.Soak = withHealthyState(t.Soak, live)
 		o.result = &rollout.Result{Code: rollout.Success}
@@ -196,14 +208,6 @@ func (c *Checker) findConcurrentChange(step plan.Step, t history.TrackedObject, 
 	if hasOtherVersion && !c.isRoutine(step.Ref.Key()) && !diff.IsOnlyFilledIn(step.Manifest, live) {
 		return result(rollout.Conflict, "%s no longer has this change", t.Ref)
 	}
-
-	// An autoscaler may remove pods. But a broken workload looks healthy once all of its pods are gone, and a scale is
-	// about the number of pods.
-	hasFewerReplicas := current.Replicas < t.FingerprintAfter.Replicas
-	needsReplicas := current.Replicas == 0 || step.Op.GetScale() != nil
-	if hasFewerReplicas && needsReplicas {
-		return result(rollout.Conflict, "%s was scaled down to %d replicas", t.Ref, current.Replicas)
-	}
 	return nil
 }
 
@@ -213,20 +217,21 @@ func (c *Checker) isRoutine(key string) bool {
 }
 
 // applyPolicy assesses a live object with the member's policy.
-func (c *Checker) applyPolicy(t *history.TrackedObject, live plan.Object,
+func (c *Checker) applyPolicy(ctx context.Context, t *history.TrackedObject, live plan.Object,
 	outcome *linkv1.Outcome) readiness.Assessment {
 	// A cause that is older than the rollout gets the full fail-after limit, even if no pipeline started the rollout.
 	for _, cause := range outcome.GetCauses() {
 		cause.AgeMs = min(cause.GetAgeMs(), uint64(time.Since(c.Detail.FirstCheckAt).Milliseconds()))
 	}
-	status := c.Policy.For(c.MemberName).Assess(live, outcome.GetCauses())
+	policy, cluster := c.Policy.For(c.MemberName), c.Client.Related(ctx, c.MemberName)
+	status := policy.AssessIn(cluster, live, outcome.GetCauses())
 	if status.TimeUntilHealthy <= 0 {
 		return status
 	}
 
 	status.TimeUntilHealthy = c.limitUptimeWait(t, outcome, status.TimeUntilHealthy)
 	if status.TimeUntilHealthy <= 0 { // The shortened wait has ended, and it was the only cause.
-		return c.Policy.For(c.MemberName).Assess(live, nil)
+		return policy.AssessIn(cluster, live, nil)
 	}
 	return status
 }
@@ -234,8 +239,9 @@ func (c *Checker) applyPolicy(t *history.TrackedObject, live plan.Object,
 // healthProblem describes a status without quoting a Secret.
 func healthProblem(step plan.Step, ref plan.Ref, status readiness.Assessment,
 	outcome *linkv1.Outcome) rollout.Problem {
-	// The status of a custom resource and the causes of a workload can quote any part of the manifest.
-	mayQuoteManifest := !ref.IsWorkload() || len(outcome.GetCauses()) > 0
+	// The status of a custom resource, which can also decide the health of a workload, and the causes of a workload can
+	// quote any part of the manifest.
+	mayQuoteManifest := !ref.IsWorkload() || status.OverridesClouddriver || len(outcome.GetCauses()) > 0
 	mayQuoteSecret := step.MayTouchSecret && mayQuoteManifest
 	if mayQuoteSecret && status.Reason != "" {
 		// Drop the end of a truncated reason, because it can start within a value, which redaction does not recognize.

@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/scaling"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -73,9 +74,8 @@ type memberComparison struct {
 	member   string
 	// versions has an entry for the key of each versioned manifest of a preview.
 	versions map[string]*memberVersions
-	// autoscalers caches the autoscalers of the last namespace of a drift check.
-	autoscalers *namespaceAutoscalers
-	results     []resourceResult
+	scaling  scaling.Inspector
+	results  []resourceResult
 	// problem is why the member cannot be compared. If it is set, the results are discarded.
 	problem rollout.Problem
 }
@@ -95,9 +95,10 @@ func (cr *Comparer) startComparison(ctx context.Context, group string,
 	}
 	run := &comparison{comparer: cr, members: members}
 	for _, account := range members {
-		run.states = append(run.states,
-			&memberComparison{ctx: ctx, comparer: cr, client: cr.Pool.PreviewClient(group), member: account,
-				versions: map[string]*memberVersions{}})
+		c := &memberComparison{ctx: ctx, comparer: cr, client: cr.Pool.PreviewClient(group), member: account,
+			versions: map[string]*memberVersions{}}
+		c.scaling = scaling.Inspector{Member: account, List: c.forEachObject}
+		run.states = append(run.states, c)
 	}
 	return run, func() {
 		cancel()

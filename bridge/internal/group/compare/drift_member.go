@@ -178,7 +178,7 @@ func (c *memberComparison) resolveReplicas(d *Difference, live plan.Object, orig
 	wanted, isControlled := strings.TrimSuffix(fmt.Sprint(manifest.NestedObject("spec")["replicas"]), ".0"), false
 	if err == nil && wanted != number.String() && (applySetsReplicas || d.Replicas != nil) {
 		if isControlled = d.Replicas == nil && plan.UsesSourceCapacity(d.Step); !isControlled {
-			isControlled, a = c.isAutoscaled(live, origins.ReplicasManager())
+			isControlled, a = c.scaling.IsAutomatic(live)
 		}
 	}
 	if isControlled {
@@ -188,52 +188,4 @@ func (c *memberComparison) resolveReplicas(d *Difference, live plan.Object, orig
 		d.Manifest = manifest
 	}
 	return manifest, a
-}
-
-// isAutoscaled reports whether an autoscaler owns the replicas of a live object. manager is the field manager of the
-// replicas, or "".
-func (c *memberComparison) isAutoscaled(live plan.Object, manager string) (bool, member.Result) {
-	ref, isZero := live.Ref(), fmt.Sprint(live.NestedObject("spec")["replicas"]) == "0"
-	a := c.loadAutoscalers(ref.Namespace)
-	if isManual := strings.HasPrefix(manager, "kubectl"); a.FailedWith("Forbidden") &&
-		(isManual || manager == "kube-controller-manager") {
-		return !isManual, member.Success(c.member)
-	}
-	if !a.OK() {
-		return false, a
-	}
-	// An ordinary autoscaler never scales to zero, and it stops if someone else does.
-	scalesToZero, isTarget := c.autoscalers.scalesToZero[scaleTargetKey(live.StringField("kind"), ref.Name)]
-	return isTarget && (!isZero || scalesToZero), a
-}
-
-// namespaceAutoscalers describes the autoscalers of one namespace.
-type namespaceAutoscalers struct {
-	namespace string
-	// scalesToZero has an entry for the scaleTargetKey of each autoscaled object.
-	scalesToZero map[string]bool
-}
-
-func scaleTargetKey(kind, name string) string { return strings.ToLower(kind) + "/" + name }
-
-// kedaLabel marks the autoscalers that KEDA creates. KEDA itself scales their targets to zero.
-const kedaLabel = "scaledobject.keda.sh/name"
-
-// loadAutoscalers sets c.autoscalers to those of a namespace.
-func (c *memberComparison) loadAutoscalers(namespace string) member.Result {
-	if c.autoscalers != nil && c.autoscalers.namespace == namespace {
-		return member.Success(c.member)
-	}
-	scalesToZero := map[string]bool{}
-	result := c.forEachObject("horizontalpodautoscalers.autoscaling", namespace, func(autoscaler plan.Object) {
-		spec := autoscaler.NestedObject("spec")
-		target := spec.NestedObject("scaleTargetRef")
-		key := scaleTargetKey(target.StringField("kind"), target.StringField("name"))
-		scalesToZero[key] = scalesToZero[key] || fmt.Sprint(spec["minReplicas"]) == "0" ||
-			autoscaler.Labels()[kedaLabel] != ""
-	})
-	if result.OK() {
-		c.autoscalers = &namespaceAutoscalers{namespace: namespace, scalesToZero: scalesToZero}
-	}
-	return result
 }

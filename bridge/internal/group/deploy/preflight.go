@@ -37,7 +37,7 @@ func (pf *preflight) dryRun(ctx context.Context, account string) rollout.Result 
 	changes := &memberDiff{client: pf.client, member: account, objects: map[string]*objectDiff{}}
 	result := pf.dryRunPlan(ctx, account, detail, changes)
 	if result.Code == rollout.Success {
-		pf.revisions.recordNewRevisions(account, changes)
+		pf.revisions.recordNewRevisions(ctx, account, changes)
 	}
 	pf.tracker.recordClaims(account, detail)
 	if result.Code == rollout.Success {

@@ -14,7 +14,8 @@ import (
 )
 
 // This file finds the workloads in which a rollout starts a new revision, which is a pod template that has yet to
-// prove itself. Only a new revision gets the default soak, and only its restarts count outside a soak.
+// prove itself. Only the restarts of a new revision count outside a soak. The default soak is for a new revision, or
+// else for an awaited custom resource in a stage that changes anything.
 
 // podTemplate identifies the pod template of a workload. It can differ between members that have different values.
 type podTemplate struct{ workloadKey, hash string }
@@ -32,11 +33,15 @@ type revisionFinder struct {
 	// that are new in any member. tracker.mu guards both.
 	runningTemplates map[string][]podTemplate
 	newTemplates     map[podTemplate]bool
+	// awaitsCustomResource is the set of members in which the stage changes anything and waits for a custom resource.
+	// tracker.mu guards it.
+	awaitsCustomResource map[string]bool
 }
 
 func newRevisionFinder(r *rolloutRequest, t *tracker, policy readiness.PolicyFunc) *revisionFinder {
 	return &revisionFinder{rolloutRequest: r, tracker: t, policy: policy, proofs: map[string]*history.Proof{},
-		runningTemplates: map[string][]podTemplate{}, newTemplates: map[podTemplate]bool{}}
+		runningTemplates: map[string][]podTemplate{}, newTemplates: map[podTemplate]bool{},
+		awaitsCustomResource: map[string]bool{}}
 }
 
 // loadProofs finds the deployed workloads whose last rollout did not succeed.
@@ -61,7 +66,7 @@ func (f *revisionFinder) loadProofs(ctx context.Context, j *journal.Journal) {
 }
 
 // recordNewRevisions adds the new revisions that a member's dry run has shown to the rollout.
-func (f *revisionFinder) recordNewRevisions(member string, changes *memberDiff) {
+func (f *revisionFinder) recordNewRevisions(ctx context.Context, member string, changes *memberDiff) {
 	if f.action() == history.Enable ||
 		f.action() == history.Disable { // These change only the traffic labels of a template.
 		return
@@ -71,15 +76,68 @@ func (f *revisionFinder) recordNewRevisions(member string, changes *memberDiff) 
 		if o == nil { // An earlier attempt has applied the step.
 			o = &objectDiff{}
 		}
-		if step.Op.GetScale() != nil && !isScaledToZero(o.live) || !f.needsSoak(member, step) ||
-			!f.runsPods(member, step, o) {
+		keepsRevision := step.Op.GetScale() != nil && !readiness.IsScaledToZero(o.live)
+		if keepsRevision || !f.needsSoak(member, step) {
 			continue
 		}
-		template := podTemplate{workloadKey: step.Ref.Key(), hash: o.podTemplateHash()}
+		if f.mayHaveStaleStatus(member, step, changes) {
+			f.addCustomResource(member)
+		}
+		if !f.runsPods(changes.client.Related(ctx, member), member, step, o) {
+			continue
+		}
+
+		source := changes.templateSourceOf(o)
+		template := podTemplate{workloadKey: step.Ref.Key(), hash: source.podTemplateHash()}
 		proof := f.proofs[step.Ref.Key()]
 		isUnproven := proof != nil && (f.isHistoryUnknown || !proof.IsProven(member))
-		f.addTemplate(member, template, isUnproven || startsRevision(step, o) || changes.updatesConfigurationOf(o))
+		hasNewTemplate := startsRevision(step, o) || startsRevision(step, source)
+		f.addTemplate(member, template, isUnproven || hasNewTemplate || changes.updatesConfigurationOf(source))
 	}
+}
+
+// mayHaveStaleStatus reports whether a step's object is an awaited custom resource in a stage that changes anything.
+// The change can reach the resource through any other object, and its status need not show whether it has.
+func (f *revisionFinder) mayHaveStaleStatus(member string, step plan.Step, changes *memberDiff) bool {
+	object := changes.objects[step.Ref.Key()].latest(step)
+	if step.Ref.IsNativeKind() || !f.policy.For(member).ShouldWaitFor(object) {
+		return false
+	}
+	for _, o := range changes.objects {
+		if o.result.Action != diff.Unchanged {
+			return true
+		}
+	}
+	return false
+}
+
+// templateSourceOf returns the object of the stage whose pod template a workload runs, or else that workload.
+func (m *memberDiff) templateSourceOf(workload *objectDiff) *objectDiff {
+	for _, o := range m.objects {
+		if o.live.Ref().Namespace == workload.live.Ref().Namespace && readiness.UsesTemplateOf(workload.live, o.live) {
+			return o
+		}
+	}
+	return workload
+}
+
+// latest returns the best known state of a step's object after the stage, or nil. o may be nil.
+func (o *objectDiff) latest(step plan.Step) plan.Object {
+	if o == nil {
+		return step.Manifest
+	}
+	for _, object := range []plan.Object{o.expected, step.Manifest, o.live} {
+		if object != nil {
+			return object
+		}
+	}
+	return nil
+}
+
+func (f *revisionFinder) addCustomResource(member string) {
+	f.tracker.mu.Lock()
+	defer f.tracker.mu.Unlock()
+	f.awaitsCustomResource[member] = true
 }
 
 // updatesConfigurationOf reports whether the stage updates a ConfigMap or Secret that a workload uses. A reloader or
@@ -107,9 +165,13 @@ func (f *revisionFinder) addTemplate(member string, t podTemplate, isNew bool) {
 }
 
 // runsNewRevision reports whether a member runs a pod template that is new anywhere, so that it can be the canary.
+// If no template is new, any member can be the canary in which a change may reach an awaited custom resource.
 func (f *revisionFinder) runsNewRevision(member string) bool {
 	f.tracker.mu.Lock()
 	defer f.tracker.mu.Unlock()
+	if len(f.newTemplates) == 0 {
+		return f.awaitsCustomResource[member]
+	}
 	return slices.ContainsFunc(f.runningTemplates[member], func(t podTemplate) bool { return f.newTemplates[t] })
 }
 
@@ -123,14 +185,15 @@ func (o *objectDiff) podTemplateHash() string {
 }
 
 // runsPods reports whether the object of a step may have pods afterward, and the rollout checks its health.
-func (f *revisionFinder) runsPods(member string, step plan.Step, o *objectDiff) bool {
-	for _, object := range []plan.Object{o.expected, step.Manifest, o.live} {
-		if object != nil {
-			return !isScaledToZero(object) && (step.Ref.IsWorkload() ||
-				plan.HasPodTemplate(object) && f.policy.For(member).ShouldWaitFor(object))
-		}
+func (f *revisionFinder) runsPods(cluster readiness.Cluster, member string, step plan.Step, o *objectDiff) bool {
+	object, policy := o.latest(step), f.policy.For(member)
+	if object == nil {
+		return true
 	}
-	return true
+	if step.Ref.IsWorkload() {
+		return policy.MayRunPods(cluster, object)
+	}
+	return plan.HasPodTemplate(object) && policy.ShouldWaitFor(object) && !readiness.IsScaledToZero(object)
 }
 
 // startsRevision reports whether a step may start pods that differ from the running pods.
@@ -138,7 +201,7 @@ func startsRevision(step plan.Step, o *objectDiff) bool {
 	switch {
 	case o.result.Action == diff.Unchanged:
 		return false
-	case o.live == nil || o.expected == nil || step.IsRecreate || isScaledToZero(o.live):
+	case o.live == nil || o.expected == nil || step.IsRecreate || readiness.IsScaledToZero(o.live):
 		return true
 	}
 	// Resuming a Deployment or lowering the partition of a StatefulSet starts a template that was stored earlier.
@@ -149,11 +212,6 @@ func startsRevision(step plan.Step, o *objectDiff) bool {
 		}
 	}
 	return false
-}
-
-func isScaledToZero(o plan.Object) bool {
-	spec := o.NestedObject("spec")
-	return spec["replicas"] != nil && spec.IntField("replicas") == 0
 }
 
 // needsSoak reports whether a step leaves an object running whose health is checked. The cleanup stages of a blue/green

@@ -87,11 +87,12 @@ func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePla
 		settings := rollout.WaveSettings{MaxConcurrent: wave.MaxConcurrent, Required: isRequired && !p.isUndo}
 		if p.soaks {
 			settings.Soak, totalSoak = wave.Soak, totalSoak+wave.Soak
+			settings.CanarySoak = p.spec.DefaultSoak(wave.Wave)
 		}
 		if result.LastCanaryWave == 0 && slices.ContainsFunc(wave.Members, p.runsNewRevision) {
 			result.LastCanaryWave = len(result.Waves) + 1
-			if soak := p.spec.DefaultSoak(wave.Wave); p.soaks && soak > 0 {
-				settings.Soak, settings.SoakIsFlexible = soak, true
+			if settings.CanarySoak > 0 {
+				settings.Soak, settings.SoakIsFlexible = settings.CanarySoak, true
 			}
 		}
 		result.Waves = append(result.Waves, rollout.PlannedWave{WaveSettings: settings, Members: wave.Members})

@@ -107,7 +107,7 @@ func (q *Reader) checkMembers(ctx context.Context, r *groupspec.Spec, members []
 	if failure != nil {
 		return mergedStatus{outcome: failure}
 	}
-	readings, err := q.assessMembers(found)
+	readings, err := q.assessMembers(ctx, found)
 	if err != nil {
 		return mergedStatus{outcome: member.GroupFailure(r, err)}
 	}
@@ -133,8 +133,8 @@ func (q *Reader) checkMembers(ctx context.Context, r *groupspec.Spec, members []
 }
 
 // mergeObjects returns the least healthy of the members' objects.
-func (q *Reader) mergeObjects(results []member.Result) ([]byte, error) {
-	readings, err := q.assessMembers(results)
+func (q *Reader) mergeObjects(ctx context.Context, results []member.Result) ([]byte, error) {
+	readings, err := q.assessMembers(ctx, results)
 	if err != nil {
 		return nil, err
 	}
@@ -143,13 +143,14 @@ func (q *Reader) mergeObjects(results []member.Result) ([]byte, error) {
 }
 
 // assessMembers assesses each successful response with the policy of its member.
-func (q *Reader) assessMembers(results []member.Result) ([]healthcheck.Reading, error) {
+func (q *Reader) assessMembers(ctx context.Context, results []member.Result) ([]healthcheck.Reading, error) {
 	readings := make([]healthcheck.Reading, len(results))
 	for i, a := range results {
 		if readings[i] = q.Checker.Assess(a.Member, a.Outcome, a.Output); !readings[i].IsAssessed() {
 			return nil, fmt.Errorf("%s: %w", a.Member, member.ErrNotAnObject)
 		}
 	}
+	q.Checker.Complete(ctx, readings)
 	return readings, nil
 }
 

@@ -60,7 +60,7 @@ func (q *Reader) readMerged(ctx context.Context, client member.Client, r *groups
 	var merge func([]member.Result) ([]byte, error)
 	switch op.GetOperation().(type) {
 	case *linkv1.Operation_Get:
-		merge = q.mergeObjects
+		merge = func(results []member.Result) ([]byte, error) { return q.mergeObjects(ctx, results) }
 	case *linkv1.Operation_List:
 		merge = func(results []member.Result) ([]byte, error) { return q.mergeLists(ctx, r, results) }
 		if call.CallerOf(ctx).IsDeck { // Deck lists only events.

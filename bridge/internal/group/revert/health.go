@@ -86,7 +86,7 @@ func (r *memberReverter) unhealthyReason(ctx context.Context, c rollback.Change)
 		return ""
 	}
 
-	status := policy.Assess(live, result.Outcome.GetCauses())
+	status := policy.AssessIn(r.client.Related(ctx, r.result.Name), live, result.Outcome.GetCauses())
 	if status.State == health.Healthy {
 		return ""
 	}

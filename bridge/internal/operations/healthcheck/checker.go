@@ -77,7 +77,7 @@ func (c *Checker) readFirst(ctx context.Context, task *prefetch.Task, account st
 	op *linkv1.Operation) (Reading, error) {
 	withDiagnosis := func(get *linkv1.Operation) *linkv1.Operation { return c.WithDiagnosis(account, get) }
 	if result := task.Read(ctx, op, withDiagnosis); result != nil {
-		return c.Assess(account, result.Outcome, result.Output), nil
+		return c.assessIn(c.relatedReader(ctx, account), account, result.Outcome, result.Output), nil
 	}
 	return c.read(ctx, account, withDiagnosis(op), call.Options{})
 }
@@ -120,7 +120,7 @@ func (c *Checker) read(ctx context.Context, account string, op *linkv1.Operation
 	if err != nil {
 		return Reading{}, err
 	}
-	return c.Assess(account, outcome, output.buf.Bytes()), nil
+	return c.assessIn(c.relatedReader(ctx, account), account, outcome, output.buf.Bytes()), nil
 }
 
 var errObjectTooLarge = errors.New("the cluster's response is too large")

@@ -22,6 +22,8 @@ type Reading struct {
 	Application string
 
 	assessed bool
+	// needsCluster is true if the assessment depends on other objects, which Checker.Complete has yet to read.
+	needsCluster bool
 	// orcaWouldPollAgain is true if Orca would poll again after this reading.
 	orcaWouldPollAgain bool
 	resourceVersion    string
@@ -36,8 +38,14 @@ type Reading struct {
 	isUnconfirmed bool
 }
 
-// Assess returns the reading for a response that an account has just sent.
+// Assess returns the reading for a response that an account has just sent. It reads no other object, so a caller
+// that reports the health must also call Complete.
 func (c *Checker) Assess(account string, outcome *linkv1.Outcome, output []byte) Reading {
+	return c.assessIn(nil, account, outcome, output)
+}
+
+// assessIn is like Assess, but reads the objects on which the health depends unless cluster is nil.
+func (c *Checker) assessIn(cluster readiness.Cluster, account string, outcome *linkv1.Outcome, output []byte) Reading {
 	r := Reading{Account: account, Outcome: outcome, Output: output}
 	if outcome.GetState() != linkv1.Outcome_STATE_DONE || len(outcome.GetFailures()) > 0 {
 		return r
@@ -46,7 +54,9 @@ func (c *Checker) Assess(account string, outcome *linkv1.Outcome, output []byte)
 	if err != nil {
 		return r
 	}
-	r.Assessment, r.assessed = c.opts.Policy.For(account).Assess(object, outcome.GetCauses()), true
+	policy := c.opts.Policy.For(account)
+	r.Assessment, r.assessed = policy.AssessIn(cluster, object, outcome.GetCauses()), true
+	r.needsCluster = cluster == nil && policy.NeedsCluster(object)
 	if metadata := object.NestedObject("metadata"); metadata["managedFields"] != nil {
 		delete(metadata, "managedFields") // Clouddriver expects the output of kubectl, which omits them.
 		if stripped, err := json.Marshal(object); err == nil {

@@ -1,18 +1,17 @@
 # Statuses of the custom resources that have a built-in rule, reduced to the fields that the rules read.
 # A case has generation 2 unless its metadata says otherwise. "reason" is a part of the expected reason.
 
-# Phases and messages: utils/rollout/rolloututil.go in argoproj/argo-rollouts. The workload generation: the Rollout
-# test data in argoproj/argo-cd.
+# Phases and messages: utils/rollout/rolloututil.go in argoproj/argo-rollouts.
 - apiVersion: argoproj.io/v1alpha1
   kind: Rollout
   cases:
   - {name: stale, want: Progressing, reason: not observed, status: {observedGeneration: "1", phase: Healthy}}
   - {name: stale failure, want: Progressing, reason: not observed, status: {observedGeneration: "1", phase: Degraded}}
-  - name: stale workload
+  - name: unread workload
     want: Progressing
-    reason: not observed
-    metadata: {generation: 3, annotations: {rollout.argoproj.io/workload-generation: "2"}}
-    status: {observedGeneration: "3", phase: Healthy, workloadObservedGeneration: "1"}
+    reason: Deployment "web" was not read
+    spec: {workloadRef: {apiVersion: apps/v1, kind: Deployment, name: web}}
+    status: {observedGeneration: "2", phase: Healthy, workloadObservedGeneration: "1"}
   - name: progressing
     want: Progressing
     reason: more replicas need to be updated

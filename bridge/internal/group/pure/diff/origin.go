@@ -50,9 +50,9 @@ func (o Origins) HasDeployedReplicas() bool {
 	return o.wasDeployed(path{{name: "spec"}, {name: "replicas"}})
 }
 
-// ReplicasManager returns the field manager of the replicas, or "".
-func (o Origins) ReplicasManager() string {
-	return o.all.ownerOf(path{{name: "spec"}, {name: "replicas"}}).manager
+// ReplicasManager returns the field manager of a live object's replicas, or "".
+func ReplicasManager(live plan.Object) string {
+	return parseManagedFields(live).ownerOf(path{{name: "spec"}, {name: "replicas"}}).manager
 }
 
 // MayHaveDroppedFields reports whether the object has a field that an earlier deploy set and a manifest does not set.

@@ -58,6 +58,10 @@ type TrackedObject struct {
 	// RanToCompletion is true once a Job or a Pod has completed. Deleting the object after that is not a failure.
 	RanToCompletion bool         `json:"finished,omitempty"`
 	Soak            SoakedObject `json:"soak,omitzero"`
+	// AutoscaledGeneration is the last generation in which a controller was found to have removed replicas, or 0.
+	AutoscaledGeneration int64 `json:"autoscaledGeneration,omitempty"`
+	// WasEmpty is true once a check has found a new revision healthy without any replicas.
+	WasEmpty bool `json:"wasEmpty,omitempty"`
 	// UptimeDeadline, if set, is when a command stops waiting for containers without a readiness probe to stay up.
 	UptimeDeadline time.Time `json:"uptimeDeadline,omitzero"`
 	// UnobservedVersion is the resourceVersion after the change, if the object's controller had not yet seen that

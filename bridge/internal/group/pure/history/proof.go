@@ -85,7 +85,8 @@ func provenMembers(e *Event, changes []Change) map[string]bool {
 		before := c.FingerprintBefore
 		keptTemplates[c.Member.Name] = before.PodTemplateHash
 		hasPassedWave := c.Member.Phase == rollout.Healthy && e.State.Wave(c.Member.Wave).SoakLeft == 0
-		if hasPassedWave && before.Replicas > 0 { // Without pods, every template is healthy.
+		hadPods := before.Replicas > 0 && !c.Member.IsUnproven
+		if hasPassedWave && hadPods { // Without pods, every template is healthy.
 			hasPassed[before.PodTemplateHash] = true
 		}
 	}

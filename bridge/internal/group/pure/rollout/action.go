@@ -109,6 +109,8 @@ type Result struct {
 	NothingChanged bool
 	// PodsWereReplaced is true if the result of a SoakCheck is Unknown because none of the soaked pods is left.
 	PodsWereReplaced bool
+	// IsUnproven is true if a HealthCheck or a SoakCheck has found a new revision healthy without any replicas.
+	IsUnproven bool
 	// UptimeWasShortened is true if a HealthCheck has limited a wait to its Budget.
 	UptimeWasShortened bool
 }

@@ -19,6 +19,7 @@
 //     wave started.
 //   - No member of the canary may fail, whatever the limit is and however late it fails. The canary is the first wave,
 //     and every further wave up to the first that runs the new revision. It never includes the last wave.
+//   - If no member of the canary had replicas for its whole wave, the canary extends to the next wave.
 //   - A member can also be skipped just before its change. The rollout stops if that leaves it without its canary.
 //   - A wave with a soak time ends only after each of its members has failed or was seen healthy for that long. Time in
 //     which a member's health is unknown does not count, and a completed soak is not repeated.

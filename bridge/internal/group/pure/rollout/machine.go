@@ -205,6 +205,7 @@ func (m *Machine) RecordHealthResult(now time.Time, member string, r Result) {
 		if r.UptimeWasShortened {
 			m.addWarning(shortenedUptimeWarning)
 		}
+		m.recordProof(i, r)
 		m.setHealthy(i)
 	default:
 		m.failMember(i, r)
@@ -287,6 +288,7 @@ func (m *Machine) advance(now time.Time) []Action {
 		if verifications, complete := m.verifyWave(now); !complete {
 			return append(actions, verifications...)
 		}
+		m.extendUnprovenCanary()
 	}
 	if m.state.CountMembers(Pending) > 0 {
 		return append(actions, m.startNextWave(now)...)

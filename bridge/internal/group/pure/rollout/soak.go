@@ -123,6 +123,7 @@ func (m *Machine) RecordSoakResult(now time.Time, member string, r Result) {
 			w.soak.unknownFor = 0
 		}
 		w.soak.left = max(0, w.soak.left-w.soak.checkDuration)
+		m.recordProof(i, r)
 		m.setPhase(i, Soaking, Problem{})
 	case r.Code != Unknown:
 		m.failMember(i, r)

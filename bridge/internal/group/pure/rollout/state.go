@@ -103,6 +103,8 @@ type Member struct {
 	// Changed reports whether the member has, or may have, at least a part of the change.
 	Changed      bool         `json:"changed,omitempty"`
 	Verification Verification `json:"verification,omitzero"`
+	// IsUnproven is true if a new revision had no replicas in the member during a part of its wave.
+	IsUnproven bool `json:"unproven,omitempty"`
 }
 
 // IsParticipant reports whether the rollout has changed the member or intends to.

@@ -18,6 +18,8 @@ type WaveSettings struct {
 	Soak time.Duration `json:"soak,omitempty"`
 	// SoakIsFlexible is true for a default soak until it starts. No user has set it, so it yields to Config.Deadline.
 	SoakIsFlexible bool `json:"flexibleSoak,omitempty"`
+	// CanarySoak is the default soak that the wave gets if it becomes a part of the canary during the rollout.
+	CanarySoak time.Duration `json:"canarySoak,omitempty"`
 	// MaxConcurrent limits the members that are applying or progressing. Zero means no limit.
 	MaxConcurrent int `json:"maxConcurrent,omitempty"`
 	// Required is true if the rollout stops when all members of the wave fail, regardless of Config.MaxFailures.
@@ -79,14 +81,20 @@ func (m *Machine) assignWaves() {
 		}
 		m.state.Waves = append(m.state.Waves, Wave{WaveSettings: wave.WaveSettings, SoakLeft: wave.Soak})
 	}
-	if last := m.state.Wave(len(plan.Waves)); m.cfg.LastWaveReadinessTimeout == 0 &&
-		(last.Soak > 0 || last.MaxConcurrent > 0) {
+	m.storePolicy()
+	m.state.LastCanaryWave, m.state.WaveWarnings, m.dryRunPassed = plan.LastCanaryWave, plan.Warnings, true
+}
+
+// storePolicy stores the policy that the current waves need.
+func (m *Machine) storePolicy() {
+	last := m.state.Wave(len(m.state.Waves))
+	needsHealth := last.Soak > 0 || last.MaxConcurrent > 0
+	if needsHealth && m.cfg.LastWaveReadinessTimeout == 0 {
 		// The caller would check the last wave itself, but these settings need the health of each member.
 		m.cfg.LastWaveReadinessTimeout = m.cfg.ReadinessTimeout
 	}
 	m.state.Policy = &Policy{MaxFailures: m.cfg.MaxFailures, ReadinessTimeout: m.cfg.ReadinessTimeout,
 		LastWaveReadinessTimeout: m.cfg.LastWaveReadinessTimeout, Verifies: m.cfg.Verifies}
-	m.state.LastCanaryWave, m.state.WaveWarnings, m.dryRunPassed = plan.LastCanaryWave, plan.Warnings, true
 }
 
 // hasWaitingMembers reports whether members of the current wave have not started because of its concurrency limit.

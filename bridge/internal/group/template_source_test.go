@@ -1,0 +1,234 @@
+package group
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/readiness"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+const (
+	argoRollout = `{"apiVersion":"argoproj.io/v1alpha1","kind":"Rollout","metadata":{"name":"app","namespace":"n",` +
+		`"annotations":{"fairlead.io/wait":"true"}},` +
+		`"spec":{"replicas":2,"workloadRef":{"apiVersion":"apps/v1","kind":"Deployment","name":"web"}}}`
+	flaggerCanary = `{"apiVersion":"flagger.app/v1beta1","kind":"Canary","metadata":{"name":"app","namespace":"n"},` +
+		`"spec":{"targetRef":{"apiVersion":"apps/v1","kind":"Deployment","name":"web"}}}`
+
+	// These images are Degraded after the analysis of a fake Argo Rollouts controller, and 30 seconds after that.
+	rejectedImage, lateFailingImage = "rejected", "late"
+
+	fakeArgoDelay, fakeArgoAnalysis = 2 * time.Second, 90 * time.Second
+)
+
+// applyTemplate applies the Deployment "web" without replicas, as the template of argoRollout.
+func applyTemplate(image string) command {
+	return applyCommand(strings.Replace(applyWeb(image).stdin, `"replicas":2`, `"replicas":0`, 1))
+}
+
+// runFakeArgoController reconciles argoRollout in a member. Like the real controller, it keeps the previous status
+// until it has seen the Deployment's new generation. Its analysis outlasts the default soak.
+func (w *fixture) runFakeArgoController(t *testing.T, member string) {
+	image, changedAt := any("1"), time.Now().Add(-fakeArgoAnalysis)
+	reconcile := func(c *fakeCluster) {
+		web, phase := c.withStatus(c.objects[webKey]), "Healthy"
+		if imageField(web) != image {
+			image, changedAt = imageField(web), time.Now()
+		}
+		switch age := time.Since(changedAt); {
+		case image == "1": // The stable version needs no analysis.
+		case age < fakeArgoAnalysis:
+			phase = "Progressing"
+		case image == rejectedImage, image == lateFailingImage && age > fakeArgoAnalysis+30*time.Second:
+			phase = "Degraded"
+		}
+		c.statuses[fromJSON(argoRollout).Ref().Key()] = plan.Object{"observedGeneration": "1", "phase": phase,
+			"workloadObservedGeneration": fmt.Sprint(web.NestedObject("metadata")["generation"])}
+	}
+	w.edit(member, reconcile)
+	go func() {
+		for {
+			select {
+			case <-time.After(fakeArgoDelay):
+				w.edit(member, reconcile)
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
+}
+
+func runWithFakeArgo(t *testing.T, name string, test func(t *testing.T, w *fixture)) {
+	t.Helper()
+	runWithDefaults(t, name, func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyTemplate("1"), applyCommand(argoRollout))
+		for account := range w.clusters {
+			w.runFakeArgoController(t, account)
+		}
+		test(t, w)
+	})
+}
+
+// failRolloutLists makes every list of Argo Rollouts fail.
+func (w *fixture) failRolloutLists(reason string) {
+	w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		if strings.Contains(fmt.Sprint(op.GetList().GetKinds()), "argoproj.io") {
+			return serverError(reason, "no list today"), "", nil
+		}
+		return nil, "", nil
+	}
+}
+
+func TestRollout_WaitsForResourceThatUsesChangedTemplate(t *testing.T) {
+	for name, others := range map[string][]command{"both": {applyCommand(argoRollout)}, "only the Deployment": nil} {
+		release := func(image string) *stage {
+			return deployStage(append([]command{applyTemplate(image)}, others...)...)
+		}
+		runWithFakeArgo(t, name+"/rejected", func(t *testing.T, w *fixture) {
+			expectText(t, w.rollOut(t, release(rejectedImage)), "shop-00", "phase is Degraded")
+			w.expect(t, webKey, "rejected 1 1", imageField)
+		})
+		runWithFakeArgo(t, name+"/fails in the soak", func(t *testing.T, w *fixture) {
+			expectText(t, w.rollOut(t, release(lateFailingImage)), "shop-00: failed during the soak", "Degraded")
+			w.expect(t, webKey, "late 1 1", imageField)
+		})
+		runWithFakeArgo(t, name+"/corrects a failure", func(t *testing.T, w *fixture) {
+			w.kubectl("*", applyTemplate(rejectedImage))
+			time.Sleep(2*fakeArgoAnalysis + time.Second)
+			w.mustRollOut(t, release("2"))
+			w.expect(t, webKey, "2 2 2", imageField)
+		})
+	}
+}
+
+func TestRollout_WaitsOnlyForTemplateUsersThatOptIn(t *testing.T) {
+	runWithFakeArgo(t, "no annotation", func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyCommand(annotated(argoRollout, "fairlead.io/wait", "false")))
+		w.mustRollOut(t, deployStage(applyTemplate(rejectedImage)))
+	})
+	runWithFakeArgo(t, "agent has no access to the kind", func(t *testing.T, w *fixture) {
+		w.failRolloutLists("Forbidden")
+		w.mustRollOut(t, deployStage(applyTemplate(rejectedImage)))
+	})
+	runWithFakeArgo(t, "list fails", func(t *testing.T, w *fixture) {
+		w.failRolloutLists("InternalError")
+		expectText(t, w.rollOut(t, deployStage(applyTemplate("2"))), "shop-00: not healthy", "no list today")
+	})
+}
+
+// healthExpectation returns a function that polls an object as Orca does, and checks the result.
+func (w *fixture) healthExpectation(t *testing.T, account, object string) func(hold time.Duration,
+	want clouddriverv1.Health_State, reason string) {
+	ctx := call.WithCaller(t.Context(), call.Caller{Execution: "pipeline"})
+	return func(hold time.Duration, want clouddriverv1.Health_State, reason string) {
+		t.Helper()
+		_, health, err := w.groups().Reader.CheckHealth(ctx, account, inNamespace("-o json get "+object).op(), hold,
+			io.Discard)
+		must.NoError(t, err)
+		if health.GetState() != want || !strings.Contains(health.GetReason(), reason) {
+			t.Errorf("got %v, want %s with %q", health, want, reason)
+		}
+	}
+}
+
+func TestCheckHealth_IgnoresStatusFromBeforeTemplateChange(t *testing.T) {
+	for _, account := range []string{"shop-00", "shops"} {
+		for _, object := range []string{"Rollout.argoproj.io app", "deployment web"} {
+			runWithFakeArgo(t, account+"/"+object, func(t *testing.T, w *fixture) {
+				expectState := w.healthExpectation(t, account, object)
+				expectState(0, clouddriverv1.Health_STATE_UNSPECIFIED, "")
+
+				w.kubectl("shop-00", applyTemplate(rejectedImage))
+				expectState(0, clouddriverv1.Health_STATE_PROGRESSING,
+					`has not observed the latest change of Deployment "web"`)
+				time.Sleep(fakeArgoAnalysis - time.Second)
+				expectState(10*time.Second, clouddriverv1.Health_STATE_FAILED, "phase is Degraded")
+			})
+		}
+	}
+}
+
+func TestDefaultSoak_CoversAwaitedCustomResources(t *testing.T) {
+	db := applyCommand(annotated(database("1"), "fairlead.io/wait", "true"))
+	for value, want := range map[string]string{"1": "", "2": "shop-00: failed during the soak"} {
+		runWithDefaults(t, "ConfigMap with "+value, func(t *testing.T, w *fixture) {
+			w.kubectl("*", applyCommand(configMap("a", "1")), db)
+			w.crashAfter(30*time.Second, "shop-00")
+			expectText(t, w.rollOut(t, deployStage(applyCommand(configMap("a", value)), db)), want)
+		})
+	}
+}
+
+// setFakeFlaggerPhase writes the status of flaggerCanary in every member.
+func (w *fixture) setFakeFlaggerPhase(phase string) {
+	status := fromJSON(fmt.Sprintf(`{"phase":%q,"conditions":[{"type":"Promoted","lastUpdateTime":%q}]}`, phase,
+		time.Now().UTC().Format(time.RFC3339)))
+	for account := range w.clusters {
+		w.edit(account, func(c *fakeCluster) { c.statuses[fromJSON(flaggerCanary).Ref().Key()] = status })
+	}
+}
+
+// recordRevision gives the Deployment "web" of each member the condition that its controller sets for a new revision.
+func (w *fixture) recordRevision() {
+	for account := range w.clusters {
+		w.edit(account, func(c *fakeCluster) {
+			c.statuses[webKey] = plan.Object{"conditions": []any{map[string]any{"type": "Progressing", "status": "True",
+				"lastUpdateTime": time.Now().UTC().Format(time.RFC3339)}}}
+		})
+	}
+}
+
+func runWithFakeFlagger(t *testing.T, name string, test func(t *testing.T, w *fixture)) {
+	t.Helper()
+	succeeded, err := readiness.Compile("status.phase == 'Succeeded'")
+	must.NoError(t, err)
+	policy := readiness.Policy{Rules: readiness.NewRules(
+		readiness.Rule{APIGroup: "flagger.app", Kind: "Canary", Wait: true, Healthy: succeeded})}
+	runWithDefaults(t, name, func(t *testing.T, w *fixture) {
+		w.policies = map[string]readiness.Policy{"shop-00": policy, "shop-01": policy, "shop-02": policy}
+		w.kubectl("*", applyWeb("1"), applyCommand(flaggerCanary))
+		w.recordRevision()
+		time.Sleep(time.Minute)
+		w.setFakeFlaggerPhase("Succeeded")
+		time.Sleep(time.Minute)
+		test(t, w)
+	})
+}
+
+func TestCheckHealth_IgnoresFlaggerStatusFromBeforeRevision(t *testing.T) {
+	for _, object := range []string{"Canary.flagger.app app", "deployment web"} {
+		runWithFakeFlagger(t, object, func(t *testing.T, w *fixture) {
+			expectState := w.healthExpectation(t, "shop-00", object)
+			expectState(0, clouddriverv1.Health_STATE_UNSPECIFIED, "")
+
+			w.kubectl("*", applyWeb("2"))
+			w.recordRevision()
+			expectState(0, clouddriverv1.Health_STATE_PROGRESSING, "has not observed")
+
+			time.Sleep(time.Minute)
+			w.setFakeFlaggerPhase("Progressing")
+			expectState(0, clouddriverv1.Health_STATE_PROGRESSING, "Progressing")
+			w.setFakeFlaggerPhase("Succeeded")
+			expectState(0, clouddriverv1.Health_STATE_UNSPECIFIED, "")
+		})
+	}
+}
+
+func TestSoak_PausesWhileFlaggerAnalyzesConfiguration(t *testing.T) {
+	runWithFakeFlagger(t, "succeeds", func(t *testing.T, w *fixture) {
+		time.AfterFunc(30*time.Second, func() { w.setFakeFlaggerPhase("Progressing") })
+		time.AfterFunc(2*time.Minute, func() { w.setFakeFlaggerPhase("Succeeded") })
+		start := time.Now()
+		w.mustRollOut(t, deployStage(applyCommand(configMap("a", "1")), applyCommand(flaggerCanary)))
+		if elapsed := time.Since(start); elapsed < 2*time.Minute {
+			t.Errorf("succeeded after %s, before the analysis", elapsed)
+		}
+	})
+}

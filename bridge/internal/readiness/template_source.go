@@ -1,0 +1,193 @@
+package readiness
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/internal/health"
+)
+
+// This file handles the custom resources that run the pod template of another object, which is their template source.
+// A change of the source leaves the generation of such a template user as it is, so the user's status looks current
+// before its controller has seen the change.
+
+// Cluster reads the objects on which the health of another object depends.
+type Cluster interface {
+	// Get returns an object, or nil if the object does not exist.
+	Get(kind, namespace, name string) (map[string]any, error)
+	// List calls visit for each object of a kind. A kind that does not exist, or that the account is not permitted to
+	// list, has no objects.
+	List(kind, namespace string, visit func(map[string]any)) error
+}
+
+// templateUserKind describes a kind of template users.
+type templateUserKind struct {
+	group, kind string
+	// sourceRef returns a user's reference to its source, or nil.
+	sourceRef func(user map[string]any) map[string]any
+	// hasObserved reports whether a user's status describes the current template of its source.
+	hasObserved func(user, source map[string]any) bool
+	// scalesSource reports whether a user's controller sets the replicas of its source.
+	scalesSource func(user map[string]any) bool
+	// mayDecideHealth reports whether a Deployment's health can depend on users of this kind, given the rule for the
+	// kind. It saves a list for all other Deployments.
+	mayDecideHealth func(rule Rule, deployment map[string]any) bool
+}
+
+var templateUserKinds = []templateUserKind{
+	{"argoproj.io", "Rollout", argoWorkloadRef, argoHasObserved, argoScalesSource, argoMayDecideHealth},
+	{"flagger.app", "Canary", flaggerTargetRef, flaggerHasObserved, flaggerScalesSource, flaggerMayDecideHealth},
+}
+
+func (k templateUserKind) name() string { return k.kind + "." + k.group }
+
+func (k templateUserKind) rule(p Policy) Rule {
+	return p.Rules.find(objectType{group: k.group, kind: k.kind})
+}
+
+// TemplateUserKinds returns the kinds of template users, such as "Rollout.argoproj.io".
+func TemplateUserKinds() (names []string) {
+	for _, k := range templateUserKinds {
+		names = append(names, k.name())
+	}
+	return names
+}
+
+// findTemplateSource returns the kind of a template user and its reference. ref is nil for any other object.
+func findTemplateSource(object map[string]any) (_ templateUserKind, ref map[string]any) {
+	t := typeOf(object)
+	for _, k := range templateUserKinds {
+		if k.group == t.group && k.kind == t.kind {
+			return k, k.sourceRef(object)
+		}
+	}
+	return templateUserKind{}, nil
+}
+
+// IsTemplateUser reports whether an object runs the pod template of another object.
+func IsTemplateUser(object map[string]any) bool {
+	_, ref := findTemplateSource(object)
+	return ref != nil
+}
+
+// UsesTemplateOf reports whether user runs the pod template of source, which must be in the same namespace.
+func UsesTemplateOf(user, source map[string]any) bool {
+	_, ref := findTemplateSource(user)
+	return ref != nil && ref["kind"] == source["kind"] && stringField(ref, "name") == nameOf(source)
+}
+
+// ScalesTemplateSource reports whether the controller of user sets the replicas of source.
+func ScalesTemplateSource(user, source map[string]any) bool {
+	k, _ := findTemplateSource(user)
+	return UsesTemplateOf(user, source) && k.scalesSource(user)
+}
+
+// NeedsCluster reports whether the object's health can depend on other objects, which only AssessIn reads.
+func (p Policy) NeedsCluster(object map[string]any) bool {
+	if IsTemplateUser(object) {
+		return p.ShouldWaitFor(object)
+	}
+	return len(p.decidingKinds(object)) > 0
+}
+
+// decidingKinds returns the kinds of the template users that can decide the health of an object.
+func (p Policy) decidingKinds(object map[string]any) []templateUserKind {
+	if t := typeOf(object); t.group != "apps" || t.kind != "Deployment" {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(templateUserKinds), func(k templateUserKind) bool {
+		return !k.mayDecideHealth(k.rule(p), object)
+	})
+}
+
+// findAwaitedUsers returns the users of a workload's template that have opted in to health checks.
+func (p Policy) findAwaitedUsers(cluster Cluster, workload map[string]any) (users []map[string]any, _ error) {
+	for _, k := range p.decidingKinds(workload) {
+		err := cluster.List(k.name(), namespaceOf(workload), func(object map[string]any) {
+			if UsesTemplateOf(object, workload) && p.ShouldWaitFor(object) {
+				users = append(users, object)
+			}
+		})
+		if err != nil {
+			return nil, fmt.Errorf("cannot list %s: %w", k.name(), err)
+		}
+	}
+	return users, nil
+}
+
+// MayRunPods reports whether a workload or an awaited user of its template has replicas, or whether that is unknown.
+func (p Policy) MayRunPods(cluster Cluster, workload map[string]any) bool {
+	if !IsScaledToZero(workload) {
+		return true
+	}
+	users, err := p.findAwaitedUsers(cluster, workload)
+	return err != nil || !hasNoPods(workload, users)
+}
+
+// hasNoPods reports whether neither an object nor any user of its template has replicas.
+func hasNoPods(object map[string]any, users []map[string]any) bool {
+	hasReplicas := func(o map[string]any) bool { return !IsScaledToZero(o) }
+	return IsScaledToZero(object) && !slices.ContainsFunc(users, hasReplicas)
+}
+
+// assessThroughUsers returns the health of a workload whose own status is healthy. That status says nothing about the
+// pods that other resources run from its template, so the least healthy of them decides.
+func (p Policy) assessThroughUsers(cluster Cluster, workload map[string]any) Assessment {
+	users, err := p.findAwaitedUsers(cluster, workload)
+	if err != nil {
+		return unknownAssessment(err)
+	}
+
+	worst := healthy()
+	for _, user := range users {
+		status := p.checkTemplateUser(user, workload)
+		status.Reason = describeObject(typeOf(user).kind, nameOf(user)) + ": " + status.Reason
+		if status.State == health.Failed {
+			return overridingAssessment(status)
+		}
+		if status.State != health.Healthy {
+			worst = status
+		}
+	}
+	a := overridingAssessment(worst)
+	a.HasNoPods = hasNoPods(workload, users)
+	return a
+}
+
+// assessTemplateUser returns the health of an awaited template user. cluster may be nil.
+func (p Policy) assessTemplateUser(cluster Cluster, user map[string]any) Assessment {
+	_, ref := findTemplateSource(user)
+	kind, name := stringField(ref, "kind"), stringField(ref, "name")
+	if cluster == nil {
+		return unknownAssessment(fmt.Errorf("%s was not read", describeObject(kind, name)))
+	}
+
+	source, err := cluster.Get(strings.TrimSuffix(kind+"."+typeOf(ref).group, "."), namespaceOf(user), name)
+	if err != nil {
+		return unknownAssessment(fmt.Errorf("cannot read %s: %w", describeObject(kind, name), err))
+	}
+	if source == nil {
+		return overridingAssessment(progressing(describeObject(kind, name) + " does not exist"))
+	}
+	return overridingAssessment(p.checkTemplateUser(user, source))
+}
+
+// checkTemplateUser returns the health of a template user. A status from before the last change of its source proves
+// neither health nor failure.
+func (p Policy) checkTemplateUser(user, source map[string]any) health.Status {
+	if status, observed := checkObservedGeneration(user); !observed {
+		return status
+	}
+	if k, _ := findTemplateSource(user); k.hasObserved(user, source) {
+		return p.Rules.find(typeOf(user)).check(user)
+	}
+	// Show the status, because a controller that rejects the template may never record that it has observed it.
+	return progressing(fmt.Sprintf("the controller has not observed the latest change of %s (last status: %s)",
+		describeObject(typeOf(source).kind, nameOf(source)), cmp.Or(describeStatus(user), "none")))
+}
+
+func describeObject(kind, name string) string {
+	return fmt.Sprintf("%s %q", oneLine(kind, maxNameLength), oneLine(name, maxNameLength))
+}
