@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -120,6 +121,19 @@ func TestRollout_WaitsOnlyForTemplateUsersThatOptIn(t *testing.T) {
 	runWithFakeArgo(t, "list fails", func(t *testing.T, w *fixture) {
 		w.failRolloutLists("InternalError")
 		expectText(t, w.rollOut(t, deployStage(applyTemplate("2"))), "shop-00: not healthy", "no list today")
+	})
+}
+
+func TestRollBack_WaitsForResourceThatUsesRestoredTemplate(t *testing.T) {
+	runWithFakeArgo(t, "only the Deployment", func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyTemplate("2"))
+		w.mustRollOut(t, deployStage(applyTemplate("3")))
+		start := time.Now()
+		w.rollBack(t, revert.RollbackOptions{})
+		w.expect(t, webKey, "2 2 2", imageField)
+		if elapsed := time.Since(start); elapsed < fakeArgoAnalysis {
+			t.Errorf("ended after %s, before the analysis", elapsed)
+		}
 	})
 }
 
