@@ -24,7 +24,7 @@ func fakeKEDA(spec, active string) []command {
 			`"status":{"conditions":[{"type":"Active","status":%q}]}}`, spec, active))}
 }
 
-// scaleToZero is a write to the scale subresource, which leaves zero replicas without a field manager.
+// scaleToZero leaves zero replicas without a field manager, so it stands for any writer.
 func scaleToZero() command { return inNamespace("scale deployment/web --replicas=0") }
 
 func (w *fixture) kubectlAfter(delay time.Duration, member string, c command) {
@@ -40,17 +40,17 @@ func TestScaleToZero_HasSameOwnerInRolloutsAndDriftChecks(t *testing.T) {
 		scale     command
 		isPersons bool
 	}{
-		"idle KEDA":               {fakeKEDA("", "False"), scaleToZero(), false},
-		"KEDA with idle replicas": {fakeKEDA(`"minReplicaCount":2,"idleReplicaCount":0`, "False"), scaleToZero(), false},
-		"only KEDA's autoscaler":  {fakeKEDA("", "")[:1], scaleToZero(), false},
-		"autoscaler from zero":    {[]command{autoscaler("", 0)}, scaleToZero(), false},
-		"Flagger":                 {[]command{applyCommand(flaggerCanary)}, scaleToZero(), false},
-		"migration to a Rollout":  {[]command{applyCommand(migration.Replace(argoRollout))}, scaleToZero(), false},
-		"no autoscaler":           {nil, scaleToZero(), true},
-		"ordinary autoscaler":     {[]command{autoscaler("", 1)}, scaleToZero(), true},
-		"active KEDA":             {fakeKEDA("", "True"), scaleToZero(), true},
-		"KEDA with a minimum":     {fakeKEDA(`"minReplicaCount":1`, "False"), scaleToZero(), true},
-		"edit despite KEDA":       {fakeKEDA("", "False"), editToZero, true},
+		"idle KEDA":              {fakeKEDA("", "False"), scaleToZero(), false},
+		"KEDA idles at zero":     {fakeKEDA(`"minReplicaCount":2,"idleReplicaCount":0`, "False"), scaleToZero(), false},
+		"only KEDA's autoscaler": {fakeKEDA("", "")[:1], scaleToZero(), false},
+		"autoscaler from zero":   {[]command{autoscaler("", 0)}, scaleToZero(), false},
+		"Flagger":                {[]command{applyCommand(flaggerCanary)}, scaleToZero(), false},
+		"migration to a Rollout": {[]command{applyCommand(migration.Replace(argoRollout))}, scaleToZero(), false},
+		"no autoscaler":          {nil, scaleToZero(), true},
+		"ordinary autoscaler":    {[]command{autoscaler("", 1)}, scaleToZero(), true},
+		"active KEDA":            {fakeKEDA("", "True"), scaleToZero(), true},
+		"KEDA with a minimum":    {fakeKEDA(`"minReplicaCount":1`, "False"), scaleToZero(), true},
+		"edit despite KEDA":      {fakeKEDA("", "False"), editToZero, true},
 	} {
 		runWithDefaults(t, name+"/rollout", func(t *testing.T, w *fixture) {
 			w.kubectl("*", c.objects...)

@@ -1,8 +1,9 @@
 // Package scaling decides whether a controller or a person has set the replicas of an object. Rollouts and drift checks
 // share that decision, so a scale that is not drift never stops a rollout.
 //
-// The field manager is rarely enough. An autoscaler writes to the scale subresource, which records no manager for zero
-// replicas, whoever the writer is. The package therefore asks whether a controller would have chosen the replicas.
+// The field manager is not enough. Autoscalers and people both write to the scale subresource, where zero replicas are
+// an omitted field that need not have a manager. The package therefore asks whether a controller would have chosen the
+// replicas.
 package scaling
 
 import (
