@@ -44,8 +44,8 @@ func TestProbes_FollowClouddriversConfiguration(t *testing.T) {
 				f.expectNoAlarm(t)
 			})
 			t.Run("slow shutdown with mutual TLS and a context path", func(t *testing.T) {
-				clouddriver := runClouddriver(t, dir, slices.Concat(mutualTLS, storeSettings("ok-http-client", keyStore),
-					[]string{"--server.servlet.context-path=/clouddriver"})...)
+				settings := slices.Concat(mutualTLS, storeSettings("ok-http-client", keyStore))
+				clouddriver := runClouddriver(t, dir, append(settings, "--server.servlet.context-path=/clouddriver")...)
 				f.awaitPassedChecks(t)
 				defer f.script("UNLOCK TABLES")(t)
 				f.script("LOCK TABLES tasks WRITE")(t) // A stopping Clouddriver waits for this table.
