@@ -184,7 +184,7 @@ func (w *Writer) PopulatedGroups(ctx context.Context) (map[cats.Group]bool, erro
 }
 
 // minEntriesPerQuery is the least that a row group counts toward the rate, which also limits the rate of queries.
-const minEntriesPerQuery = 50
+const minEntriesPerQuery = 20
 
 // FindEditedGroups returns the account's row groups in which a row contradicts its stored hash, or a link its ID. It
 // reads every row and link, and pauses to stay within Options.VerifyEntriesPerSecond.

@@ -2,6 +2,8 @@ package session
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/internal/wake"
@@ -25,8 +27,9 @@ func (s *Service) verifySmallFleet(ctx context.Context) {
 		if s.isAuditing() {
 			continue
 		}
-		for _, c := range s.auditCandidates() {
-			s.verifyAccount(ctx, c.account)
+		// In a random order, an account could wait for two passes.
+		for _, account := range slices.Sorted(maps.Keys(s.sampleCachedAccounts(s.cfg.AuditThreshold))) {
+			s.verifyAccount(ctx, account)
 		}
 	}
 }
