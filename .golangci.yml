@@ -68,7 +68,7 @@ linters:
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the console reads and changes state only through the admin API"}
         group-pure:
-          files: ["**/bridge/internal/group/pure/**", "!$test"]
+          files: ["**/bridge/internal/group/pure/**", "**/bridge/internal/kube/**", "!$test"]
           deny:
             - {pkg: context, desc: "a pure package does no I/O"}
         install-render:

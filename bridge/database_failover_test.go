@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -32,7 +32,7 @@ type replicatedInstall struct {
 
 func newReplicatedInstall(t *testing.T) *replicatedInstall {
 	i := &replicatedInstall{t: t, database: testdb.StartReplicated(t, testdb.DefaultKind()),
-		clusters:      &fakeObjects{Objects: map[string]plan.Object{}},
+		clusters:      &fakeObjects{Objects: map[string]kube.Object{}},
 		canaryStarted: make(chan struct{}, 1), canaryMayFail: make(chan struct{})}
 	i.endpoint = faultnet.Start(t, i.database.PrimaryAddress)
 	dsn := strings.Replace(i.database.PrimaryDSN, i.database.PrimaryAddress, i.endpoint.Address(), 1)

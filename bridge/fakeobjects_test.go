@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -18,7 +18,7 @@ import (
 type fakeObjects struct {
 	mu sync.Mutex
 	// Objects is indexed by account and resource name, as in "cafe-1/web".
-	Objects  map[string]plan.Object `json:"objects"`
+	Objects  map[string]kube.Object `json:"objects"`
 	Revision int                    `json:"revision"`
 	// denied holds the writes that fail after a successful dry run, as in "patch cafe-1".
 	denied map[string]bool
@@ -34,7 +34,7 @@ func (f *fakeObjects) deny(writes ...string) {
 }
 
 // get returns an object, or nil. Stored objects are never modified.
-func (f *fakeObjects) get(account, name string) plan.Object {
+func (f *fakeObjects) get(account, name string) kube.Object {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.Objects[account+"/"+name]
@@ -56,13 +56,13 @@ func (f *fakeObjects) handle(start *linkv1.Start) (string, *linkv1.Failure) {
 		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "NotFound", Code: 404,
 			Message: fmt.Sprintf("%q not found", op.GetGet().GetName())}
 	case op.GetList() != nil:
-		items := []plan.Object{}
+		items := []kube.Object{}
 		for key, o := range f.Objects {
 			if strings.HasPrefix(key, account+"/") && o.Ref().HasKind(op.GetList().GetKinds()...) {
 				items = append(items, o)
 			}
 		}
-		return encodeOutput(plan.Object{"apiVersion": "v1", "kind": "List", "items": items})
+		return encodeOutput(kube.Object{"apiVersion": "v1", "kind": "List", "items": items})
 	case op.GetApply() != nil:
 		return f.write("apply", account, "", op.GetApply().GetManifests(), dryRun)
 	case op.GetPatch().GetType() == "merge":
@@ -82,7 +82,7 @@ func (f *fakeObjects) write(verb, account, name string, content []byte, dryRun b
 		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Forbidden", Code: 403,
 			Message: "admission webhook denied the request"}
 	}
-	patch, err := plan.Decode(content)
+	patch, err := kube.Decode(content)
 	if err != nil {
 		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()}
 	}
@@ -100,7 +100,7 @@ func (f *fakeObjects) write(verb, account, name string, content []byte, dryRun b
 	if o["spec"] != nil {
 		metadata["generation"], o["status"] = f.Revision, map[string]any{"observedGeneration": f.Revision}
 	}
-	o = mergeObjects(o, plan.Object{"metadata": metadata})
+	o = mergeObjects(o, kube.Object{"metadata": metadata})
 	if !dryRun {
 		f.Objects[key] = o
 	}
@@ -108,7 +108,7 @@ func (f *fakeObjects) write(verb, account, name string, content []byte, dryRun b
 }
 
 // mergeObjects returns a copy of o with a JSON merge patch applied.
-func mergeObjects(o, patch plan.Object) map[string]any {
+func mergeObjects(o, patch kube.Object) map[string]any {
 	merged := map[string]any{}
 	maps.Copy(merged, o)
 	for name, value := range patch {
@@ -124,7 +124,7 @@ func mergeObjects(o, patch plan.Object) map[string]any {
 	return merged
 }
 
-func encodeOutput(o plan.Object) (string, *linkv1.Failure) {
+func encodeOutput(o kube.Object) (string, *linkv1.Failure) {
 	content, err := json.Marshal(o)
 	if err != nil {
 		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()}

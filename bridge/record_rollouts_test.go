@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -39,7 +39,7 @@ func (s rolloutScenario) members() []string {
 
 // recordRollouts runs rolloutScenarios, and saves what verifyRollouts needs.
 func recordRollouts(t *testing.T, b *bridgetest.Bridge, folder string) {
-	clusters := &fakeObjects{Objects: map[string]plan.Object{}}
+	clusters := &fakeObjects{Objects: map[string]kube.Object{}}
 	for _, s := range rolloutScenarios {
 		connectFakeAgent(t, b, clusters.handle, s.members()...)
 		definition := fmt.Sprintf(`{"name":%q,"accounts":["%[1]s-*"],"waves":[1,2],"autoRollback":%t,"substitute":true,`+

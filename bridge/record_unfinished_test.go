@@ -9,7 +9,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -35,7 +35,7 @@ const (
 
 // recordUnfinishedWork leaves a waiting rollback, a member that is behind and a checkpoint in the database.
 func recordUnfinishedWork(t *testing.T, b *bridgetest.Bridge, folder string) {
-	clusters := &fakeObjects{Objects: map[string]plan.Object{}}
+	clusters := &fakeObjects{Objects: map[string]kube.Object{}}
 	recordWaitingRollback(t, b, clusters)
 	recordMemberBehind(t, b, clusters)
 	recordCheckpoint(t, b, clusters)

@@ -15,8 +15,8 @@ import (
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -95,7 +95,7 @@ func (f *fakeFleet) handle(start *linkv1.Start) (string, *linkv1.Failure) {
 	case op.GetPatch() != nil:
 		content, err = jsonpatch.MergePatch(content, op.GetPatch().GetPatch())
 	}
-	object, decodeErr := plan.Decode(content)
+	object, decodeErr := kube.Decode(content)
 	if err := errors.Join(err, decodeErr); err != nil {
 		f.t.Errorf("the fake agent cannot run %v: %v", op, err)
 		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Invalid", Code: 422}

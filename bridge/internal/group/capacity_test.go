@@ -14,9 +14,9 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -149,7 +149,7 @@ func TestAdmit_RollbacksAndSingleAccountsDoNotWaitForGroups(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		g, start := w.groups(), time.Now()
 		defer occupy(t, g, "shop-00")()
-		get := member.NewGet(plan.Ref{Kind: "deployment", Name: "web"})
+		get := member.NewGet(kube.Ref{Kind: "deployment", Name: "web"})
 		if _, a := g.pool.RollbackClient("shops").GetObject(t.Context(), "shop-00", get); !a.OK() {
 			t.Error(a.ErrorMessage(nil))
 		}
@@ -209,7 +209,7 @@ func TestAdmit_BlockedChangesLeaveRoomForReads(t *testing.T) {
 		}
 		synctest.Wait()
 		_, result := g.pool.Client("shops").GetObject(t.Context(), "shop-00",
-			member.NewGet(plan.Ref{Kind: "deployment", Name: "web"}))
+			member.NewGet(kube.Ref{Kind: "deployment", Name: "web"}))
 		expectText(t, result.ErrorMessage(nil), "")
 	})
 }

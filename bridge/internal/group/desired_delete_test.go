@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -110,7 +110,7 @@ func TestSync_ContinuesWithoutRejectedApplication(t *testing.T) {
 			}
 			w.syncAutomatically(t, time.Minute)
 			w.expect(t, webKey, "1 1 1 1", imageField)
-			w.expect(t, "namespace//new", "1 1 1 -", func(o plan.Object) any { return o.Labels()["pr"] })
+			w.expect(t, "namespace//new", "1 1 1 -", func(o kube.Object) any { return o.Labels()["pr"] })
 			w.expectBehind(t, "- - - Forbidden", previewKey)
 			w.intercept = nil
 			w.expectSync(t, "- - - ok,ok")

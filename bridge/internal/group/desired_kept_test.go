@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/jsonmergepatch"
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -27,7 +27,7 @@ func (w *fixture) mergeLikeKubectl(t *testing.T) {
 		if op.GetApply() == nil && !isStrategic {
 			return nil, "", nil
 		}
-		refs, err := plan.ChangedObjects(op)
+		refs, err := kube.ChangedObjects(op)
 		must.NoError(t, err)
 		key := refs[0].Key()
 
@@ -49,8 +49,8 @@ func (w *fixture) mergeLikeKubectl(t *testing.T) {
 	}
 }
 
-func createApplyPatch(t *testing.T, live, manifest plan.Object) []byte {
-	original := []byte(live.Annotation(plan.LastAppliedAnnotation))
+func createApplyPatch(t *testing.T, live, manifest kube.Object) []byte {
+	original := []byte(live.Annotation(kube.LastAppliedAnnotation))
 	modified := []byte(toJSON(manifest))
 	current := []byte(toJSON(live))
 	if !live.Ref().HasKind("deployment") {
@@ -65,7 +65,7 @@ func createApplyPatch(t *testing.T, live, manifest plan.Object) []byte {
 	return patch
 }
 
-func mergePatch(t *testing.T, live plan.Object, patch []byte) plan.Object {
+func mergePatch(t *testing.T, live kube.Object, patch []byte) kube.Object {
 	merged, err := jsonpatch.MergePatch([]byte(toJSON(live)), patch)
 	if live.Ref().HasKind("deployment") {
 		merged, err = strategicpatch.StrategicMergePatch([]byte(toJSON(live)), patch, appsv1.Deployment{})
@@ -110,8 +110,8 @@ func removeVariable(name string) *stage {
 }
 
 // variableField returns the value of an environment variable, or "unset".
-func variableField(name string) func(plan.Object) any {
-	return func(o plan.Object) any {
+func variableField(name string) func(kube.Object) any {
+	return func(o kube.Object) any {
 		for _, item := range o.NestedObject("spec", "template", "spec").ListField("containers")[0].ListField("env") {
 			if item["name"] == name {
 				return item["value"]
@@ -250,7 +250,7 @@ func TestDesiredState_KeepsPatchOfOtherKinds(t *testing.T) {
 				deployStage(applyCommand(manifest("2"))))
 			w.addMember()
 			w.sync(t)
-			patchedKey := func(o plan.Object) any { return o.NestedObject("data")["b"] }
+			patchedKey := func(o kube.Object) any { return o.NestedObject("data")["b"] }
 			w.expect(t, kind+"/n/a", "bmV3 bmV3 bmV3 bmV3", patchedKey)
 		})
 	}

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -31,7 +31,7 @@ func TestDesiredState_FollowsPatch(t *testing.T) {
 		w.expectBehind(t, "- Behind - Behind")
 		w.syncAutomatically(t, time.Minute)
 		w.expect(t, webKey, "3 3 3 3", imageField)
-		w.expect(t, webKey, "1 1 1 1", func(o plan.Object) any { return imageField(o.LastApplied()) })
+		w.expect(t, webKey, "1 1 1 1", func(o kube.Object) any { return imageField(o.LastApplied()) })
 		w.expectBehind(t, "- - - -")
 		w.rollBack(t, revert.RollbackOptions{RolloutID: w.newestRollout(t).ID})
 		w.expect(t, webKey, "3 2 3 -", imageField)
@@ -95,7 +95,7 @@ func TestDesiredState_FollowsPatch(t *testing.T) {
 			`[{"op":"replace","path":"/spec/strategy/a~1b","value":"2"}]`)))
 		w.addMember()
 		w.expectSync(t, "- - - ok")
-		w.expect(t, webKey, "2 2 2 2", func(o plan.Object) any { return o.NestedObject("spec", "strategy")["a/b"] })
+		w.expect(t, webKey, "2 2 2 2", func(o kube.Object) any { return o.NestedObject("spec", "strategy")["a/b"] })
 	})
 	run("not if the manifest lacks a list", func(t *testing.T, w *fixture) {
 		w.kubectl("*", inNamespace(`patch deployment web --patch {"spec":{"hosts":["a"]}}`))
@@ -152,7 +152,7 @@ func TestDesiredState_FollowsEnabledVersion(t *testing.T) {
 		setTraffic("Disable", "v001", "off")
 		w.addMember()
 		w.expectSync(t, "- - - ok")
-		traffic := func(o plan.Object) any { return o.Labels()["traffic"] }
+		traffic := func(o kube.Object) any { return o.Labels()["traffic"] }
 		w.expect(t, "replicaset/n/api-v000", "on on on on", traffic)
 		w.expect(t, "replicaset/n/api-v001", "off off off -", traffic)
 	})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -31,11 +32,11 @@ const newNamespace = "new"
 
 // fakeCluster simulates a member's API server, controllers and agent. The fixture's mutex guards it.
 type fakeCluster struct {
-	objects map[string]plan.Object
+	objects map[string]kube.Object
 	// previous has the pod template that an undo restores.
 	previous map[string]any
 	// statuses has the status fields that a fake controller has written.
-	statuses map[string]plan.Object
+	statuses map[string]kube.Object
 	// behavior, if set, replaces the image of every workload when its status is computed.
 	behavior string
 	// crashingSince, if set, is the start of the crash loop that the agent reports as a cause.
@@ -61,8 +62,8 @@ type fakeCluster struct {
 
 func newFakeCluster() *fakeCluster {
 	return &fakeCluster{
-		objects: map[string]plan.Object{}, previous: map[string]any{}, updated: make(chan struct{}), process: "1",
-		ledger: map[string]bool{}, capabilities: []link.Capability{link.Current}, statuses: map[string]plan.Object{},
+		objects: map[string]kube.Object{}, previous: map[string]any{}, updated: make(chan struct{}), process: "1",
+		ledger: map[string]bool{}, capabilities: []link.Capability{link.Current}, statuses: map[string]kube.Object{},
 	}
 }
 
@@ -82,8 +83,8 @@ func toJSON(value any) string {
 	return string(content)
 }
 
-func fromJSON(content string) plan.Object {
-	o, err := plan.Decode([]byte(content))
+func fromJSON(content string) kube.Object {
+	o, err := kube.Decode([]byte(content))
 	if err != nil {
 		panic(fmt.Sprint(err, ": ", content))
 	}
@@ -91,7 +92,7 @@ func fromJSON(content string) plan.Object {
 }
 
 func objectKey(kind, namespace, name string) string {
-	ref := plan.Ref{Kind: strings.Replace(kind, ".v1.", ".", 1), Namespace: cmp.Or(namespace, "default"), Name: name}
+	ref := kube.Ref{Kind: strings.Replace(kind, ".v1.", ".", 1), Namespace: cmp.Or(namespace, "default"), Name: name}
 	if ref.HasKind("namespace", "customResourceDefinition") {
 		ref.Namespace = ""
 	}
@@ -99,7 +100,7 @@ func objectKey(kind, namespace, name string) string {
 }
 
 func notFound(kind, name string) *linkv1.Outcome {
-	return serverError("NotFound", fmt.Sprintf("%s %q not found", plan.Plural(plan.NormalizeKind(kind)), name))
+	return serverError("NotFound", fmt.Sprintf("%s %q not found", kube.Plural(kube.NormalizeKind(kind)), name))
 }
 
 // run returns the outcome and the output of an operation.
@@ -115,7 +116,7 @@ func (c *fakeCluster) run(op *linkv1.Operation) (*linkv1.Outcome, string) {
 		}
 		return notFound(o.Get.GetKind(), o.Get.GetName()), ""
 	case *linkv1.Operation_List:
-		items := []plan.Object{}
+		items := []kube.Object{}
 		for _, key := range c.selectKeys(o.List.GetKinds()[0], o.List.GetNamespace(), o.List.GetLabelSelector()) {
 			items = append(items, c.withStatus(c.objects[key]))
 		}
@@ -167,7 +168,7 @@ func (c *fakeCluster) selectKeys(kind, namespace, selector string) (keys []strin
 
 // put runs an apply, a create or a replace of one JSON manifest.
 func (c *fakeCluster) put(op *linkv1.Operation) (*linkv1.Outcome, string) {
-	o := fromJSON(string(plan.Manifests(op)))
+	o := fromJSON(string(kube.Manifests(op)))
 	ref, metadata := o.Ref(), o.NestedObject("metadata")
 	if ref.Name == "" {
 		return serverError("Invalid", "metadata.name: Required value"), ""
@@ -191,7 +192,7 @@ func (c *fakeCluster) put(op *linkv1.Operation) (*linkv1.Outcome, string) {
 		return serverError("Invalid", "spec.template: field is immutable"), ""
 	}
 	if op.GetApply() != nil {
-		annotations := map[string]any{plan.LastAppliedAnnotation: toJSON(o)}
+		annotations := map[string]any{kube.LastAppliedAnnotation: toJSON(o)}
 		maps.Copy(annotations, metadata.NestedObject("annotations"))
 		metadata["annotations"] = annotations
 	}
@@ -208,7 +209,7 @@ func (c *fakeCluster) put(op *linkv1.Operation) (*linkv1.Outcome, string) {
 	return outcome, toJSON(c.withStatus(o))
 }
 
-func (c *fakeCluster) store(key string, o plan.Object) {
+func (c *fakeCluster) store(key string, o kube.Object) {
 	c.bumpVersion()
 	live, verb, uid := c.objects[key], "create", fmt.Sprint("uid-", c.version)
 	o.NestedObject("metadata")["creationTimestamp"] = time.Now().UTC().Format(time.RFC3339)
@@ -248,7 +249,7 @@ func (c *fakeCluster) delete(op *linkv1.Delete) *linkv1.Outcome {
 }
 
 // collectGarbage deletes or orphans the objects whose first owner was deleted.
-func (c *fakeCluster) collectGarbage(owner plan.Object, orphan bool) {
+func (c *fakeCluster) collectGarbage(owner kube.Object, orphan bool) {
 	for key, o := range c.objects {
 		switch owners := o.NestedObject("metadata").ListField("ownerReferences"); {
 		case owner.Ref().HasKind("namespace") && o.Ref().Namespace == owner.Ref().Name,
@@ -310,7 +311,7 @@ func applyPatch(content []byte, patch *linkv1.Patch) ([]byte, error) {
 }
 
 // withStatus returns a copy of an object with the status that its controller would give it.
-func (c *fakeCluster) withStatus(stored plan.Object) plan.Object {
+func (c *fakeCluster) withStatus(stored kube.Object) kube.Object {
 	o := fromJSON(toJSON(stored))
 	o.NestedObject("metadata")["resourceVersion"], o.NestedObject("metadata")["generation"] = fmt.Sprint(c.version), 1
 	image := cmp.Or(c.behavior, o.NestedObject("spec", "template").StringField("image"))

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -56,7 +56,7 @@ func versioned(manifest, version string) string {
 	metadata["name"] = name + "-" + version
 	metadata["annotations"] = map[string]any{
 		"artifact.spinnaker.io/name": name, "artifact.spinnaker.io/version": version,
-		"artifact.spinnaker.io/type": "kubernetes/" + plan.NormalizeKind(o.StringField("kind")),
+		"artifact.spinnaker.io/type": "kubernetes/" + kube.NormalizeKind(o.StringField("kind")),
 	}
 	return toJSON(o)
 }

@@ -20,9 +20,9 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -383,7 +383,7 @@ func (w *fixture) kubectl(member string, commands ...command) {
 }
 
 // expect compares a field of one object in all members with a list. "-" means that the object is missing.
-func (w *fixture) expect(t *testing.T, key, want string, field func(plan.Object) any) {
+func (w *fixture) expect(t *testing.T, key, want string, field func(kube.Object) any) {
 	t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -400,13 +400,13 @@ func (w *fixture) expect(t *testing.T, key, want string, field func(plan.Object)
 	}
 }
 
-func imageField(o plan.Object) any { return o.NestedObject("spec", "template")["image"] }
+func imageField(o kube.Object) any { return o.NestedObject("spec", "template")["image"] }
 
-func argsField(o plan.Object) any { return o.NestedObject("spec", "template")["args"] }
+func argsField(o kube.Object) any { return o.NestedObject("spec", "template")["args"] }
 
-func replicasField(o plan.Object) any { return o.NestedObject("spec")["replicas"] }
+func replicasField(o kube.Object) any { return o.NestedObject("spec")["replicas"] }
 
-func dataField(o plan.Object) any { return o.NestedObject("data")["a"] }
+func dataField(o kube.Object) any { return o.NestedObject("data")["a"] }
 
 func expectText(t *testing.T, got string, wants ...string) {
 	t.Helper()

@@ -13,9 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/query"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/cachefields"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -109,7 +109,7 @@ func (c *fakeCache) poll(t *testing.T, execution, args string) (r pollResult) {
 	var output bytes.Buffer
 	outcome, health, err := g.Reader.CheckHealth(ctx, "shops", op, 0, &output)
 	r.problem = (&member.Result{Outcome: outcome, Err: err}).ErrorMessage(nil)
-	object, _ := plan.Decode(output.Bytes()) // A failed read has no object.
+	object, _ := kube.Decode(output.Bytes()) // A failed read has no object.
 	r.healthy, r.member = r.problem == "" && health == nil, object.Annotation(query.MemberAnnotation)
 	slices.Sort(r.reads)
 	return r

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -17,7 +17,7 @@ func (w *fixture) delayLastWave() {
 }
 
 // editCanaryReads modifies each workload that is read from shop-00. edit gets the time since this call.
-func (w *fixture) editCanaryReads(edit func(o plan.Object, elapsed time.Duration)) {
+func (w *fixture) editCanaryReads(edit func(o kube.Object, elapsed time.Duration)) {
 	w.servePods()
 	start, listPods := time.Now(), w.intercept
 	w.intercept = func(member string, op *linkv1.Operation) (outcome *linkv1.Outcome, output string, err error) {
@@ -60,7 +60,7 @@ func TestRollout_ChecksAllMembersLast(t *testing.T) {
 	})
 	runWithFixture(t, "canary is being scaled up", func(t *testing.T, w *fixture) {
 		w.delayLastWave()
-		w.editCanaryReads(func(o plan.Object, elapsed time.Duration) {
+		w.editCanaryReads(func(o kube.Object, elapsed time.Duration) {
 			if elapsed > 20*time.Second {
 				o.NestedObject("spec")["replicas"] = 5
 			}
@@ -108,7 +108,7 @@ func TestSoak_DistinguishesDrainFromFailure(t *testing.T) {
 		runWithSoak(t, name, func(t *testing.T, w *fixture) {
 			w.setCanaryPods("a", "b")
 			time.AfterFunc(22*time.Second, func() { w.setCanaryPods(c.podsAfterDrain...) })
-			w.editCanaryReads(func(o plan.Object, elapsed time.Duration) {
+			w.editCanaryReads(func(o kube.Object, elapsed time.Duration) {
 				if status := o.NestedObject("status"); elapsed > 22*time.Second && elapsed < 32*time.Second {
 					status["readyReplicas"], status["availableReplicas"] = c.ready, c.ready
 				}
@@ -121,7 +121,7 @@ func TestSoak_DistinguishesDrainFromFailure(t *testing.T) {
 		})
 	}
 	runWithSoak(t, "no pod lasts", func(t *testing.T, w *fixture) {
-		w.editCanaryReads(func(_ plan.Object, elapsed time.Duration) {
+		w.editCanaryReads(func(_ kube.Object, elapsed time.Duration) {
 			w.setCanaryPods(fmt.Sprint("a", int(elapsed.Seconds())/20))
 		})
 		expectText(t, w.rollOut(t, deployWebWithSelector()), "all pods were replaced")
@@ -135,7 +135,7 @@ func TestSoak_FollowsPodsOfCustomResource(t *testing.T) {
 	for name, want := range map[string]string{"scale up": "", "restart": `container "app" restarted`} {
 		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
 			w.specs[0].Accounts = []string{"shop-00"}
-			w.editCanaryReads(func(o plan.Object, elapsed time.Duration) {
+			w.editCanaryReads(func(o kube.Object, elapsed time.Duration) {
 				status := `{"observedGeneration":"1","phase":"Healthy","readyReplicas":2}`
 				switch {
 				case elapsed < 20*time.Second || elapsed > 30*time.Second:
@@ -158,7 +158,7 @@ func TestSoak_IgnoresRestartsOfTerminatedPods(t *testing.T) {
 	runWithDefaults(t, "evicted pod", func(t *testing.T, w *fixture) {
 		w.putPod("web-abc", 1)
 		w.clusters["shop-00"].objects["pod/n/web-abc-x"].NestedObject("status")["phase"] = "Failed"
-		w.editCanaryReads(func(plan.Object, time.Duration) {})
+		w.editCanaryReads(func(kube.Object, time.Duration) {})
 		read := w.intercept
 		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			outcome, output, err := read(member, op)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -256,7 +256,7 @@ func TestPlanningRead_SharesListsOfDeploy(t *testing.T) {
 		w.kubectl("*", version("same", "v000"), version("1", "v001"))
 		w.kubectl("shop-02", version("different", "v001"), version("2", "v002"))
 		output, scope, problem := w.planningRead(t, "Deploy", "shop-00", "get configMap")
-		items, err := plan.DecodeManifests([]byte(output))
+		items, err := kube.DecodeManifests([]byte(output))
 		if scope != call.ReadScopeMerged || problem != "" || err != nil || len(items) != 3 {
 			t.Fatalf("got scope %d, %q, %v and %s", scope, problem, err, output)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -237,7 +237,7 @@ func TestCommand_AppliesEachDocumentMemberByMember(t *testing.T) {
 			return applyCommand("---\n" + configMap("a", value) + "\n---\n" + applyWeb(image).stdin).op()
 		}
 		output, problem := w.run(t, documents("1", "1"), true)
-		objects, err := plan.DecodeManifests([]byte(output))
+		objects, err := kube.DecodeManifests([]byte(output))
 		must.NoError(t, err)
 		if problem != "" || len(objects) != 2 || objects[1].Ref().Key() != webKey || len(w.desired) != 2 {
 			t.Errorf("got %q and %s, want a list of both objects, and both in the desired state", problem, output)

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
@@ -352,7 +352,7 @@ func TestRollBack_ReportsDependentsThatStay(t *testing.T) {
 			w.forbidDeletes("ControllerRevision")
 			for _, dryRun := range []bool{true, false} {
 				expectText(t, w.rollBack(t, revert.RollbackOptions{DryRun: dryRun}), "back 3 of 3",
-					"kept "+plan.NormalizeKind(kind)+" web-1")
+					"kept "+kube.NormalizeKind(kind)+" web-1")
 			}
 			w.expectCanaryObjects(t, key)
 		})

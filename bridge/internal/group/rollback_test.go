@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -41,7 +41,7 @@ func (w *fixture) rollBack(t *testing.T, opts revert.RollbackOptions) string {
 func (w *fixture) dump() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	all := map[string]plan.Object{}
+	all := map[string]kube.Object{}
 	for name, c := range w.clusters {
 		for key, stored := range c.objects {
 			o := fromJSON(toJSON(stored))

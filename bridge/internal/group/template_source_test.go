@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -50,7 +50,7 @@ func (w *fixture) runFakeArgoController(t *testing.T, member string) {
 		case image == rejectedImage, image == lateFailingImage && age > fakeArgoAnalysis+30*time.Second:
 			phase = "Degraded"
 		}
-		c.statuses[fromJSON(argoRollout).Ref().Key()] = plan.Object{"observedGeneration": "1", "phase": phase,
+		c.statuses[fromJSON(argoRollout).Ref().Key()] = kube.Object{"observedGeneration": "1", "phase": phase,
 			"workloadObservedGeneration": fmt.Sprint(web.NestedObject("metadata")["generation"])}
 	}
 	w.edit(member, reconcile)
@@ -193,7 +193,7 @@ func (w *fixture) setFakeFlaggerPhase(phase string) {
 func (w *fixture) recordRevision() {
 	for account := range w.clusters {
 		w.edit(account, func(c *fakeCluster) {
-			c.statuses[webKey] = plan.Object{"conditions": []any{map[string]any{"type": "Progressing", "status": "True",
+			c.statuses[webKey] = kube.Object{"conditions": []any{map[string]any{"type": "Progressing", "status": "True",
 				"lastUpdateTime": time.Now().UTC().Format(time.RFC3339)}}}
 		})
 	}

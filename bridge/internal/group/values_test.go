@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -34,11 +35,11 @@ func (w *fixture) deployVersion(t *testing.T, value string) string {
 	t.Helper()
 	output, problem := w.run(t, inNamespace("-o json get configMap").op(), false)
 	expectText(t, problem, "")
-	items, err := plan.DecodeManifests([]byte(output))
+	items, err := kube.DecodeManifests([]byte(output))
 	must.NoError(t, err)
 	manifest, number := configMap("a", value), len(items)
 	for _, item := range items {
-		if plan.EqualIgnoringMetadata(item.Annotation(plan.LastAppliedAnnotation), manifest) {
+		if kube.EqualIgnoringMetadata(item.Annotation(kube.LastAppliedAnnotation), manifest) {
 			_, number, _ = item.Version()
 			break
 		}

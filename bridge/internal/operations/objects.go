@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -15,16 +15,16 @@ const maxObjectKeysBytes = 1<<16 - 1
 
 // ObjectKeys returns the value of store.Operation.ObjectKeys for a mutation. outcome is nil until the mutation ends.
 func ObjectKeys(op *linkv1.Operation, outcome *linkv1.Outcome) string {
-	refs, err := plan.ChangedObjects(op)
+	refs, err := kube.ChangedObjects(op)
 	if selector := cmp.Or(op.GetApply().GetLabelSelector(), op.GetCreate().GetLabelSelector()); selector != "" {
-		refs = selectManifests(refs, plan.Manifests(op), selector)
+		refs = selectManifests(refs, kube.Manifests(op), selector)
 	}
 	// Only the result of a delete has the names that a selector matched, and the account's default namespace.
 	if op.GetDelete() != nil && outcome.GetState() == linkv1.Outcome_STATE_DONE &&
 		(op.GetDelete().GetName() == "" || len(outcome.GetEffects()) > 0) {
 		refs = nil
 		for _, effect := range outcome.GetEffects() {
-			refs = append(refs, plan.Ref{Kind: cmp.Or(effect.GetResource(), op.GetDelete().GetKind()),
+			refs = append(refs, kube.Ref{Kind: cmp.Or(effect.GetResource(), op.GetDelete().GetKind()),
 				Namespace: effect.GetNamespace(), Name: effect.GetName()})
 		}
 	}
@@ -50,8 +50,8 @@ func ObjectKeys(op *linkv1.Operation, outcome *linkv1.Outcome) string {
 
 // selectManifests returns the references of the manifests that a label selector matches. refs has one for each
 // manifest.
-func selectManifests(refs []plan.Ref, manifests []byte, labelSelector string) (selected []plan.Ref) {
-	objects, decodeErr := plan.DecodeManifests(manifests)
+func selectManifests(refs []kube.Ref, manifests []byte, labelSelector string) (selected []kube.Ref) {
+	objects, decodeErr := kube.DecodeManifests(manifests)
 	selector, err := labels.Parse(labelSelector)
 	if decodeErr != nil || err != nil {
 		return refs

@@ -6,7 +6,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
@@ -15,7 +15,7 @@ import (
 // verification Job, the result is the same for all accounts, and the call succeeds while the bridge loads accounts.
 func (s *Server) ValidateManifests(_ context.Context, request *connect.Request[clouddriverv1.ValidateManifestsRequest],
 ) (*connect.Response[clouddriverv1.ValidateManifestsResponse], error) {
-	var manifests []plan.Object
+	var manifests []kube.Object
 	for _, manifest := range request.Msg.GetManifests() {
 		manifests = append(manifests, manifest.AsMap())
 	}

@@ -13,13 +13,13 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rolloutview"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -180,7 +180,7 @@ func rollbackToProto(groupName string, report *rollback.Report) *adminv1.Rollbac
 			if member.GetReasonCode() == "" && o.IsProblem() {
 				member.ReasonCode = string(o.ReasonCode)
 			}
-			member.Resources = append(member.Resources, &adminv1.Rollback_Resource{Kind: plan.NormalizeKind(o.Ref.Kind),
+			member.Resources = append(member.Resources, &adminv1.Rollback_Resource{Kind: kube.NormalizeKind(o.Ref.Kind),
 				Namespace: o.Ref.Namespace, Name: o.Ref.Name, State: string(o.State), Reason: o.Reason,
 				ReasonCode: string(o.ReasonCode), FromEarlierRun: o.IsFromEarlierRun})
 		}

@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/inspect"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -62,7 +62,7 @@ func (c *Cache) addPlural(crd *unstructured.Unstructured) {
 func (c *Cache) Deployed() []*linkv1.DeployedResource {
 	for _, r := range c.deployed {
 		kind := schema.GroupKind{Group: r.GetGroup(), Kind: r.GetKind()}
-		r.Resource = cmp.Or(c.plurals[kind], plan.Plural(r.GetKind()))
+		r.Resource = cmp.Or(c.plurals[kind], kube.Plural(r.GetKind()))
 	}
 	slices.SortFunc(c.deployed, func(a, b *linkv1.DeployedResource) int {
 		return cmp.Or(cmp.Compare(a.GetNamespace(), b.GetNamespace()), cmp.Compare(a.GetKind(), b.GetKind()),

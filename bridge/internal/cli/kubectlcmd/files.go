@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/manifestfile"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/textfile"
@@ -52,7 +52,7 @@ func readManifests(stdin io.Reader, command kubectl.ClientCommand) ([]byte, erro
 
 // mayBePartial reports whether kubectl has rejected one of several manifests. It then prints none of the others.
 func mayBePartial(content []byte, stderr string) bool {
-	manifests, err := plan.DecodeManifests(content)
+	manifests, err := kube.DecodeManifests(content)
 	return err == nil && len(manifests) > 1 &&
 		(strings.Contains(stderr, `"STDIN"`) || strings.Contains(stderr, `" is invalid`))
 }
@@ -78,7 +78,7 @@ func expandCommand(stdin io.Reader, command kubectl.ClientCommand) (lines [][]st
 	if _, _, err := kubectl.Parse(slices.Concat(command.Arguments, []string{"--", "kind/name"}), nil); err != nil {
 		return nil, err // An invalid flag is not the fault of a manifest.
 	}
-	manifests, err := plan.DecodeManifests(content)
+	manifests, err := kube.DecodeManifests(content)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func expandCommand(stdin io.Reader, command kubectl.ClientCommand) (lines [][]st
 }
 
 // argumentsFor adds the name and the namespace of a manifest to a get or a delete.
-func argumentsFor(arguments []string, manifest plan.Object) ([]string, error) {
+func argumentsFor(arguments []string, manifest kube.Object) ([]string, error) {
 	ref := manifest.Ref()
 	if manifest.StringField("apiVersion") == "" || manifest.StringField("kind") == "" || ref.Name == "" {
 		return nil, errors.New("apiVersion, kind and metadata.name are required")

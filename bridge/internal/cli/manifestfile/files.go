@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
@@ -90,7 +90,7 @@ func expandDirectories(paths []string, recursive bool) (files []string, err erro
 	}), nil
 }
 
-func readFile(name string, stdin io.Reader) ([]plan.Object, error) {
+func readFile(name string, stdin io.Reader) ([]kube.Object, error) {
 	source := stdin
 	if name == "-" {
 		name = "standard input"
@@ -126,12 +126,12 @@ func isTerminal(r io.Reader) bool {
 
 // decodeManifests decodes a file with kubectl's decoder. That decoder's errors can quote a Secret, so a second parser
 // locates a syntax error.
-func decodeManifests(name string, content []byte) ([]plan.Object, error) {
+func decodeManifests(name string, content []byte) ([]kube.Object, error) {
 	content, err := textfile.DecodeFile(name, content)
 	if err != nil {
 		return nil, err
 	}
-	manifests, err := plan.DecodeManifests(content)
+	manifests, err := kube.DecodeManifests(content)
 	if err == nil {
 		return manifests, nil
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -52,7 +52,7 @@ func TestRead_ReadsFilesDirectoriesAndStandardInput(t *testing.T) {
 		if err != nil {
 			got = append(got, err.Error())
 		}
-		manifests, err := plan.DecodeManifests(content)
+		manifests, err := kube.DecodeManifests(content)
 		must.NoError(t, err)
 		for _, manifest := range manifests {
 			got = append(got, manifest.Ref().Name)

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -27,7 +28,7 @@ const maxStateWrites = 15
 
 // ObjectRead is an object together with its JSON. Both are nil if the object does not exist.
 type ObjectRead struct {
-	Object  plan.Object
+	Object  kube.Object
 	Content json.RawMessage
 }
 
@@ -47,7 +48,7 @@ type Options struct {
 	OnReadFailure func(member.Result)
 }
 
-// Recorder records the objects of one member during one Apply action. Its maps are indexed by plan.Ref.Key.
+// Recorder records the objects of one member during one Apply action. Its maps are indexed by kube.Ref.Key.
 type Recorder struct {
 	Options
 
@@ -152,7 +153,7 @@ func (r *Recorder) inheritAttempt(ctx context.Context) error {
 		key := outcome.Ref.Key()
 		hasKey := func(e rollback.Entry) bool { return e.Ref.Key() == key }
 		own, earlier := slices.IndexFunc(r.entries, hasKey), slices.IndexFunc(entries, hasKey)
-		after, _ := plan.Decode(outcome.After) // It is nil if the attempt left the object unchanged.
+		after, _ := kube.Decode(outcome.After) // It is nil if the attempt left the object unchanged.
 		if r.Earlier.Keys[key] && own >= 0 && earlier >= 0 && after != nil &&
 			after.Fingerprint().Matches(r.Before[key].Object.Fingerprint()) {
 			r.entries[own], r.outcomes[key] = entries[earlier], outcome
@@ -234,7 +235,7 @@ func (r *Recorder) readAhead(ctx context.Context) func(key string) member.Object
 // listAdoptable returns what the workload that a step creates could adopt, or nil if a list fails.
 func (r *Recorder) listAdoptable(ctx context.Context, client member.Client, step plan.Step) *rollback.Adoptable {
 	adoptable := &rollback.Adoptable{}
-	add := func(o plan.Object) { adoptable.UIDs = append(adoptable.UIDs, rollback.IdentityOf(o).UID) }
+	add := func(o kube.Object) { adoptable.UIDs = append(adoptable.UIDs, rollback.IdentityOf(o).UID) }
 	client = client.WithRepeatedReads() // Keep the lists out of the history.
 	for _, q := range rollback.DependentQueries(step.Manifest) {
 		if result := client.VisitObjects(ctx, r.Member, step.Ref.Namespace, q, add); !result.OK() {
@@ -245,7 +246,7 @@ func (r *Recorder) listAdoptable(ctx context.Context, client member.Client, step
 }
 
 // mayHaveStep reports whether a step may already have changed a live object.
-func mayHaveStep(live plan.Object, step plan.Step, t history.TrackedObject) bool {
+func mayHaveStep(live kube.Object, step plan.Step, t history.TrackedObject) bool {
 	switch {
 	case t.FingerprintBefore != nil:
 		return *t.FingerprintBefore != live.Fingerprint()
@@ -259,12 +260,12 @@ func mayHaveStep(live plan.Object, step plan.Step, t history.TrackedObject) bool
 
 // readStepObjects adds the objects that a step changes to before, and returns their references.
 func (r *Recorder) readStepObjects(ctx context.Context, step plan.Step,
-	objectOf func(key string) member.ObjectResult) (refs []plan.Ref, result member.Result) {
+	objectOf func(key string) member.ObjectResult) (refs []kube.Ref, result member.Result) {
 	if step.Ref.Name == "" {
 		items, result := r.Client.ListObjects(ctx, r.Member, step.Ref, step.Op.GetDelete().GetLabelSelector())
 		for _, item := range items {
 			content, _ := json.Marshal(item) // Marshal cannot fail on decoded JSON.
-			ref := plan.Ref{Kind: step.Ref.Kind, Namespace: item.Ref().Namespace, Name: item.Ref().Name}
+			ref := kube.Ref{Kind: step.Ref.Kind, Namespace: item.Ref().Namespace, Name: item.Ref().Name}
 			refs, r.Before[ref.Key()] = append(refs, ref), ObjectRead{Object: item, Content: content}
 		}
 		return refs, result
@@ -276,7 +277,7 @@ func (r *Recorder) readStepObjects(ctx context.Context, step plan.Step,
 		}
 		r.Before[step.Ref.Key()] = ObjectRead{Object: read.Live, Content: read.Output}
 	}
-	return []plan.Ref{step.Ref}, member.Success(r.Member)
+	return []kube.Ref{step.Ref}, member.Success(r.Member)
 }
 
 // RecordSuccess records what a successful step left behind. after is the step's object if the caller has read it.
@@ -314,9 +315,9 @@ func (r *Recorder) RecordSuccess(ctx context.Context, step plan.Step, result mem
 }
 
 // wasCreated returns the value of Outcome.WasCreated for the object that a successful step has left.
-func (r *Recorder) wasCreated(step plan.Step, result member.Result, after plan.Object) *bool {
+func (r *Recorder) wasCreated(step plan.Step, result member.Result, after kube.Object) *bool {
 	if previous := r.outcomes[step.Ref.Key()]; previous.After != nil && result.Outcome.GetCreatedCount() == 0 {
-		earlier, _ := plan.Decode(previous.After) // The API server returned this object for an earlier step.
+		earlier, _ := kube.Decode(previous.After) // The API server returned this object for an earlier step.
 		if rollback.IdentityOf(earlier).UID != rollback.IdentityOf(after).UID {
 			return new(false)
 		}
@@ -331,7 +332,7 @@ func (r *Recorder) wasCreated(step plan.Step, result member.Result, after plan.O
 
 func (r *Recorder) recordDeletedBySelector(step plan.Step, effects []*linkv1.Effect) {
 	for _, effect := range effects {
-		ref := plan.Ref{Kind: step.Ref.Kind, Namespace: effect.GetNamespace(), Name: effect.GetName()}
+		ref := kube.Ref{Kind: step.Ref.Kind, Namespace: effect.GetNamespace(), Name: effect.GetName()}
 		r.outcomes[ref.Key()] = rollback.Outcome{Ref: ref}
 	}
 }
@@ -373,7 +374,7 @@ func (r *Recorder) StoreOutcomes(ctx context.Context, detail *history.MemberDeta
 func (r *Recorder) CheckPreviousState(ctx context.Context, detail *history.MemberDetail) rollout.Result {
 	size, onlyApplies := 0, true
 	for _, step := range r.Steps {
-		size, onlyApplies = size+len(plan.Manifests(step.Op)), onlyApplies && step.Op.GetApply() != nil
+		size, onlyApplies = size+len(kube.Manifests(step.Op)), onlyApplies && step.Op.GetApply() != nil
 	}
 	if onlyApplies && size < rollback.MaxStoredBytes/4 || !r.IsRequired {
 		return rollout.Result{Code: rollout.Success}

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/podrestart"
@@ -73,7 +74,7 @@ func (c *Checker) checkSoakedPods(ctx context.Context, key string, o objectStatu
 
 // readPods returns the pods of an object, or nil if it has no list of pods. It fails if a container has restarted since
 // the previous call, other than for an in-place resize.
-func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]plan.Object, rollout.Result) {
+func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]kube.Object, rollout.Result) {
 	t := c.Detail.Objects[key]
 	success := rollout.Result{Code: rollout.Success}
 	runsPods := t.Ref.IsWorkload() || plan.HasPodTemplate(o.live)
@@ -114,10 +115,10 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]p
 }
 
 // restartKey returns the key of a container in history.SoakedObject.Restarts.
-func restartKey(pod plan.Object, container string) string { return pod.UID() + "/" + container }
+func restartKey(pod kube.Object, container string) string { return pod.UID() + "/" + container }
 
 // hasRestarted reports whether a container has restarted since the pods were last read.
-func hasRestarted(soak history.SoakedObject, pod, container plan.Object) bool {
+func hasRestarted(soak history.SoakedObject, pod, container kube.Object) bool {
 	if soak.Restarts == nil {
 		return false // This is the first read.
 	}
@@ -129,13 +130,13 @@ func hasRestarted(soak history.SoakedObject, pod, container plan.Object) bool {
 }
 
 // runningContainerStatuses returns the statuses of the containers that run for as long as their pod.
-func runningContainerStatuses(pod plan.Object) []plan.Object {
+func runningContainerStatuses(pod kube.Object) []kube.Object {
 	return slices.Concat(pod.NestedObject("status").ListField("containerStatuses"), sidecarStatuses(pod))
 }
 
 // WasOnlyResized reports whether in-place resizes explain all restarts of a workload since its rollout has ended.
 func WasOnlyResized(ctx context.Context, client member.Client, account string, t history.TrackedObject,
-	live plan.Object) bool {
+	live kube.Object) bool {
 	c := Checker{Client: client, MemberName: account,
 		Detail: &history.MemberDetail{Objects: map[string]history.TrackedObject{"": t}}}
 	_, r := c.readPods(ctx, "", objectStatus{live: live})
@@ -144,7 +145,7 @@ func WasOnlyResized(ctx context.Context, client member.Client, account string, t
 
 // findResizes returns the containers of a pod that have restarted for an in-place resize. Like a drained pod, such a
 // pod need not stay ready.
-func (c *Checker) findResizes(ctx context.Context, key string, pod plan.Object) (map[string]bool, member.Result) {
+func (c *Checker) findResizes(ctx context.Context, key string, pod kube.Object) (map[string]bool, member.Result) {
 	soak := c.Detail.Objects[key].Soak
 	a := member.Success(c.MemberName)
 	found := podrestart.FindResizes(pod,
@@ -161,13 +162,13 @@ func (c *Checker) findResizes(ctx context.Context, key string, pod plan.Object) 
 	return found.Containers, a
 }
 
-func (c *Checker) listEvents(ctx context.Context, pod plan.Object, selector string) member.Result {
+func (c *Checker) listEvents(ctx context.Context, pod kube.Object, selector string) member.Result {
 	return c.Client.List(ctx, c.MemberName, pod.Ref().Namespace,
 		rollback.Query{Kind: "event", FieldSelector: selector}, limits.ObjectBytes)
 }
 
 // countRemainingPods returns how many of the pods with the given UIDs still exist and are not being disrupted.
-func countRemainingPods(uids map[string]bool, pods []plan.Object) (n int64) {
+func countRemainingPods(uids map[string]bool, pods []kube.Object) (n int64) {
 	for _, pod := range pods {
 		if uids[pod.UID()] && !isDisrupted(pod) {
 			n++
@@ -178,14 +179,14 @@ func countRemainingPods(uids map[string]bool, pods []plan.Object) (n int64) {
 
 // isDisrupted reports whether the cluster ends a pod, as in a drain, a preemption or a node shutdown. A pod that is
 // evicted for exceeding its own limits does not have this condition.
-func isDisrupted(pod plan.Object) bool { return pod.HasCondition("DisruptionTarget") }
+func isDisrupted(pod kube.Object) bool { return pod.HasCondition("DisruptionTarget") }
 
 // sidecarStatuses returns the statuses of the init containers that keep running. The other init containers do not
 // count, because a pod that is added during the soak may retry them.
-func sidecarStatuses(pod plan.Object) []plan.Object {
+func sidecarStatuses(pod kube.Object) []kube.Object {
 	containers := pod.NestedObject("spec").ListField("initContainers")
-	return slices.DeleteFunc(pod.NestedObject("status").ListField("initContainerStatuses"), func(s plan.Object) bool {
-		return !slices.ContainsFunc(containers, func(c plan.Object) bool {
+	return slices.DeleteFunc(pod.NestedObject("status").ListField("initContainerStatuses"), func(s kube.Object) bool {
+		return !slices.ContainsFunc(containers, func(c kube.Object) bool {
 			return c.StringField("name") == s.StringField("name") && c.StringField("restartPolicy") == "Always"
 		})
 	})
@@ -193,27 +194,27 @@ func sidecarStatuses(pod plan.Object) []plan.Object {
 
 // listPods returns the pods of a workload, except those that are being deleted. The list is nil if the workload has no
 // selector.
-func (c *Checker) listPods(ctx context.Context, workload plan.Object) (pods []plan.Object, a member.Result) {
+func (c *Checker) listPods(ctx context.Context, workload kube.Object) (pods []kube.Object, a member.Result) {
 	ref := workload.Ref()
 	// An Argo Rollout that refers to a Deployment has its selector only in its status.
 	selector := cmp.Or(workload.PodSelector(), workload.NestedObject("status").StringField("selector"))
 	switch {
 	case ref.HasKind("pod"):
-		return []plan.Object{workload}, member.Success(c.MemberName)
+		return []kube.Object{workload}, member.Success(c.MemberName)
 	case selector == "" && workload.NestedObject("spec", "selector") == nil:
 		return nil, member.Success(c.MemberName)
 	}
-	pods, a = c.Client.ListObjects(ctx, c.MemberName, plan.Ref{Kind: "pod", Namespace: ref.Namespace}, selector)
-	return slices.DeleteFunc(append([]plan.Object{}, pods...), func(pod plan.Object) bool {
+	pods, a = c.Client.ListObjects(ctx, c.MemberName, kube.Ref{Kind: "pod", Namespace: ref.Namespace}, selector)
+	return slices.DeleteFunc(append([]kube.Object{}, pods...), func(pod kube.Object) bool {
 		return !isPodOf(pod, ref) || pod.IsTerminating()
 	}), a
 }
 
 // isPodOf reports whether a pod belongs to a workload. The selector does not show that, because all versions of a
 // ReplicaSet in a blue/green deploy share their selector.
-func isPodOf(pod plan.Object, workload plan.Ref) bool {
+func isPodOf(pod kube.Object, workload kube.Ref) bool {
 	return slices.ContainsFunc(pod.NestedObject("metadata").ListField("ownerReferences"),
-		func(owner plan.Object) bool {
+		func(owner kube.Object) bool {
 			name := owner.StringField("name")
 			// A Deployment or an Argo Rollout names each ReplicaSet after the hash of its pod template.
 			if labels := pod.Labels(); !workload.HasKind("replicaSet") {

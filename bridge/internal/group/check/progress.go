@@ -4,14 +4,14 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file measures the progress of a workload, which can reset the timeout of a check.
 
 // recordProgress records when a workload has more updated, available pods than ever before. A pod that becomes ready
 // again, or a new pod that crashes, is therefore not progress.
-func recordProgress(t *history.TrackedObject, live plan.Object) {
+func recordProgress(t *history.TrackedObject, live kube.Object) {
 	if live.UnobservedVersion() != "" {
 		return // The status describes an earlier generation.
 	}
@@ -24,7 +24,7 @@ func recordProgress(t *history.TrackedObject, live plan.Object) {
 
 // countUpdatedPods returns how many pods are both updated and available. No status has that number, so it assumes that
 // all old pods are available.
-func countUpdatedPods(ref plan.Ref, live plan.Object) int64 {
+func countUpdatedPods(ref kube.Ref, live kube.Object) int64 {
 	count := live.NestedObject("status").IntField
 	switch {
 	case ref.HasKind("daemonSet"):

@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/scaling"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -17,7 +18,7 @@ import (
 // checkReplicas returns a conflict if a person has removed replicas that the rollout needs, and an unknown result if it
 // cannot tell who has. It updates t.
 func (c *Checker) checkReplicas(ctx context.Context, step plan.Step, t *history.TrackedObject,
-	live plan.Object) rollout.Result {
+	live kube.Object) rollout.Result {
 	success := rollout.Result{Code: rollout.Success}
 	if !lacksNeededReplicas(step, *t, live) {
 		return success
@@ -41,7 +42,7 @@ func (c *Checker) checkReplicas(ctx context.Context, step plan.Step, t *history.
 
 // lacksNeededReplicas reports whether an object has lost replicas that matter to the rollout. A broken workload looks
 // healthy once all of its pods are gone, and a scale is about the number of pods.
-func lacksNeededReplicas(step plan.Step, t history.TrackedObject, live plan.Object) bool {
+func lacksNeededReplicas(step plan.Step, t history.TrackedObject, live kube.Object) bool {
 	replicasAfterChange := t.FingerprintAfter.Replicas
 	if !t.Ref.IsNativeKind() && plan.HasPodTemplate(live) { // The fingerprint of a custom resource has no replicas.
 		replicasAfterChange = replicasOf(step.Manifest)
@@ -52,10 +53,10 @@ func lacksNeededReplicas(step plan.Step, t history.TrackedObject, live plan.Obje
 	return replicasOf(live) == 0 || step.Op.GetScale() != nil
 }
 
-func replicasOf(o plan.Object) int64 { return o.NestedObject("spec").IntField("replicas") }
+func replicasOf(o kube.Object) int64 { return o.NestedObject("spec").IntField("replicas") }
 
 // isScaledAutomatically reads an object again, because a health check omits the managed fields of a workload.
-func (c *Checker) isScaledAutomatically(ctx context.Context, ref plan.Ref) (bool, member.Result) {
+func (c *Checker) isScaledAutomatically(ctx context.Context, ref kube.Ref) (bool, member.Result) {
 	get := member.NewGet(ref)
 	get.ManagedFields = true
 	live, a := c.Client.GetObject(ctx, c.MemberName, get)
@@ -64,7 +65,7 @@ func (c *Checker) isScaledAutomatically(ctx context.Context, ref plan.Ref) (bool
 	}
 
 	inspector := scaling.Inspector{Member: c.MemberName,
-		List: func(kind, namespace string, visit func(plan.Object)) member.Result {
+		List: func(kind, namespace string, visit func(kube.Object)) member.Result {
 			return c.Client.VisitObjects(ctx, c.MemberName, namespace, rollback.Query{Kind: kind}, visit)
 		}}
 	return inspector.IsAutomatic(live)

@@ -7,14 +7,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/podrestart"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // restartProblem describes a restart that the agent has not explained, for example because it followed the diagnosis.
-func (c *Checker) restartProblem(ctx context.Context, workload plan.Ref, pod, container plan.Object) rollout.Problem {
+func (c *Checker) restartProblem(ctx context.Context, workload kube.Ref, pod, container kube.Object) rollout.Problem {
 	cause := fmt.Sprintf("container %.63q restarted", container.StringField("name"))
 	if exit := container.NestedObject("lastState", "terminated"); exit != nil {
 		if c.failedLivenessProbe(ctx, pod, container.StringField("name"), exit) {
@@ -31,7 +31,7 @@ func (c *Checker) restartProblem(ctx context.Context, workload plan.Ref, pod, co
 }
 
 // failedLivenessProbe reports whether an event shows that a liveness probe caused a container's exit.
-func (c *Checker) failedLivenessProbe(ctx context.Context, pod plan.Object, container string, exit plan.Object) bool {
+func (c *Checker) failedLivenessProbe(ctx context.Context, pod kube.Object, container string, exit kube.Object) bool {
 	content, err := json.Marshal(exit)
 	if err != nil {
 		return false

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -23,7 +24,7 @@ import (
 const MaxSoakWatches = 8
 
 // withHealthyState returns s with the pod counts of a healthy object.
-func withHealthyState(s history.SoakedObject, live plan.Object) history.SoakedObject {
+func withHealthyState(s history.SoakedObject, live kube.Object) history.SoakedObject {
 	ready, desired := live.CountPods()
 	s.DesiredPods = desired
 	if live.Ref().IsController() || ready > 0 {
@@ -33,7 +34,7 @@ func withHealthyState(s history.SoakedObject, live plan.Object) history.SoakedOb
 }
 
 // isOnlyScaling reports whether a progressing object has a new size, and has lost no ready pod that it still needs.
-func isOnlyScaling(s history.SoakedObject, live plan.Object) bool {
+func isOnlyScaling(s history.SoakedObject, live kube.Object) bool {
 	ready, desired := live.CountPods()
 	if desired == s.DesiredPods {
 		return false
@@ -204,13 +205,13 @@ func (c *Checker) assessSoakStatus(ctx context.Context, key string, o objectStat
 
 // isAnalyzing reports whether a progressing object tests the pods of another object, as a Flagger Canary does. It has
 // no pods to lose, and can notice a change of their configuration as late as during the soak.
-func isAnalyzing(s history.SoakedObject, live plan.Object) bool {
+func isAnalyzing(s history.SoakedObject, live kube.Object) bool {
 	return s.ReadyPods == nil && readiness.IsTemplateUser(live)
 }
 
 // keepsReadyPods reports whether the pods that were ready, still exist and are still needed can all be ready. pods is
 // nil if they cannot be listed.
-func keepsReadyPods(s history.SoakedObject, live plan.Object, pods []plan.Object) bool {
+func keepsReadyPods(s history.SoakedObject, live kube.Object, pods []kube.Object) bool {
 	if s.ReadyPods == nil {
 		return false
 	}

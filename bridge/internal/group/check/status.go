@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -24,7 +25,7 @@ import (
 type objectStatus struct {
 	result *rollout.Result
 	// live is nil if the object could not be read or does not exist.
-	live plan.Object
+	live kube.Object
 	// restartCount is the agent's count of container restarts in a workload, or nil.
 	restartCount *uint64
 	// The remaining fields are set only for a progressing object. resourceVersion is empty if the object could not be
@@ -137,7 +138,7 @@ func newStatusGet(t history.TrackedObject, afterVersion string, wait time.Durati
 }
 
 // assessObject returns the status of an object that was read, and updates t. live is nil if the object does not exist.
-func (c *Checker) assessObject(ctx context.Context, step plan.Step, t *history.TrackedObject, live plan.Object,
+func (c *Checker) assessObject(ctx context.Context, step plan.Step, t *history.TrackedObject, live kube.Object,
 	a member.Result) objectStatus {
 	o := objectStatus{live: live, restartCount: a.Outcome.RestartCount}
 	o.result = c.findConcurrentChange(step, *t, live, a.Decoder.ContentFingerprint(live))
@@ -192,8 +193,8 @@ func (c *Checker) assessObject(ctx context.Context, step plan.Step, t *history.T
 }
 
 // findConcurrentChange returns a result if an object no longer is as the rollout left it, or else nil.
-func (c *Checker) findConcurrentChange(step plan.Step, t history.TrackedObject, live plan.Object,
-	current plan.Fingerprint) *rollout.Result {
+func (c *Checker) findConcurrentChange(step plan.Step, t history.TrackedObject, live kube.Object,
+	current kube.Fingerprint) *rollout.Result {
 	result := func(code rollout.ResultCode, format string, args ...any) *rollout.Result {
 		return &rollout.Result{Code: code, Problem: rollout.Problemf(reasoncode.ConcurrentChange, format, args...)}
 	}
@@ -217,7 +218,7 @@ func (c *Checker) isRoutine(key string) bool {
 }
 
 // applyPolicy assesses a live object with the member's policy.
-func (c *Checker) applyPolicy(ctx context.Context, t *history.TrackedObject, live plan.Object,
+func (c *Checker) applyPolicy(ctx context.Context, t *history.TrackedObject, live kube.Object,
 	outcome *linkv1.Outcome) readiness.Assessment {
 	// A cause that is older than the rollout gets the full fail-after limit, even if no pipeline started the rollout.
 	for _, cause := range outcome.GetCauses() {
@@ -237,7 +238,7 @@ func (c *Checker) applyPolicy(ctx context.Context, t *history.TrackedObject, liv
 }
 
 // healthProblem describes a status without quoting a Secret.
-func healthProblem(step plan.Step, ref plan.Ref, status readiness.Assessment,
+func healthProblem(step plan.Step, ref kube.Ref, status readiness.Assessment,
 	outcome *linkv1.Outcome) rollout.Problem {
 	// The status of a custom resource, which can also decide the health of a workload, and the causes of a workload can
 	// quote any part of the manifest.
@@ -254,7 +255,7 @@ func healthProblem(step plan.Step, ref plan.Ref, status readiness.Assessment,
 }
 
 // hasCompleted reports whether a healthy object has run to completion.
-func hasCompleted(ref plan.Ref, live plan.Object) bool {
+func hasCompleted(ref kube.Ref, live kube.Object) bool {
 	if ref.HasKind("pod") {
 		return live.NestedObject("status").StringField("phase") == "Succeeded"
 	}

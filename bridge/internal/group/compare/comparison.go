@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/scaling"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -81,7 +82,7 @@ type memberComparison struct {
 }
 
 type resourceResult struct {
-	ref    plan.Ref
+	ref    kube.Ref
 	result diff.Result
 }
 
@@ -158,7 +159,7 @@ func (c *memberComparison) recordFailure(a member.Result, secret bool) diff.Resu
 }
 
 // dryRun returns the object that an operation would leave. The object is nil if the dry run failed.
-func (c *memberComparison) dryRun(op *linkv1.Operation) (expected plan.Object, a member.Result) {
+func (c *memberComparison) dryRun(op *linkv1.Operation) (expected kube.Object, a member.Result) {
 	if a = c.client.Read(c.ctx, c.member, plan.AsDryRun(op)); a.OK() {
 		expected, a.Err = a.DecodeObject()
 	}
@@ -170,7 +171,7 @@ func (c *memberComparison) dryRun(op *linkv1.Operation) (expected plan.Object, a
 // The lists of all comparisons share limits.ObjectBytes. A list that does not fit is repeated with a buffer of its own,
 // one list at a time. These lists do not count toward the limit of package query, so that a diff cannot make the read
 // of a pipeline fail.
-func (c *memberComparison) forEachObject(kind, namespace string, visit func(plan.Object)) member.Result {
+func (c *memberComparison) forEachObject(kind, namespace string, visit func(kube.Object)) member.Result {
 	op := &linkv1.Operation{Caller: member.CallerOf(c.ctx),
 		Operation: &linkv1.Operation_List{List: &linkv1.List{Kinds: []string{kind}, Namespace: namespace}}}
 	shared := c.comparer
@@ -187,7 +188,7 @@ func (c *memberComparison) forEachObject(kind, namespace string, visit func(plan
 
 // visitList runs a list and decodes one object at a time. The result has no output, because its memory is released.
 func (c *memberComparison) visitList(op *linkv1.Operation, buffer *member.Buffer,
-	visit func(plan.Object)) member.Result {
+	visit func(kube.Object)) member.Result {
 	result := c.client.RunWithBuffer(c.ctx, c.member, op, buffer)
 	defer buffer.SharedByteCount.Add(-int64(len(result.Output)))
 	if result.IsNotFound() {

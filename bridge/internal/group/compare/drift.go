@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -171,7 +172,7 @@ func (cr *Comparer) LoadDeployedObjects(ctx context.Context, visible registry.Vi
 	}
 	if len(rows) >= store.MaxGroupObjects {
 		objects = append(objects, &DeployedObject{
-			Object: &desired.Object{Key: "*//*", Step: plan.Step{Ref: plan.Ref{Kind: "*", Name: "*"}}},
+			Object: &desired.Object{Key: "*//*", Step: plan.Step{Ref: kube.Ref{Kind: "*", Name: "*"}}},
 			Problem: fmt.Sprintf("only the last %d deployed resources are stored, so older resources may be missing; "+
 				"deploy fewer resources to each group", store.MaxGroupObjects),
 		})

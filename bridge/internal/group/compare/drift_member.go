@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -27,7 +28,7 @@ type Difference struct {
 	Replicas      *int32
 	IsTerminating bool
 	// Manifest replaces the step's manifest if the object must keep other replicas. It is nil otherwise.
-	Manifest plan.Object
+	Manifest kube.Object
 
 	// HasAdditions is true if someone has added a field to the object since the deploy, which is not drift.
 	HasAdditions bool
@@ -36,8 +37,8 @@ type Difference struct {
 
 	// The other fields are set only if the action is diff.Updated.
 
-	LiveRef     plan.Ref
-	Fingerprint plan.Fingerprint
+	LiveRef     kube.Ref
+	Fingerprint kube.Fingerprint
 	Writes      []diff.Write
 	// HasEarlierValues is true if the object was applied from the stored template with other values.
 	// MayHaveDeployedValues is true if those may be the values of the deploy.
@@ -97,7 +98,7 @@ func (c *memberComparison) checkDeleted(o *DeployedObject) diff.Result {
 }
 
 // checkFields returns the result for an object that exists, and adds the details to d.
-func (c *memberComparison) checkFields(d *Difference, live plan.Object) diff.Result {
+func (c *memberComparison) checkFields(d *Difference, live kube.Object) diff.Result {
 	step, origins := d.Step, diff.NewOrigins(live, d.Step.Op)
 	manifest, a := c.resolveReplicas(d, live, origins)
 	if !a.OK() {
@@ -136,7 +137,7 @@ func (c *memberComparison) checkFields(d *Difference, live plan.Object) diff.Res
 	}
 	d.LiveRef, d.Fingerprint, d.Writes = live.Ref(), live.Fingerprint(), origins.Writes(drift)
 	d.IsOtherVersion = diff.IsOtherVersion(live, step.Manifest)
-	if expected != nil && !diff.HasStrategy(manifest, "recreate") {
+	if expected != nil && !kube.HasStrategy(manifest, "recreate") {
 		d.Unrepaired = diff.Drift(manifest, expected, expected).Changes(diff.Public)
 	}
 	r.Changes = drift.Changes(diff.Privileged)
@@ -144,7 +145,7 @@ func (c *memberComparison) checkFields(d *Difference, live plan.Object) diff.Res
 }
 
 // dryRunManifest returns the object that a step would leave if it had another manifest.
-func (c *memberComparison) dryRunManifest(step plan.Step, manifest plan.Object) (plan.Object, member.Result) {
+func (c *memberComparison) dryRunManifest(step plan.Step, manifest kube.Object) (kube.Object, member.Result) {
 	op := proto.CloneOf(step.Op)
 	if apply := op.GetApply(); apply.GetServerSide() {
 		apply.ForceConflicts = true // A field that has drifted belongs to another manager.
@@ -157,7 +158,7 @@ func (c *memberComparison) dryRunManifest(step plan.Step, manifest plan.Object) 
 }
 
 // withUnusedName returns a copy of a manifest with another name, so that its dry run creates an object.
-func withUnusedName(manifest plan.Object) plan.Object {
+func withUnusedName(manifest kube.Object) kube.Object {
 	const suffix, maxLength = "-drift-check", 52 // A CronJob has the lowest limit of the built-in kinds.
 	name := manifest.Ref().Name
 	name = strings.TrimRight(name[:min(len(name), maxLength-len(suffix))], ".")
@@ -166,7 +167,7 @@ func withUnusedName(manifest plan.Object) plan.Object {
 
 // resolveReplicas returns the manifest with the replicas that the object should have: the live replicas if they are
 // controlled in the cluster, or else those of a scale through the group. It updates d.Manifest and d.Replicas to match.
-func (c *memberComparison) resolveReplicas(d *Difference, live plan.Object, origins diff.Origins) (plan.Object,
+func (c *memberComparison) resolveReplicas(d *Difference, live kube.Object, origins diff.Origins) (kube.Object,
 	member.Result) {
 	manifest, a := d.Step.Manifest, member.Success(c.member)
 	applySetsReplicas := manifest.NestedObject("spec")["replicas"] != nil || origins.HasDeployedReplicas()

@@ -20,6 +20,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -97,7 +98,7 @@ func (cr *Comparer) preview(ctx context.Context, spec *groupspec.Spec, members [
 }
 
 func validatePreview(op *linkv1.Operation) error {
-	manifests, err := plan.DecodeManifests(op.GetApply().GetManifests())
+	manifests, err := kube.DecodeManifests(op.GetApply().GetManifests())
 	switch {
 	case err != nil:
 		return err
@@ -152,7 +153,7 @@ func (c *memberComparison) previewPlan(original *plan.Plan, reused map[string]st
 }
 
 // deployRank orders objects so that each one comes after the objects that it can refer to.
-func deployRank(ref plan.Ref) int {
+func deployRank(ref kube.Ref) int {
 	switch {
 	case ref.HasKind("namespace", "customResourceDefinition"):
 		return 0
@@ -173,7 +174,7 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 		return *versions.failure, ""
 	}
 	ref, isSuperseded := c.selectVersion(step, reused[step.Ref.Key()])
-	var live plan.Object
+	var live kube.Object
 	if ref.Name != "" {
 		var result member.Result
 		get := member.NewGet(ref)
@@ -184,7 +185,7 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 	}
 	step.Manifest = runtime.DeepCopyJSON(step.Manifest)
 	diff.BindVersions(step.Manifest, live, func(kind, name string) string {
-		return deployedNames[plan.Ref{Kind: kind, Namespace: step.Ref.Namespace, Name: name}.Key()]
+		return deployedNames[kube.Ref{Kind: kind, Namespace: step.Ref.Namespace, Name: name}.Key()]
 	})
 	name := ref.Name
 	if name != step.Ref.Name {
@@ -198,7 +199,7 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 		return c.recordFailure(member.Result{Err: err}, step.MayTouchSecret), ""
 	}
 	expected, a := c.dryRun(op)
-	isReplaced := live != nil && (isSuperseded || diff.HasStrategy(step.Manifest, "recreate"))
+	isReplaced := live != nil && (isSuperseded || kube.HasStrategy(step.Manifest, "recreate"))
 	if isReplaced && !a.OK() && !a.IsDisconnected() {
 		// The update may have failed on an immutable field, so validate the manifest as a new object. The API server
 		// checks the name last.
@@ -226,10 +227,10 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 
 // trafficLabels returns the names of the labels that Clouddriver added to a live object to attach it to Services. If a
 // Service cannot be read, its labels appear in the diff as removed.
-func (c *memberComparison) trafficLabels(live plan.Object) (names []string) {
+func (c *memberComparison) trafficLabels(live kube.Object) (names []string) {
 	for _, name := range diff.TrafficServices(live) {
 		service, _ := c.client.GetObject(c.ctx, c.member,
-			member.NewGet(plan.Ref{Kind: "service", Namespace: live.Ref().Namespace, Name: name}))
+			member.NewGet(kube.Ref{Kind: "service", Namespace: live.Ref().Namespace, Name: name}))
 		names = slices.AppendSeq(names, maps.Keys(service.NestedObject("spec", "selector")))
 	}
 	return names
@@ -242,8 +243,8 @@ func deployOperation(step plan.Step, exists bool) (*linkv1.Operation, error) {
 	switch apply := op.GetApply(); {
 	case step.Ref.Name == "":
 		op = plan.AsCreate(op)
-	case diff.HasStrategy(step.Manifest, "recreate"):
-	case diff.HasStrategy(step.Manifest, "replace") && exists:
+	case kube.HasStrategy(step.Manifest, "recreate"):
+	case kube.HasStrategy(step.Manifest, "replace") && exists:
 		op.Operation = &linkv1.Operation_Replace{Replace: &linkv1.Replace{Namespace: apply.GetNamespace()}}
 	case serverSide == "force-conflicts" || strings.EqualFold(serverSide, "true"):
 		apply.ServerSide, apply.ForceConflicts = true, serverSide == "force-conflicts"

@@ -7,6 +7,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file predicts the versions that a deploy would use. Clouddriver chooses one version for the whole group from the
@@ -32,15 +33,15 @@ type memberVersions struct {
 
 // surveyVersions lists the versions of a plan's manifests in the member, and records them in survey and c.versions.
 func (c *memberComparison) surveyVersions(survey *versionSurvey, p *plan.Plan) {
-	stepsByList := map[plan.Ref][]plan.Step{}
+	stepsByList := map[kube.Ref][]plan.Step{}
 	for _, step := range p.Unsubstituted().Steps {
-		if step.Ref.Name != "" && diff.IsVersionedByDefault(step.Manifest) {
-			list := plan.Ref{Kind: step.Ref.Kind, Namespace: step.Ref.Namespace}
+		if step.Ref.Name != "" && kube.IsVersionedByDefault(step.Manifest) {
+			list := kube.Ref{Kind: step.Ref.Kind, Namespace: step.Ref.Namespace}
 			stepsByList[list], c.versions[step.Ref.Key()] = append(stepsByList[list], step), &memberVersions{}
 		}
 	}
 	for list, steps := range stepsByList {
-		result := c.forEachObject(list.Kind, list.Namespace, func(o plan.Object) {
+		result := c.forEachObject(list.Kind, list.Namespace, func(o kube.Object) {
 			for _, step := range steps {
 				if c.versions[step.Ref.Key()].Add(step.Manifest, o) {
 					survey.record(step, o.Ref().Name, c.appliedTemplate(survey.spec, o))
@@ -61,17 +62,17 @@ func (c *memberComparison) surveyVersions(survey *versionSurvey, p *plan.Plan) {
 
 // appliedTemplate returns the last applied manifest of a version as query.listWithTemplates shows it to Clouddriver, or
 // nil.
-func (c *memberComparison) appliedTemplate(spec *groupspec.Spec, version plan.Object) plan.Object {
+func (c *memberComparison) appliedTemplate(spec *groupspec.Spec, version kube.Object) kube.Object {
 	applied := version.LastApplied()
 	if applied == nil || !spec.Substitute ||
-		!substitution.MayHaveTemplate([]byte(version.Annotation(plan.LastAppliedAnnotation))) {
+		!substitution.MayHaveTemplate([]byte(version.Annotation(kube.LastAppliedAnnotation))) {
 		return applied
 	}
 	template, _ := substitution.RecoverTemplate(applied, c.comparer.Directory.LookupFor(c.ctx, spec, c.member))
 	return template // It is nil if the member's values have changed.
 }
 
-func (s *versionSurvey) record(step plan.Step, version string, applied plan.Object) {
+func (s *versionSurvey) record(step plan.Step, version string, applied kube.Object) {
 	key, matches := step.Ref.Key(), diff.IsReusable(applied, step.Manifest)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,7 +98,7 @@ func (s *versionSurvey) reusedVersions() map[string]string {
 
 // selectVersion returns the object that a step would update or supersede. isSuperseded is true if the step would create
 // a new version instead of updating that object. reused is the step's entry of reusedVersions.
-func (c *memberComparison) selectVersion(step plan.Step, reused string) (ref plan.Ref, isSuperseded bool) {
+func (c *memberComparison) selectVersion(step plan.Step, reused string) (ref kube.Ref, isSuperseded bool) {
 	ref = step.Ref
 	switch versions := c.versions[ref.Key()]; {
 	case versions == nil || versions.IsDisabled(step.Manifest):

@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file handles the two changes that depend on earlier rollouts of the same object: an undo, and the retry of a
@@ -31,8 +31,8 @@ type historyLookup struct {
 
 // nonIdempotentTargets returns the objects of the plans that consist of a single JSON patch, restart or undo, each with
 // the plan digests of its members. A dynamic target can be another object in each member.
-func (r *rolloutRequest) nonIdempotentTargets() map[plan.Ref]map[string]string {
-	targets := map[plan.Ref]map[string]string{}
+func (r *rolloutRequest) nonIdempotentTargets() map[kube.Ref]map[string]string {
+	targets := map[kube.Ref]map[string]string{}
 	for name, p := range r.Plans {
 		if r.isSync || p.PlanningFailed() || len(p.Steps) != 1 {
 			continue

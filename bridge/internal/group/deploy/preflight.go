@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -92,7 +93,7 @@ type stepResponses struct {
 	object *member.ObjectResult
 	// dryRun is the failed read if the baseline cannot be read. expected is the dry run's object, or nil.
 	dryRun   member.Result
-	expected plan.Object
+	expected kube.Object
 }
 
 // queryStep reads the object of a step and dry-runs the step. It reports whether the member has responded.
@@ -119,7 +120,7 @@ func (pf *preflight) queryStep(ctx context.Context, client member.Client, accoun
 }
 
 // wasCreatedByDryRun reports whether the result of a dry run is a new object, which has no resourceVersion.
-func wasCreatedByDryRun(expected plan.Object) bool { return expected.ResourceVersion() == "" }
+func wasCreatedByDryRun(expected kube.Object) bool { return expected.ResourceVersion() == "" }
 
 func (pf *preflight) dryRunStep(ctx context.Context, client member.Client, account string,
 	step plan.Step) member.Result {

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -56,22 +57,22 @@ func (d *rolloutDiff) fold(state rollout.State) {
 type memberDiff struct {
 	client member.Client
 	member string
-	// objects maps the key of each object (plan.Ref.Key) to its diff.
+	// objects maps the key of each object (kube.Ref.Key) to its diff.
 	objects map[string]*objectDiff
 }
 
 // objectDiff is the effect of one or more steps on one object.
 type objectDiff struct {
-	ref plan.Ref
+	ref kube.Ref
 	// live is the object in the cluster. It is valid if wasRead is true, and nil if the object does not exist.
-	live    plan.Object
+	live    kube.Object
 	wasRead bool
 	// expected is the object after the steps so far, or nil if that is unknown.
-	expected plan.Object
+	expected kube.Object
 	result   diff.Result
 }
 
-func (m *memberDiff) object(ref plan.Ref) *objectDiff {
+func (m *memberDiff) object(ref kube.Ref) *objectDiff {
 	key := ref.Key()
 	if m.objects[key] == nil {
 		m.objects[key] = &objectDiff{ref: ref}
@@ -80,19 +81,19 @@ func (m *memberDiff) object(ref plan.Ref) *objectDiff {
 }
 
 // setLive stores an object that the dry run has read anyway, which saves a second read.
-func (m *memberDiff) setLive(ref plan.Ref, live plan.Object) {
+func (m *memberDiff) setLive(ref kube.Ref, live kube.Object) {
 	o := m.object(ref)
 	o.live, o.wasRead = live, true
 }
 
 // addStep records the effect of a step whose dry run passed. expected is the object that the dry run returned, or nil.
-func (m *memberDiff) addStep(ctx context.Context, step plan.Step, expected plan.Object, a member.Result) {
+func (m *memberDiff) addStep(ctx context.Context, step plan.Step, expected kube.Object, a member.Result) {
 	// The dry run of a patch or an undo prints only kubectl's result line.
 	isNoOp := step.Manifest == nil &&
 		(bytes.Contains(a.Output, []byte("patched (no change)")) ||
 			bytes.Contains(a.Output, []byte("skipped rollback")))
 	if step.IsTrafficPatch { // The pods have different names in each cluster, so they share one entry.
-		m.object(plan.Ref{Kind: "pod", Namespace: step.Ref.Namespace}).result = diff.Result{Action: diff.Updated,
+		m.object(kube.Ref{Kind: "pod", Namespace: step.Ref.Namespace}).result = diff.Result{Action: diff.Updated,
 			Note: "traffic labels"}
 		return
 	}
@@ -118,7 +119,7 @@ func (m *memberDiff) addStep(ctx context.Context, step plan.Step, expected plan.
 }
 
 // readLive reads the live object unless it is already known, and reports whether it is known now.
-func (m *memberDiff) readLive(ctx context.Context, o *objectDiff, expected plan.Object) bool {
+func (m *memberDiff) readLive(ctx context.Context, o *objectDiff, expected kube.Object) bool {
 	if o.wasRead || expected != nil && wasCreatedByDryRun(expected) {
 		return true
 	}

@@ -208,7 +208,7 @@ func describePlan(ctx context.Context, p *plan.Plan) (target, key string) {
 	main := max(0, slices.IndexFunc(steps, func(s plan.Step) bool { return s.Ref.IsWorkload() }))
 	_, _, target = operations.VerbAndTarget(ctx, steps[main].Op)
 	ref := steps[main].Ref
-	if step := steps[main]; step.Manifest.IsVerification() { // A rerun must have the same target.
+	if step := steps[main]; plan.IsVerification(step.Manifest) { // A rerun must have the same target.
 		ref = step.VerificationRef()
 		target = strings.Replace(target, step.Ref.Name, ref.Name, 1)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -20,7 +21,7 @@ import (
 // inheritChange records in detail whether a live object still has the change of an earlier attempt. It returns an error
 // if that is unknown.
 func inheritChange(ctx context.Context, states *journal.PreviousStates, account string, step plan.Step,
-	attempt history.Attempt, live plan.Object, detail *history.MemberDetail) error {
+	attempt history.Attempt, live kube.Object, detail *history.MemberDetail) error {
 	t, current := attempt.Object, live.Fingerprint()
 	before, after, err := states.LoadSingleChange(ctx, attempt.RolloutID, account)
 	var isPresent, isAbsent bool
@@ -74,11 +75,11 @@ func (ap applier) verifyInheritedChange(ctx context.Context, account string,
 }
 
 // patchableFields returns an object without the fields that change as a side effect of any command.
-func patchableFields(o plan.Object) []any {
+func patchableFields(o kube.Object) []any {
 	metadata := o.NestedObject("metadata")
 	annotations := maps.Clone(metadata.NestedObject("annotations"))
 	maps.DeleteFunc(annotations, func(name string, _ any) bool {
-		return name == "kubernetes.io/change-cause" || plan.IsStatusAnnotation(name)
+		return name == "kubernetes.io/change-cause" || kube.IsStatusAnnotation(name)
 	})
 	return []any{map[string]any(o.Content()), map[string]any(annotations), metadata["labels"], metadata["finalizers"],
 		metadata["ownerReferences"]}

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 )
 
@@ -122,11 +123,11 @@ func (m *memberDiff) templateSourceOf(workload *objectDiff) *objectDiff {
 }
 
 // latest returns the best known state of a step's object after the stage, or nil. o may be nil.
-func (o *objectDiff) latest(step plan.Step) plan.Object {
+func (o *objectDiff) latest(step plan.Step) kube.Object {
 	if o == nil {
 		return step.Manifest
 	}
-	for _, object := range []plan.Object{o.expected, step.Manifest, o.live} {
+	for _, object := range []kube.Object{o.expected, step.Manifest, o.live} {
 		if object != nil {
 			return object
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -122,9 +123,9 @@ func (t *tracker) recordDeletions(step plan.Step, effects []*linkv1.Effect) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	refs := []plan.Ref{step.Ref}
+	refs := []kube.Ref{step.Ref}
 	for _, effect := range effects {
-		refs = append(refs, plan.Ref{Kind: step.Ref.Kind, Namespace: effect.GetNamespace(), Name: effect.GetName()})
+		refs = append(refs, kube.Ref{Kind: step.Ref.Kind, Namespace: effect.GetNamespace(), Name: effect.GetName()})
 	}
 	for i, ref := range refs {
 		if ref.Name != "" {

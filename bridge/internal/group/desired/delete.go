@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -48,7 +48,7 @@ func newDeletedContainers(deletedObjects map[string]bool) deletedContainers {
 	return d
 }
 
-func containerKey(ref plan.Ref) string { return plan.Ref{Kind: ref.Kind, Name: ref.Name}.Key() }
+func containerKey(ref kube.Ref) string { return kube.Ref{Kind: ref.Kind, Name: ref.Name}.Key() }
 
 // addKindOf adds the conventional name of a stored object, if that object is one of the deleted CRDs.
 func (d deletedContainers) addKindOf(o *Object) {
@@ -57,7 +57,7 @@ func (d deletedContainers) addKindOf(o *Object) {
 		return
 	}
 	spec := o.Step.Manifest.NestedObject("spec")
-	ref.Name = plan.Plural(spec.NestedObject("names").StringField("kind")) + "." + spec.StringField("group")
+	ref.Name = kube.Plural(spec.NestedObject("names").StringField("kind")) + "." + spec.StringField("group")
 	d[containerKey(ref)] = true
 }
 
@@ -66,10 +66,10 @@ func (u *Update) deletesIndirectly(key string, liveNamespace *string, deleted de
 	ref := history.RefOf(key)
 	existed, isNamed := u.Detail.DeletedObjects[key]
 
-	kind := plan.ParseKindName(ref.Kind)
+	kind := kube.ParseKindName(ref.Kind)
 	isClusterScoped := kind.IsBuiltin() && !kind.IsNamespacedBuiltin()
 	if isClusterScoped { // Clusters ignore the namespace in such a manifest.
-		return !isNamed && u.Detail.DeletedObjects[plan.Ref{Kind: ref.Kind, Name: ref.Name}.Key()]
+		return !isNamed && u.Detail.DeletedObjects[kube.Ref{Kind: ref.Kind, Name: ref.Name}.Key()]
 	}
 
 	if existed {
@@ -78,7 +78,7 @@ func (u *Update) deletesIndirectly(key string, liveNamespace *string, deleted de
 	if liveNamespace != nil {
 		ref.Namespace = *liveNamespace
 	}
-	return slices.ContainsFunc(history.Object{Ref: ref}.Containers(), func(container plan.Ref) bool {
+	return slices.ContainsFunc(history.Object{Ref: ref}.Containers(), func(container kube.Ref) bool {
 		return deleted[containerKey(container)]
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file decides what a deploy keeps of earlier patches and scales. An apply leaves the fields that its manifest
@@ -24,14 +25,14 @@ type kept struct {
 
 // evidence has the live objects that a deploy has left.
 type evidence struct {
-	byMember map[string]plan.Object
+	byMember map[string]kube.Object
 	// isConclusive is true if those are all members, or one of them had received every patch. A field that none of them
 	// has is then gone, such as after an undo or a delete in the clusters.
 	isConclusive bool
 }
 
 func (c commit) findEvidence(tx transaction, key string) evidence {
-	e := evidence{byMember: map[string]plan.Object{}}
+	e := evidence{byMember: map[string]kube.Object{}}
 	for name, changes := range c.results {
 		live := changes[key].After
 		if live == nil {
@@ -48,10 +49,10 @@ func (c commit) findEvidence(tx transaction, key string) evidence {
 	return e
 }
 
-func (e evidence) objects() []plan.Object { return slices.Collect(maps.Values(e.byMember)) }
+func (e evidence) objects() []kube.Object { return slices.Collect(maps.Values(e.byMember)) }
 
 // mayHave reports whether any member may have an object with a property.
-func (e evidence) mayHave(property func(live plan.Object) bool) bool {
+func (e evidence) mayHave(property func(live kube.Object) bool) bool {
 	return !e.isConclusive || slices.ContainsFunc(e.objects(), property)
 }
 
@@ -82,7 +83,7 @@ func (c commit) findKept(tx transaction, step plan.Step, isTemplate bool, e evid
 func keepsOtherFields(step plan.Step) bool { return step.Op.GetApply() != nil && !step.IsRecreate }
 
 // predictApply returns a manifest with the patched fields of the previous release that the members still have.
-func predictApply(previous release, manifest plan.Object, e evidence) (diff.AppliedManifest, bool) {
+func predictApply(previous release, manifest kube.Object, e evidence) (diff.AppliedManifest, bool) {
 	// keptReplicas decides about the replicas, because an autoscaler can own them.
 	patched := previous.manifest()
 	if previous.patchedReplicas() != nil {
@@ -111,24 +112,24 @@ func (c commit) canStoreKept(previous release, step plan.Step, isTemplate bool, 
 }
 
 // keptReplicas returns the replicas of an earlier scale or patch, unless the deploy has set or reset them.
-func keptReplicas(replicas *int32, manifest plan.Object, e evidence) *int32 {
+func keptReplicas(replicas *int32, manifest kube.Object, e evidence) *int32 {
 	const defaultReplicas = 1
 	if replicas == nil || *replicas == defaultReplicas || manifest.NestedObject("spec")["replicas"] != nil {
 		return nil
 	}
-	if !e.mayHave(func(live plan.Object) bool { return hasReplicas(live, *replicas) }) {
+	if !e.mayHave(func(live kube.Object) bool { return hasReplicas(live, *replicas) }) {
 		return nil
 	}
 	return replicas
 }
 
-func hasReplicas(live plan.Object, replicas int32) bool {
+func hasReplicas(live kube.Object, replicas int32) bool {
 	own, found := live.NestedObject("spec").LookupInt("replicas")
 	return found && own == int64(replicas)
 }
 
 // keptPaths returns the paths that a manifest does not set, and that a member may still have.
-func keptPaths(paths []string, manifest plan.Object, e evidence) []string {
+func keptPaths(paths []string, manifest kube.Object, e evidence) []string {
 	if len(paths) == 0 || !e.isConclusive {
 		return sortedPaths(paths)
 	}
@@ -154,7 +155,7 @@ func (k kept) addTo(r release) (_ release, err error) {
 		r.HasPlaceholders = true
 		r.Values = nil
 	}
-	r.Unpatched = plan.Manifests(r.op)
+	r.Unpatched = kube.Manifests(r.op)
 	r.op, err = plan.WithManifest(r.op, k.applied.Object)
 	return r, err
 }

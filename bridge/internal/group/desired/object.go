@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -75,7 +76,7 @@ type Object struct {
 
 // HasEarlierValues reports whether a live object was applied from the object's template, but with other values than
 // those in current.
-func (o *Object) HasEarlierValues(live, current plan.Object) bool {
+func (o *Object) HasEarlierValues(live, current kube.Object) bool {
 	if o.template == nil {
 		return false
 	}
@@ -89,7 +90,7 @@ func (o *Object) HasEarlierValues(live, current plan.Object) bool {
 
 // MayHaveDeployedValues reports whether a live object that has earlier values may have those of the object's deploy.
 func (s *State) MayHaveDeployedValues(ctx context.Context, spec *groupspec.Spec, o *Object, account string,
-	live plan.Object) bool {
+	live kube.Object) bool {
 	if o.release.Values == nil {
 		return true
 	}
@@ -160,8 +161,8 @@ func (s *State) LastAppliedPatch(ctx context.Context, spec *groupspec.Spec, o *O
 		return nil, err
 	}
 	step, stepErr := s.StepFor(ctx, spec, &unpatched, account)
-	patch, err := json.Marshal(plan.Object{}.With(string(plan.Manifests(step.Op)), "metadata", "annotations",
-		plan.LastAppliedAnnotation))
+	patch, err := json.Marshal(kube.Object{}.With(string(kube.Manifests(step.Op)), "metadata", "annotations",
+		kube.LastAppliedAnnotation))
 	return &linkv1.Operation{Operation: &linkv1.Operation_Patch{Patch: &linkv1.Patch{
 		Kind: step.Ref.Kind, Namespace: step.Ref.Namespace, Name: step.Ref.Name, Type: "merge", Patch: patch,
 		FieldManager: cmp.Or(r.op.GetApply().GetFieldManager(), "kubectl-client-side-apply"),

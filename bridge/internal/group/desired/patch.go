@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -54,7 +55,7 @@ func (c commit) storePatch(tx transaction, key string, variants [][]plan.Step, i
 		tx.set(row)
 	}
 	if r.Unpatched == nil {
-		r.Unpatched = plan.Manifests(r.op)
+		r.Unpatched = kube.Manifests(r.op)
 	}
 
 	steps := variants[0]
@@ -92,7 +93,7 @@ func (c commit) storePatch(tx transaction, key string, variants [][]plan.Step, i
 
 // serverSideReplicas returns the replicas that a patch adds to the manifest of a server-side apply, or nil. They are
 // stored as a scale, because a sync that applied them would own them.
-func serverSideReplicas(r release, before, after plan.Object, steps []plan.Step) *int32 {
+func serverSideReplicas(r release, before, after kube.Object, steps []plan.Step) *int32 {
 	replicas, found := after.NestedObject("spec").LookupInt("replicas")
 	if !r.op.GetApply().GetServerSide() || !found || !setsReplicas(before, steps) {
 		return nil
@@ -122,13 +123,13 @@ func (c commit) storeWrittenPaths(tx transaction, row store.GroupObject, steps [
 
 // findWrittenPaths returns the fields that patches write in an object, which can be nil. Unlike the result in a
 // cluster, they include no defaults, which a later manifest would have to set.
-func findWrittenPaths(o plan.Object, steps []plan.Step) []string {
+func findWrittenPaths(o kube.Object, steps []plan.Step) []string {
 	return diff.WrittenPaths(o, applyPatches(o, steps))
 }
 
 // isFaithfulResult reports whether a patched manifest describes what the patch has done in every member. after is nil
 // if the patch cannot be applied to the manifest.
-func (c commit) isFaithfulResult(r release, before, after plan.Object, variants [][]plan.Step) bool {
+func (c commit) isFaithfulResult(r release, before, after kube.Object, variants [][]plan.Step) bool {
 	if after == nil || !c.canRepeat(r, after) {
 		return false
 	}
@@ -140,7 +141,7 @@ func (c commit) isFaithfulResult(r release, before, after plan.Object, variants 
 	return c.matchesLiveObject(before, after, variants[0])
 }
 
-func setsReplicas(manifest plan.Object, steps []plan.Step) bool {
+func setsReplicas(manifest kube.Object, steps []plan.Step) bool {
 	return applyPatches(manifest.WithReplicas(-1), steps).NestedObject("spec").IntField("replicas") >= 0
 }
 
@@ -171,7 +172,7 @@ func (c commit) findSteps(tx transaction, key string) (variants [][]plan.Step, i
 }
 
 // applyPatches returns nil if a step is no patch, or reads or removes a field that only the live object has.
-func applyPatches(manifest plan.Object, steps []plan.Step) plan.Object {
+func applyPatches(manifest kube.Object, steps []plan.Step) kube.Object {
 	for _, step := range steps {
 		patched := diff.Predict(manifest, step.Op)
 		if patched == nil {
@@ -188,7 +189,7 @@ func (c commit) isJSONPatch() bool {
 
 // matchesLiveObject reports whether patching both a manifest and its live object adds no drift. A JSON patch selects
 // list items by index, and a webhook may have inserted some.
-func (c commit) matchesLiveObject(before, after plan.Object, steps []plan.Step) bool {
+func (c commit) matchesLiveObject(before, after kube.Object, steps []plan.Step) bool {
 	if !c.isJSONPatch() {
 		return true
 	}
@@ -204,7 +205,7 @@ func (c commit) matchesLiveObject(before, after plan.Object, steps []plan.Step) 
 }
 
 // canRepeat reports whether a sync of the patched manifest leaves a member as the patch would have.
-func (c commit) canRepeat(r release, after plan.Object) bool {
+func (c commit) canRepeat(r release, after kube.Object) bool {
 	sinceDeploy := diff.Compare(r.unpatched(), after).Changes(diff.Public)
 	addsField := slices.ContainsFunc(sinceDeploy, func(c diff.Change) bool { return c.Type == diff.FieldAdded })
 	if r.op.GetApply().GetServerSide() && addsField {
@@ -232,7 +233,7 @@ func (c commit) withPatchValues(r release, steps []plan.Step) (release, bool) {
 		if err != nil || !s.HasPlaceholders {
 			return r, false
 		}
-		if !r.isTemplate && substitution.HasPlaceholder(plan.Manifests(r.op)) {
+		if !r.isTemplate && substitution.HasPlaceholder(kube.Manifests(r.op)) {
 			return r, false // One manifest cannot have both placeholders and literal text that looks like them.
 		}
 

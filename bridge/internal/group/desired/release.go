@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -107,14 +108,14 @@ func (tx transaction) resolveKey(key string) string {
 	return ref.Key()
 }
 
-func (r release) manifest() plan.Object {
-	manifest, _ := plan.Decode(plan.Manifests(r.op))
+func (r release) manifest() kube.Object {
+	manifest, _ := kube.Decode(kube.Manifests(r.op))
 	return manifest
 }
 
 // unpatched returns the manifest of the deploy, or nil if op has that manifest.
-func (r release) unpatched() plan.Object {
-	manifest, _ := plan.Decode(r.Unpatched)
+func (r release) unpatched() kube.Object {
+	manifest, _ := kube.Decode(r.Unpatched)
 	return manifest
 }
 
@@ -164,14 +165,14 @@ func (o *Object) LiveNamespace() string {
 }
 
 // Application returns the object's Spinnaker application, or "" if it was deployed without Spinnaker.
-func (o *Object) Application() string { return o.Step.Manifest.Annotation(plan.ApplicationAnnotation) }
+func (o *Object) Application() string { return o.Step.Manifest.Annotation(kube.ApplicationAnnotation) }
 
 // HasJobs reports whether the object's release has verification Jobs.
 func (o *Object) HasJobs() bool { return len(o.release.Jobs)+len(o.release.Later) > 0 }
 
 // Mentions reports whether the object's manifest or one of its verification Jobs contains a name.
 func (o *Object) Mentions(name string) bool {
-	contents := [][]byte{plan.Manifests(o.Step.Op)}
+	contents := [][]byte{kube.Manifests(o.Step.Op)}
 	for _, s := range o.release.stages() {
 		contents = append(contents, s.Jobs...)
 	}

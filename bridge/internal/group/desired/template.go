@@ -6,6 +6,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file stores manifests with placeholders in the desired state, and substitutes them again for a member.
@@ -49,10 +50,10 @@ func (u *Update) desiredStep(step plan.Step) (_ plan.Step, isTemplate bool, err 
 // values into a step's manifest. The current members can agree on such a value although a later member has another.
 func (c commit) findSelectorSources(step plan.Step) (keys []string) {
 	for _, name := range diff.TrafficServices(step.Manifest) {
-		key := plan.Ref{Kind: "service", Namespace: step.Ref.Namespace, Name: name}.Key()
+		key := kube.Ref{Kind: "service", Namespace: step.Ref.Namespace, Name: name}.Key()
 		// Clouddriver takes the selector of a Service in the same stage from its manifest, with the placeholders.
 		if c.Values != nil && c.plan.FindManifestStep(key).Op == nil {
-			keys = append(keys, key, plan.Ref{Kind: "service", Name: name}.Key())
+			keys = append(keys, key, kube.Ref{Kind: "service", Name: name}.Key())
 		}
 	}
 	return keys

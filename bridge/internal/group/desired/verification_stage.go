@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -39,7 +40,7 @@ func (u *Update) RecordVerificationStage(ctx context.Context) error {
 	}
 	added.Name = c.stageName()
 
-	application := c.jobs[0].Manifest.Annotation(plan.ApplicationAnnotation)
+	application := c.jobs[0].Manifest.Annotation(kube.ApplicationAnnotation)
 	tested, err := c.findTestedObjects(ctx, application)
 	if err != nil || tested == nil {
 		return err
@@ -95,7 +96,7 @@ func (c commit) stageName() string {
 // keepFailedStages returns the verification stages that a step's manifest has already failed, unless the deploy has
 // passed their Jobs. The rerun of a pipeline would otherwise release that manifest before it repeats those stages.
 func (c commit) keepFailedStages(tx transaction, step plan.Step) (kept []stage, failures []delivery.FailedStage) {
-	failed := tx.record.FailedStagesOf(step.Manifest.Annotation(plan.ApplicationAnnotation), step.Ref.Key())
+	failed := tx.record.FailedStagesOf(step.Manifest.Annotation(kube.ApplicationAnnotation), step.Ref.Key())
 	previous := tx.releaseOf(step.Ref.Key())
 	for _, s := range previous.Later {
 		i := slices.IndexFunc(failed, func(f delivery.FailedStage) bool { return f.Jobs == s.Name })

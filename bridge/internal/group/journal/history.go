@@ -12,9 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -58,7 +58,7 @@ func KeysOf(stored, target string) string {
 		return stored
 	}
 	kind, namespace, name := legacy.ParseTarget(target)
-	return plan.Ref{Kind: kind, Namespace: namespace, Name: name}.Key()
+	return kube.Ref{Kind: kind, Namespace: namespace, Name: name}.Key()
 }
 
 // listRollouts runs a query, and returns its rows with their rollbacks.
@@ -167,7 +167,7 @@ func (j *Journal) VisitRollouts(ctx context.Context, group string, objects []his
 // A rejected rollout is included only if it belongs to the caller's pipeline. The pipeline's rollback stage then sees
 // that its deploy changed nothing, and does not undo an earlier, successful deploy.
 func (j *Journal) LoadTimeline(ctx context.Context, group string, members []string,
-	ref plan.Ref) (history.Timeline, error) {
+	ref kube.Ref) (history.Timeline, error) {
 	t, pipeline := history.Timeline{Object: history.Object{Ref: ref}}, PipelineID(call.CallerOf(ctx).Execution)
 	isInMember := func(c history.Change) bool { return slices.Contains(members, c.Member.Name) }
 	err := j.VisitRollouts(ctx, group, []history.Object{t.Object}, func(e *history.Event) {

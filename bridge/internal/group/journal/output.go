@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/redact"
@@ -108,7 +109,7 @@ func (o *Outputs) ForCommand(p *plan.Plan, command int) (*linkv1.Outcome, []byte
 		if step.CommandIndex != command {
 			continue
 		}
-		output := plan.Manifests(step.Op)
+		output := kube.Manifests(step.Op)
 		if o != nil && i < len(o.Steps) {
 			s := o.Steps[i]
 			outcome.Warnings = append(outcome.Warnings, s.Outcome.GetWarnings()...)
@@ -130,7 +131,7 @@ func (o *Outputs) ForCommand(p *plan.Plan, command int) (*linkv1.Outcome, []byte
 		for i := range printed {
 			items[i] = printed[i]
 		}
-		if list, err := plan.EncodeList(items); err == nil {
+		if list, err := kube.EncodeList(items); err == nil {
 			return outcome, list
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -145,7 +145,7 @@ func (p *PreviousStates) Load(ctx context.Context, id, account string, values ..
 }
 
 // ObjectChange is a live object before and after a rollout. Each is nil if it does not exist or is not available.
-type ObjectChange struct{ Before, After plan.Object }
+type ObjectChange struct{ Before, After kube.Object }
 
 // LoadChanges returns the objects that a rollout has recorded in one member, by the keys of their steps.
 func (p *PreviousStates) LoadChanges(ctx context.Context, id, account string) (map[string]ObjectChange, error) {
@@ -158,13 +158,13 @@ func (p *PreviousStates) LoadChanges(ctx context.Context, id, account string) (m
 	changes := map[string]ObjectChange{}
 	for _, entry := range entries {
 		if !entry.IsUncertain {
-			before, _ := plan.Decode(entry.Before) // An empty value yields nil.
+			before, _ := kube.Decode(entry.Before) // An empty value yields nil.
 			changes[entry.Ref.Key()] = ObjectChange{Before: before}
 		}
 	}
 	for _, outcome := range outcomes {
 		c := changes[outcome.Ref.Key()]
-		c.After, _ = plan.Decode(outcome.After)
+		c.After, _ = kube.Decode(outcome.After)
 		if outcome.IsUnchanged {
 			c.After = c.Before
 		}
@@ -174,7 +174,7 @@ func (p *PreviousStates) LoadChanges(ctx context.Context, id, account string) (m
 }
 
 // LoadSingleChange returns the object before and after a rollout that has one step. Each is nil if it is not available.
-func (p *PreviousStates) LoadSingleChange(ctx context.Context, id, account string) (before, after plan.Object,
+func (p *PreviousStates) LoadSingleChange(ctx context.Context, id, account string) (before, after kube.Object,
 	err error) {
 	var entries []rollback.Entry
 	var outcomes []rollback.Outcome
@@ -184,8 +184,8 @@ func (p *PreviousStates) LoadSingleChange(ctx context.Context, id, account strin
 	if len(entries) != 1 || len(outcomes) != 1 || entries[0].IsUncertain {
 		return nil, nil, nil
 	}
-	before, _ = plan.Decode(entries[0].Before) // An empty value yields nil.
-	if after, _ = plan.Decode(outcomes[0].After); outcomes[0].IsUnchanged {
+	before, _ = kube.Decode(entries[0].Before) // An empty value yields nil.
+	if after, _ = kube.Decode(outcomes[0].After); outcomes[0].IsUnchanged {
 		after = before
 	}
 	return before, after, nil

@@ -8,10 +8,10 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -39,7 +39,7 @@ type Summary struct {
 	AutoRollback *bool  `json:"autoRollback,omitempty"`
 	// AwaitedObjects are the objects that Orca's own wait found unhealthy after the rollout had succeeded, or the
 	// Job of a failed Run Job stage.
-	AwaitedObjects []plan.Ref `json:"awaited,omitempty"`
+	AwaitedObjects []kube.Ref `json:"awaited,omitempty"`
 	// Diff is the result of the preflight. It has only the values that viewers may see (diff.Public).
 	Diff *diff.Report `json:"diff,omitempty"`
 	// Rollback is set only in the row of a rollback.

@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/limits"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -42,9 +42,9 @@ type Client struct {
 	options call.Options
 	// admittedMember is the member on which the client's operations are already admitted, or "".
 	admittedMember string
-	decoder        *plan.SharedDecoder
+	decoder        *kube.SharedDecoder
 	// versionSource has the API version in which GetObject reads. It is nil for the preferred version.
-	versionSource plan.Object
+	versionSource kube.Object
 	// probeStart is set by WithLivenessProbe.
 	probeStart <-chan struct{}
 	retry      retryPolicy
@@ -87,13 +87,13 @@ func (c Client) WithRepeatedReads() Client {
 
 // WithSharedDecoder returns a client whose decoded objects share memory. They must not be modified.
 func (c Client) WithSharedDecoder() Client {
-	c.decoder = &plan.SharedDecoder{}
+	c.decoder = &kube.SharedDecoder{}
 	return c
 }
 
 // InVersionOf returns a client that reads an object for a comparison with o, which may be nil. The object has the API
 // version of o, unless the cluster does not serve that version.
-func (c Client) InVersionOf(o plan.Object) Client {
+func (c Client) InVersionOf(o kube.Object) Client {
 	c.versionSource = o
 	return c
 }
@@ -137,12 +137,12 @@ func (c Client) runOnce(ctx context.Context, member string, op *linkv1.Operation
 }
 
 // NewGet returns the request that reads an object.
-func NewGet(ref plan.Ref) *linkv1.Get {
+func NewGet(ref kube.Ref) *linkv1.Get {
 	return &linkv1.Get{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}
 }
 
 // GetObject reads an object from a member. If the object does not exist, it returns nil and a successful result.
-func (c Client) GetObject(ctx context.Context, member string, get *linkv1.Get) (plan.Object, Result) {
+func (c Client) GetObject(ctx context.Context, member string, get *linkv1.Get) (kube.Object, Result) {
 	// Start with the preferred version, because "not found" in another version can mean that it is not served.
 	live, result := c.getObject(ctx, member, get)
 	if live == nil || c.versionSource == nil ||
@@ -157,14 +157,14 @@ func (c Client) GetObject(ctx context.Context, member string, get *linkv1.Get) (
 	return live, result
 }
 
-func (c Client) getObject(ctx context.Context, member string, get *linkv1.Get) (plan.Object, Result) {
+func (c Client) getObject(ctx context.Context, member string, get *linkv1.Get) (kube.Object, Result) {
 	c, get, release := c.admitWatch(ctx, member, get)
 	defer release()
 	return c.readObject(ctx, member, &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: get}})
 }
 
 // readObject returns the decoded output of a read, or nil and a success if the object or its kind does not exist.
-func (c Client) readObject(ctx context.Context, member string, op *linkv1.Operation) (plan.Object, Result) {
+func (c Client) readObject(ctx context.Context, member string, op *linkv1.Operation) (kube.Object, Result) {
 	op.Caller = CallerOf(ctx)
 	a := c.WithTimeout(ReadTimeout).Read(ctx, member, op)
 	switch {
@@ -179,7 +179,7 @@ func (c Client) readObject(ctx context.Context, member string, op *linkv1.Operat
 }
 
 // Get is like GetObject for a read without options.
-func (c Client) Get(ctx context.Context, member string, ref plan.Ref) (plan.Object, Result) {
+func (c Client) Get(ctx context.Context, member string, ref kube.Ref) (kube.Object, Result) {
 	return c.GetObject(ctx, member, NewGet(ref))
 }
 
@@ -191,7 +191,7 @@ const (
 )
 
 // ListObjects lists the objects of ref's kind in ref's namespace. An unknown kind has no objects.
-func (c Client) ListObjects(ctx context.Context, member string, ref plan.Ref, selector string) ([]plan.Object,
+func (c Client) ListObjects(ctx context.Context, member string, ref kube.Ref, selector string) ([]kube.Object,
 	Result) {
 	list, a := c.readObject(ctx, member, &linkv1.Operation{Operation: &linkv1.Operation_List{List: &linkv1.List{
 		Kinds: []string{ref.Kind}, Namespace: ref.Namespace, LabelSelector: selector}}})
@@ -201,7 +201,7 @@ func (c Client) ListObjects(ctx context.Context, member string, ref plan.Ref, se
 // VisitObjects calls visit for each object in a namespace that matches a query. It succeeds only if the list is
 // complete. Queries name built-in kinds, so an unknown kind is a failure too.
 func (c Client) VisitObjects(ctx context.Context, member, namespace string, q rollback.Query,
-	visit func(plan.Object)) Result {
+	visit func(kube.Object)) Result {
 	result := c.List(ctx, member, namespace, q, maxSmallListBytes)
 	if result.Truncated {
 		// Wait for capacity before the slot, because some callers already have capacity when they wait for a slot.

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
@@ -41,7 +42,7 @@ type Result struct {
 	// IsUnresponsive reports that the operation was canceled after a failed liveness probe.
 	IsUnresponsive bool
 	// Decoder decodes the output. It may be nil.
-	Decoder *plan.SharedDecoder
+	Decoder *kube.SharedDecoder
 	// mayHaveWritten is true for a write that must not be sent again after a transient error.
 	mayHaveWritten bool
 }
@@ -158,7 +159,7 @@ func (a *Result) IsNotFound() bool {
 }
 
 // DecodeObject decodes the operation's output as one Kubernetes object.
-func (a *Result) DecodeObject() (plan.Object, error) {
+func (a *Result) DecodeObject() (kube.Object, error) {
 	if a.Truncated {
 		return nil, ErrOutputTooLong
 	}
@@ -181,7 +182,7 @@ func GroupFailure(r *groupspec.Spec, err error) *linkv1.Outcome {
 }
 
 // VisitItems calls visit for each object in the output of a list. It returns a result without the output.
-func (a *Result) VisitItems(visit func(plan.Object)) Result {
+func (a *Result) VisitItems(visit func(kube.Object)) Result {
 	var output struct{ Items []json.RawMessage }
 	switch {
 	case !a.OK():
@@ -193,7 +194,7 @@ func (a *Result) VisitItems(visit func(plan.Object)) Result {
 		return Result{Err: ErrNotAnObject}
 	}
 	for _, item := range output.Items { // Decode one item at a time, because a decoded list is many times larger.
-		o, err := plan.Decode(item)
+		o, err := kube.Decode(item)
 		if err != nil {
 			return Result{Err: ErrNotAnObject}
 		}

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // RunTogether calls send for independent items concurrently, so that a distant member costs one round trip instead of
@@ -54,7 +54,7 @@ func RunTogether[Item, R any](ctx context.Context, c Client, member string, item
 type ObjectResult struct {
 	Result
 
-	Live plan.Object
+	Live kube.Object
 }
 
 // ForEach calls fn for each member concurrently, and waits for all calls.

@@ -20,6 +20,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -175,7 +176,7 @@ func (s *Set) SubstitutionWarnings() []string {
 func (s *Set) AnnotationWarnings() []string {
 	for _, member := range s.Members {
 		if p := s.Plans[member].Plan; p != nil && !p.IsEmpty() {
-			var manifests []plan.Object
+			var manifests []kube.Object
 			for _, step := range p.AllSteps() {
 				manifests = append(manifests, step.Manifest)
 			}

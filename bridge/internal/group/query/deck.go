@@ -9,9 +9,9 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
@@ -24,8 +24,8 @@ const createdPodPrefix = "Created pod"
 
 // mergeEvents returns the events of all members, each with its member's name in the message.
 func mergeEvents(results []member.Result) ([]byte, error) {
-	items := []plan.Object{}
-	if err := visitItems(results, func(account string, event plan.Object) {
+	items := []kube.Object{}
+	if err := visitItems(results, func(account string, event kube.Object) {
 		message := event.StringField("message")
 		event["message"] = account + ": " + message
 		if pod, found := strings.CutPrefix(message, createdPodPrefix+":"); found {
@@ -35,17 +35,17 @@ func mergeEvents(results []member.Result) ([]byte, error) {
 	}); err != nil {
 		return nil, err
 	}
-	return plan.EncodeList(items)
+	return kube.EncodeList(items)
 }
 
 // findPartialRollout returns the last rollout of an object if that rollout is partial, or else nil. Deck's read does
 // not identify a stage, so no earlier rollout can be reported.
-func (q *Reader) findPartialRollout(ctx context.Context, group string, ref plan.Ref) (r *journal.Record, err error) {
+func (q *Reader) findPartialRollout(ctx context.Context, group string, ref kube.Ref) (r *journal.Record, err error) {
 	ctx, cancel := context.WithTimeout(ctx, verificationTimeout)
 	defer cancel()
 	rows, err := q.Journal.RolloutsOfObject(ctx, group, ref.Key(), 1)
 	if err == nil && len(rows) == 0 { // The manifest may have had no namespace.
-		rows, err = q.Journal.RolloutsOfObject(ctx, group, plan.Ref{Kind: ref.Kind, Name: ref.Name}.Key(), 1)
+		rows, err = q.Journal.RolloutsOfObject(ctx, group, kube.Ref{Kind: ref.Kind, Name: ref.Name}.Key(), 1)
 	}
 	if err == nil && len(rows) > 0 && rollout.Outcome(rows[0].State) == rollout.Partial {
 		r, err = q.Journal.DecodeRecord(ctx, rows[0])
@@ -54,7 +54,7 @@ func (q *Reader) findPartialRollout(ctx context.Context, group string, ref plan.
 }
 
 // partialRolloutNotices names the members that a partial rollout of an object skipped, or in which it failed.
-func (q *Reader) partialRolloutNotices(ctx context.Context, group string, ref plan.Ref,
+func (q *Reader) partialRolloutNotices(ctx context.Context, group string, ref kube.Ref,
 	application string) []*clouddriverv1.Health_Notice {
 	r, err := q.findPartialRollout(ctx, group, ref)
 	if err != nil {
@@ -88,7 +88,7 @@ func (q *Reader) partialRolloutNotices(ctx context.Context, group string, ref pl
 }
 
 // addNotices adds the notices for Deck to the status of a group's object.
-func (q *Reader) addNotices(ctx context.Context, group string, ref plan.Ref, s *mergedStatus) {
+func (q *Reader) addNotices(ctx context.Context, group string, ref kube.Ref, s *mergedStatus) {
 	notices := q.partialRolloutNotices(ctx, group, ref, s.application)
 	if len(s.disconnected) > 0 {
 		notices = append(notices, &clouddriverv1.Health_Notice{Reason: "AgentDisconnected",

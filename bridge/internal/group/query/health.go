@@ -12,10 +12,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/internal/limits"
@@ -48,7 +48,7 @@ func (q *Reader) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 	// Without the journal, a stage could succeed despite a rollback or a failed Job, or fail without a rollback.
 	wait, err := q.Supervisor.FindStageWait(ctx, r.Name, op.GetGet())
 	switch {
-	case err != nil && (r.AutoRollback || plan.RefOf(op.GetGet()).HasKind("job")):
+	case err != nil && (r.AutoRollback || kube.RefOf(op.GetGet()).HasKind("job")):
 		return member.GroupFailure(r, err), nil, nil
 	case wait != nil && wait.HasFailed():
 		if failed, _ := wait.FindFailedJob(); slices.Contains(members, failed) {
@@ -65,7 +65,7 @@ func (q *Reader) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 		if (status.object == nil || status.health != nil) && wait.HasCompleted() { // It is deleted or being deleted.
 			return wait.WriteResult(output)
 		}
-		wait.WasOnlyResized = func(account string, t history.TrackedObject, live plan.Object) bool {
+		wait.WasOnlyResized = func(account string, t history.TrackedObject, live kube.Object) bool {
 			return check.WasOnlyResized(ctx, q.Pool.Client(r.Name).ForPolling(), account, t, live)
 		}
 		if status.health, err = wait.Observe(ctx, status.readings, status.application, status.health); err != nil {
@@ -73,7 +73,7 @@ func (q *Reader) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 		}
 	}
 	if call.CallerOf(ctx).IsDeck && status.object != nil {
-		q.addNotices(ctx, r.Name, plan.RefOf(op.GetGet()), &status)
+		q.addNotices(ctx, r.Name, kube.RefOf(op.GetGet()), &status)
 	}
 	_, _ = output.Write(status.object) // A write error means that the caller has disconnected.
 	return status.outcome, status.health, nil
@@ -158,9 +158,9 @@ func (q *Reader) assessMembers(ctx context.Context, results []member.Result) ([]
 // therefore looks healthy only when all its members are.
 func selectLeastHealthy(readings []healthcheck.Reading) (worst healthcheck.Reading, object []byte, _ error) {
 	worst = slices.MaxFunc(readings, func(a, b healthcheck.Reading) int { return a.Severity() - b.Severity() })
-	o, err := plan.Decode(worst.Output)
+	o, err := kube.Decode(worst.Output)
 	if err == nil {
-		object, err = plan.EncodeJSON(o.With(worst.Account, "metadata", "annotations", MemberAnnotation))
+		object, err = kube.EncodeJSON(o.With(worst.Account, "metadata", "annotations", MemberAnnotation))
 	}
 	return worst, object, err
 }

@@ -8,21 +8,21 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file merges the successful responses of one or more members into the response of their group.
 
 // visitItems calls visit with each item of the members' lists. It decodes only one item at a time.
-func visitItems(results []member.Result, visit func(account string, item plan.Object)) error {
+func visitItems(results []member.Result, visit func(account string, item kube.Object)) error {
 	for _, a := range results {
 		var list struct{ Items []json.RawMessage }
 		if err := json.Unmarshal(a.Output, &list); err != nil {
 			return fmt.Errorf("%s: the response is not a list: %w", a.Member, err)
 		}
 		for _, content := range list.Items {
-			item, err := plan.Decode(content)
+			item, err := kube.Decode(content)
 			if err != nil || item == nil {
 				return fmt.Errorf("%s: a list item is not a JSON object", a.Member)
 			}
@@ -37,10 +37,10 @@ func visitItems(results []member.Result, visit func(account string, item plan.Ob
 // If an object's content differs between members, its item has no last-applied annotation. Clouddriver reuses a version
 // whose annotation equals the new manifest, so removing the annotation makes Clouddriver create a new version.
 func (q *Reader) mergeLists(ctx context.Context, spec *groupspec.Spec, results []member.Result) ([]byte, error) {
-	indexes, items := map[string]int{}, []plan.Object{}
-	err := visitItems(results, func(account string, item plan.Object) {
+	indexes, items := map[string]int{}, []kube.Object{}
+	err := visitItems(results, func(account string, item kube.Object) {
 		if spec.Substitute && item.IsVersioned() &&
-			substitution.MayHaveTemplate([]byte(item.Annotation(plan.LastAppliedAnnotation))) {
+			substitution.MayHaveTemplate([]byte(item.Annotation(kube.LastAppliedAnnotation))) {
 			restoreTemplate(item, q.Directory.LookupFor(ctx, spec, account))
 		}
 		key := item.StringField("apiVersion") + "/" + item.Ref().Key()
@@ -49,10 +49,10 @@ func (q *Reader) mergeLists(ctx context.Context, spec *groupspec.Spec, results [
 			indexes[key], items = len(items), append(items, item)
 			return
 		}
-		if !plan.EqualIgnoringMetadata(items[i].Annotation(plan.LastAppliedAnnotation),
-			item.Annotation(plan.LastAppliedAnnotation)) {
-			delete(item.NestedObject("metadata", "annotations"), plan.LastAppliedAnnotation)
-			delete(items[i].NestedObject("metadata", "annotations"), plan.LastAppliedAnnotation)
+		if !kube.EqualIgnoringMetadata(items[i].Annotation(kube.LastAppliedAnnotation),
+			item.Annotation(kube.LastAppliedAnnotation)) {
+			delete(item.NestedObject("metadata", "annotations"), kube.LastAppliedAnnotation)
+			delete(items[i].NestedObject("metadata", "annotations"), kube.LastAppliedAnnotation)
 		}
 		if !items[i].IsVersioned() && item.IsVersioned() { // Clouddriver must not reuse the version number.
 			items[i], item = item, items[i]
@@ -67,21 +67,21 @@ func (q *Reader) mergeLists(ctx context.Context, spec *groupspec.Spec, results [
 	if err != nil {
 		return nil, err
 	}
-	return plan.EncodeList(items)
+	return kube.EncodeList(items)
 }
 
 // restoreTemplate replaces the last applied manifest of a version with its template, or removes it if the member's
 // values have changed. Clouddriver therefore reuses a version only if it is still correct in every member that has it.
-func restoreTemplate(o plan.Object, lookup substitution.Lookup) {
+func restoreTemplate(o kube.Object, lookup substitution.Lookup) {
 	applied := o.LastApplied()
 	if applied == nil {
 		return
 	}
 	template, isCurrent := substitution.RecoverTemplate(applied, lookup)
 	annotations := o.NestedObject("metadata", "annotations")
-	delete(annotations, plan.LastAppliedAnnotation)
+	delete(annotations, kube.LastAppliedAnnotation)
 	if encoded, err := json.Marshal(template); isCurrent && err == nil {
-		annotations[plan.LastAppliedAnnotation] = string(encoded)
+		annotations[kube.LastAppliedAnnotation] = string(encoded)
 	}
 }
 
@@ -99,7 +99,7 @@ func joinLogs(results []member.Result) ([]byte, error) {
 // joinTables returns the tables of all members, in the format of the admin API's ExecuteRequest.table.
 func joinTables(results []member.Result) (all []byte, _ error) {
 	for _, a := range results {
-		header, _ := plan.EncodeJSON(map[string]any{"member": a.Member}) // A string can always be encoded.
+		header, _ := kube.EncodeJSON(map[string]any{"member": a.Member}) // A string can always be encoded.
 		all = fmt.Appendf(all, "%s\n%s", header, a.Output)
 	}
 	return all, nil

@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/limits"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -81,7 +81,7 @@ func (q *Reader) planningClient(r *groupspec.Spec) member.Client {
 // runs.
 func (q *Reader) readForNewMember(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	output io.Writer) *linkv1.Outcome {
-	if ref := plan.RefOf(op.GetGet()); ref.IsController() {
+	if ref := kube.RefOf(op.GetGet()); ref.IsController() {
 		return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
 			Cause: linkv1.Failure_CAUSE_SERVER, Code: http.StatusNotFound, Reason: "NotFound",
 			Message: ref.String() + " not found",
@@ -107,7 +107,7 @@ func (q *Reader) getLatestVersion(ctx context.Context, r *groupspec.Spec, op *li
 	notFound member.Result) member.Result {
 	get := op.GetGet()
 	match := versionedNamePattern.FindStringSubmatch(get.GetName())
-	if match == nil || !plan.RefOf(get).IsController() {
+	if match == nil || !kube.RefOf(get).IsController() {
 		return notFound
 	}
 	a := q.readWithSharedBuffer(ctx, r, notFound.Member, &linkv1.Operation{Caller: op.GetCaller(),
@@ -118,7 +118,7 @@ func (q *Reader) getLatestVersion(ctx context.Context, r *groupspec.Spec, op *li
 		return a
 	}
 	latest, result := -1, notFound
-	if err := visitItems([]member.Result{a}, func(_ string, o plan.Object) {
+	if err := visitItems([]member.Result{a}, func(_ string, o kube.Object) {
 		if name, version, versioned := o.Version(); versioned && name == match[1] && version > latest {
 			latest, result = version, a
 			result.Output, result.Err = json.Marshal(o)

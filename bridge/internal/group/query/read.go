@@ -11,10 +11,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
@@ -170,7 +170,7 @@ func (q *Reader) readMembers(ctx context.Context, client member.Client, r *group
 // are the members that the rollout changed, because an undo affects only them. Otherwise, it returns all members.
 func (q *Reader) membersForRevisionHistory(ctx context.Context, r *groupspec.Spec, members []string,
 	op *linkv1.RolloutHistory) []string {
-	timeline, err := q.Journal.LoadTimeline(ctx, r.Name, members, plan.RefOf(op))
+	timeline, err := q.Journal.LoadTimeline(ctx, r.Name, members, kube.RefOf(op))
 	changes := timeline.UndoableChanges(members)
 	changed := slices.DeleteFunc(slices.Clone(members), func(name string) bool { return len(changes[name]) == 0 })
 	if err != nil || len(changed) == 0 {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -43,13 +43,13 @@ type Cache interface {
 
 // verifiedMembers returns the members in which an object is known to be healthy, in the order of members. It returns
 // none if the journal or the cache cannot be read.
-func (q *Reader) verifiedMembers(ctx context.Context, group string, members []string, ref plan.Ref) []string {
+func (q *Reader) verifiedMembers(ctx context.Context, group string, members []string, ref kube.Ref) []string {
 	if q.Cache == nil || len(members) <= 1 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, verificationTimeout)
 	defer cancel()
-	objects, kind := q.healthyObjects(ctx, group, ref), cats.Type(plan.NormalizeKind(ref.Kind))
+	objects, kind := q.healthyObjects(ctx, group, ref), cats.Type(kube.NormalizeKind(ref.Kind))
 	verified := slices.DeleteFunc(slices.Clone(members), func(account string) bool {
 		return objects[account].FingerprintAfter == nil || !q.Cache.IsCurrent(account, kind)
 	})
@@ -57,7 +57,7 @@ func (q *Reader) verifiedMembers(ctx context.Context, group string, members []st
 	if len(verified) == 0 || ref.IsNativeKind() && !ref.IsWorkload() {
 		return verified
 	}
-	confirmed, decoder := map[string]bool{}, &plan.SharedDecoder{}
+	confirmed, decoder := map[string]bool{}, &kube.SharedDecoder{}
 	if err := q.Cache.ReadRows(ctx, verified, cats.Key{Type: kind, Scope: ref.Namespace, Name: ref.Name},
 		func(account string, body []byte) {
 			row, _ := decoder.Decode(body) // An invalid row has no object.
@@ -71,7 +71,7 @@ func (q *Reader) verifiedMembers(ctx context.Context, group string, members []st
 
 // healthyObjects returns an object's record for each member in which the group's last rollout of the object found it
 // healthy. It returns none unless that rollout has succeeded.
-func (q *Reader) healthyObjects(ctx context.Context, group string, ref plan.Ref) map[string]history.TrackedObject {
+func (q *Reader) healthyObjects(ctx context.Context, group string, ref kube.Ref) map[string]history.TrackedObject {
 	rows, err := q.Journal.RolloutsOfObject(ctx, group, ref.Key(), 1)
 	if err != nil || len(rows) == 0 || !rollout.Outcome(rows[0].State).Succeeded() ||
 		call.CallerOf(ctx).Execution != "" && rows[0].HeartbeatAge > VerifiedRolloutTTL {
@@ -91,7 +91,7 @@ func (q *Reader) healthyObjects(ctx context.Context, group string, ref plan.Ref)
 }
 
 // isHealthyRow reports whether a member's cache row has a healthy object with the tracked change.
-func (q *Reader) isHealthyRow(account string, row plan.Object, t history.TrackedObject) bool {
+func (q *Reader) isHealthyRow(account string, row kube.Object, t history.TrackedObject) bool {
 	object := row.NestedObject("attributes", "manifest")
 	if object == nil || q.HealthPolicy.For(account).NeedsWholeObject(object) {
 		return false
@@ -107,7 +107,7 @@ func (q *Reader) isHealthyRow(account string, row plan.Object, t history.Tracked
 // the response for all verified members. Otherwise, the cache is in doubt, and the caller must read every member.
 func (q *Reader) readVerifiedMember(ctx context.Context, group string, members []string,
 	op *linkv1.Operation) sharedResult {
-	verified := q.verifiedMembers(ctx, group, members, plan.RefOf(op.GetGet()))
+	verified := q.verifiedMembers(ctx, group, members, kube.RefOf(op.GetGet()))
 	if len(verified) == 0 {
 		return sharedResult{}
 	}
@@ -135,11 +135,11 @@ var objectEventsPattern = regexp.MustCompile(`^involvedObject\.name=([^,]+),invo
 // from the same members as the object's status: one verified member, and all members that are not verified.
 func (q *Reader) membersForList(ctx context.Context, group string, members []string, list *linkv1.List) []string {
 	match := objectEventsPattern.FindStringSubmatch(list.GetFieldSelector())
-	if match == nil || len(list.GetKinds()) != 1 || plan.NormalizeKind(list.GetKinds()[0]) != "event" {
+	if match == nil || len(list.GetKinds()) != 1 || kube.NormalizeKind(list.GetKinds()[0]) != "event" {
 		return members
 	}
 	verified := q.verifiedMembers(ctx, group, members,
-		plan.Ref{Kind: match[2], Namespace: list.GetNamespace(), Name: match[1]})
+		kube.Ref{Kind: match[2], Namespace: list.GetNamespace(), Name: match[1]})
 	return withoutNames(members, verified[min(1, len(verified)):])
 }
 

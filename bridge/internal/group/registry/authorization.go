@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/permission"
@@ -75,7 +75,7 @@ func (d *Directory) AuthorizeRead(ctx context.Context, a Action, op *linkv1.Oper
 // IsCustomKindList reports whether op lists CustomResourceDefinitions.
 func IsCustomKindList(op *linkv1.Operation) bool {
 	kinds := op.GetList().GetKinds()
-	return len(kinds) == 1 && plan.NormalizeKind(kinds[0]) == "customResourceDefinition"
+	return len(kinds) == 1 && kube.NormalizeKind(kinds[0]) == "customResourceDefinition"
 }
 
 // CanRead reports whether a user has the READ permission on an account. The permissions of a nil account, which has

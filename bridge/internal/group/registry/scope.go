@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/namespaces"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -17,7 +18,7 @@ import (
 // everything that is not omitted.
 type scope struct {
 	namespaces, omitNamespaces []string
-	// kinds and omitKinds are normalized by plan.NormalizeKind.
+	// kinds and omitKinds are normalized by kube.NormalizeKind.
 	kinds, omitKinds []string
 }
 
@@ -101,21 +102,21 @@ func (s scope) allowsNamespace(namespace string) bool {
 
 // allowsKind reports whether the scope allows a kind. An omitKinds entry covers every spelling that could refer to it.
 func (s scope) allowsKind(kind string) bool {
-	normalized, name := plan.NormalizeKind(kind), plan.ParseKindName(kind)
+	normalized, name := kube.NormalizeKind(kind), kube.ParseKindName(kind)
 	isEqual := func(entry string) bool { return strings.EqualFold(entry, normalized) }
 	return (len(s.kinds) == 0 || slices.ContainsFunc(s.kinds, isEqual)) &&
 		!slices.ContainsFunc(s.omitKinds, func(entry string) bool {
-			return isEqual(entry) || name.MayBe(plan.ParseKindName(entry))
+			return isEqual(entry) || name.MayBe(kube.ParseKindName(entry))
 		})
 }
 
 // validateKind returns an error unless the scope of an account certainly allows the kind of a step.
 func (s scope) validateKind(step plan.Step, account call.Account) error {
 	if !s.allowsKind(step.Ref.Kind) {
-		return fmt.Errorf("kind %.253q is not allowed by the account's kinds or omitKinds", plan.NormalizeKind(step.Ref.Kind))
+		return fmt.Errorf("kind %.253q is not allowed by the account's kinds or omitKinds", kube.NormalizeKind(step.Ref.Kind))
 	}
 	// A manifest has the exact kind. A step without an operation restores an object that has passed this check.
-	name := plan.ParseKindName(step.Ref.Kind)
+	name := kube.ParseKindName(step.Ref.Kind)
 	isThisKind := func(r *linkv1.CustomResource) bool { return name.Is(r.GetKubernetesKind()) }
 	if step.Manifest != nil || step.IsRecreate || step.Op == nil || name.IsBuiltin() ||
 		slices.ContainsFunc(account.ClusterInfo.GetCustomResources(), isThisKind) ||
@@ -125,7 +126,7 @@ func (s scope) validateKind(step plan.Step, account call.Account) error {
 	// Only the cluster can resolve this name. It may be the short name of an omitted custom kind, or a custom kind that
 	// looks like a listed built-in kind, as "services.apps" does.
 	if len(s.kinds) > 0 && step.Ref.IsNativeKind() || slices.ContainsFunc(s.omitKinds, func(entry string) bool {
-		omitted := plan.ParseKindName(entry)
+		omitted := kube.ParseKindName(entry)
 		return !omitted.IsBuiltin() && name.MayShareGroup(omitted)
 	}) {
 		return fmt.Errorf("cannot check the unknown kind %.253q against the account's kinds or omitKinds; use the form "+
@@ -138,7 +139,7 @@ func compareKinds(a, b string) int { return strings.Compare(strings.ToLower(a), 
 
 func normalizeKinds(kinds []string) (normalized []string) {
 	for _, kind := range kinds {
-		normalized = append(normalized, plan.NormalizeKind(kind))
+		normalized = append(normalized, kube.NormalizeKind(kind))
 	}
 	return normalized
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/proto/link"
@@ -34,7 +34,7 @@ type deletion struct {
 	note string
 }
 
-func (r *memberReverter) newDeletion(c rollback.Change, live plan.Object) *deletion {
+func (r *memberReverter) newDeletion(c rollback.Change, live kube.Object) *deletion {
 	return &deletion{reverter: r, change: c, cascade: c.NewCascade(live), isForbidden: map[string]bool{}}
 }
 
@@ -123,7 +123,7 @@ func (d *deletion) checkPermission(ctx context.Context, q rollback.Query,
 func (d *deletion) listDependents(ctx context.Context, q rollback.Query,
 	isRootDeleted bool) (dependents []rollback.Dependent, result member.Result) {
 	r := d.reverter
-	result = r.client.VisitObjects(ctx, r.result.Name, d.change.Ref.Namespace, q, func(o plan.Object) {
+	result = r.client.VisitObjects(ctx, r.result.Name, d.change.Ref.Namespace, q, func(o kube.Object) {
 		dependent, found := d.cascade.Add(o, isRootDeleted)
 		if found && !r.wouldBeRemoved(dependent.Ref) {
 			dependents = append(dependents, dependent)

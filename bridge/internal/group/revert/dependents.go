@@ -7,15 +7,15 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file reads the other objects on which a decision about an object depends.
 
 // checkUsers returns a decision with a reason if a workload may need a live object that would be removed.
-func (r *memberReverter) checkUsers(ctx context.Context, c rollback.Change, live plan.Object) (rollback.Decision,
+func (r *memberReverter) checkUsers(ctx context.Context, c rollback.Change, live kube.Object) (rollback.Decision,
 	member.Result) {
 	ref := live.Ref()
 	if c.IsCreation() && ref.HasKind("service") {
@@ -31,7 +31,7 @@ func (r *memberReverter) checkUsers(ctx context.Context, c rollback.Change, live
 
 	for _, kind := range c.UserKinds() {
 		user := ""
-		visit := func(o plan.Object) {
+		visit := func(o kube.Object) {
 			if user == "" && rollback.Uses(r.predict(o), ref) {
 				user = o.Ref().String()
 			}
@@ -48,7 +48,7 @@ func (r *memberReverter) checkUsers(ctx context.Context, c rollback.Change, live
 }
 
 func isKeptCustomResource(o rollback.ObjectResult) bool {
-	return o.State == rollback.Kept && !o.IsDependent && strings.Contains(plan.NormalizeKind(o.Ref.Kind), ".")
+	return o.State == rollback.Kept && !o.IsDependent && strings.Contains(kube.NormalizeKind(o.Ref.Kind), ".")
 }
 
 // checkOwners returns a decision with a reason if reverting an object would make the garbage collector delete it.
@@ -77,7 +77,7 @@ func (r *memberReverter) keepAfterFailure(ctx context.Context, problem string, r
 
 // checkReferences returns a decision with a reason if a reverted workload would need configuration that is gone.
 func (r *memberReverter) checkReferences(ctx context.Context, c rollback.Change,
-	target, live plan.Object) rollback.Decision {
+	target, live kube.Object) rollback.Decision {
 	if live == nil {
 		return rollback.Decision{}
 	}
@@ -103,8 +103,8 @@ func (r *memberReverter) checkReferences(ctx context.Context, c rollback.Change,
 }
 
 // checkCallers returns a decision with a reason if the API server would keep calling a Service that is to be removed.
-func (r *memberReverter) checkCallers(ctx context.Context, service plan.Ref) (d rollback.Decision, _ member.Result) {
-	visit := func(o plan.Object) {
+func (r *memberReverter) checkCallers(ctx context.Context, service kube.Ref) (d rollback.Decision, _ member.Result) {
+	visit := func(o kube.Object) {
 		if rollback.Calls(r.predict(o), service) {
 			d = rollback.Decision{State: rollback.Failed, ReasonCode: reasoncode.InUse,
 				Reason: o.Ref().String() + " calls it and would fail without it; delete or change that resource first"}
@@ -130,7 +130,7 @@ func (r *memberReverter) checkCallers(ctx context.Context, service plan.Ref) (d 
 
 // predict returns a live object as the rollback has left it so far, which differs only in a dry run. It returns nil for
 // a removed object.
-func (r *memberReverter) predict(live plan.Object) plan.Object {
+func (r *memberReverter) predict(live kube.Object) kube.Object {
 	ref := live.Ref()
 	if !r.DryRun || !isReverted(r.stateOf(ref)) {
 		return live

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -99,8 +99,8 @@ func (r *memberReverter) unhealthyReason(ctx context.Context, c rollback.Change)
 
 // deleteBlockingPods deletes the broken pods that keep a StatefulSet from rolling back. It returns the result of
 // listing them, and ignores a failed delete, because the next health check tries again.
-func (r *memberReverter) deleteBlockingPods(ctx context.Context, c rollback.Change, set plan.Object) member.Result {
-	pods, listed := r.client.ListObjects(ctx, r.result.Name, plan.Ref{Kind: "pod", Namespace: set.Ref().Namespace},
+func (r *memberReverter) deleteBlockingPods(ctx context.Context, c rollback.Change, set kube.Object) member.Result {
+	pods, listed := r.client.ListObjects(ctx, r.result.Name, kube.Ref{Kind: "pod", Namespace: set.Ref().Namespace},
 		set.PodSelector())
 	find := c.BlockingPods
 	if r.DryRun {

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -212,7 +212,7 @@ func (r *memberReverter) setFinalState(ctx context.Context, unhealthyReason stri
 }
 
 // stateOf returns the result so far of the object with the given reference.
-func (r *memberReverter) stateOf(ref plan.Ref) rollback.ObjectState {
+func (r *memberReverter) stateOf(ref kube.Ref) rollback.ObjectState {
 	key := ref.Key()
 	for _, o := range r.result.Objects {
 		if o.Ref.Name == ref.Name && o.Ref.Key() == key {
@@ -223,7 +223,7 @@ func (r *memberReverter) stateOf(ref plan.Ref) rollback.ObjectState {
 }
 
 // wouldBeRemoved reports whether a live object exists only because its removal was a dry run.
-func (r *memberReverter) wouldBeRemoved(ref plan.Ref) bool {
+func (r *memberReverter) wouldBeRemoved(ref kube.Ref) bool {
 	return r.DryRun && r.stateOf(ref) == rollback.Removed
 }
 

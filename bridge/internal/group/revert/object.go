@@ -7,9 +7,9 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -131,7 +131,7 @@ func (r *memberReverter) tryRevert(ctx context.Context, c rollback.Change, inter
 
 // decideObject reads an object and decides what to do with it. It returns no action if the read fails.
 func (r *memberReverter) decideObject(ctx context.Context, c rollback.Change, interrupted bool) (d rollback.Decision,
-	live plan.Object, result member.Result) {
+	live kube.Object, result member.Result) {
 	result = member.Success(r.result.Name)
 	if c.Ref.Name != "" {
 		live, result = r.readLiveObject(ctx, c)
@@ -151,7 +151,7 @@ func (r *memberReverter) decideObject(ctx context.Context, c rollback.Change, in
 
 // readLiveObject returns the live object with its managed fields, in the API version that the rollout stored.
 func (r *memberReverter) readLiveObject(ctx context.Context,
-	c rollback.Change) (live plan.Object, result member.Result) {
+	c rollback.Change) (live kube.Object, result member.Result) {
 	get := member.NewGet(c.Ref)
 	get.ManagedFields = true
 	return r.client.InVersionOf(c.Stored()).GetObject(ctx, r.result.Name, get)
@@ -159,7 +159,7 @@ func (r *memberReverter) readLiveObject(ctx context.Context,
 
 // withReplicaRule returns a change that keeps the replicas of a later scale, or that reverts the replicas of an
 // autoscaler that the rollback has removed.
-func (r *memberReverter) withReplicaRule(c rollback.Change, live plan.Object) rollback.Change {
+func (r *memberReverter) withReplicaRule(c rollback.Change, live kube.Object) rollback.Change {
 	if r.later.IsScaled[history.MemberObject{Member: r.result.Name, Key: c.Ref.Key()}] {
 		return c.KeepingReplicas(live)
 	}
@@ -190,7 +190,7 @@ func (r *memberReverter) findSupersedingChange(c rollback.Change, d rollback.Dec
 
 // watchForLateChange keeps the member from counting as rolled back while an unconfirmed write of the rollout can still
 // arrive. The time counts from the member's first response, because an agent's deadline starts when it reads a request.
-func (r *memberReverter) watchForLateChange(c rollback.Change, live plan.Object) {
+func (r *memberReverter) watchForLateChange(c rollback.Change, live kube.Object) {
 	m := r.result
 	isUnconfirmed := r.target.Detail.Members[m.Name].IsUnconfirmed(c.PlanKey)
 	if r.DryRun || !isUnconfirmed || !c.MayArriveLate(live) {

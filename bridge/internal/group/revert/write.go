@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -58,7 +59,7 @@ func (r *memberReverter) prepareWrite(ctx context.Context) (err error) {
 
 // applyDecision sends the writes of a decision, and returns the first failure.
 func (r *memberReverter) applyDecision(ctx context.Context, c rollback.Change, d rollback.Decision,
-	live plan.Object, deletion *deletion) member.Result {
+	live kube.Object, deletion *deletion) member.Result {
 	switch d.Action {
 	case rollback.Remove:
 		result := deletion.deleteRoot(ctx)
@@ -77,7 +78,7 @@ func (r *memberReverter) applyDecision(ctx context.Context, c rollback.Change, d
 }
 
 func (r *memberReverter) update(ctx context.Context, c rollback.Change, d rollback.Decision,
-	live plan.Object) member.Result {
+	live kube.Object) member.Result {
 	op := c.UpdateOperation(live, d.Target)
 	if op == nil {
 		return member.Success(r.result.Name)

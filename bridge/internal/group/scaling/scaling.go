@@ -12,7 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 )
 
@@ -24,7 +24,7 @@ const kedaLabel = "scaledobject.keda.sh/name"
 type Inspector struct {
 	Member string
 	// List calls visit for each object of a kind in a namespace.
-	List func(kind, namespace string, visit func(plan.Object)) member.Result
+	List func(kind, namespace string, visit func(kube.Object)) member.Result
 
 	namespace string
 	// autoscalers is indexed by targetKey. It is nil until a list has succeeded.
@@ -39,7 +39,7 @@ type autoscaler struct {
 }
 
 // IsAutomatic reports whether a controller owns the replicas of a live object, which must have its managed fields.
-func (in *Inspector) IsAutomatic(live plan.Object) (bool, member.Result) {
+func (in *Inspector) IsAutomatic(live kube.Object) (bool, member.Result) {
 	manager := diff.ReplicasManager(live)
 	isManual := strings.HasPrefix(manager, "kubectl")
 	if isManual && readiness.IsScaledToZero(live) {
@@ -59,7 +59,7 @@ func (in *Inspector) IsAutomatic(live plan.Object) (bool, member.Result) {
 
 // isAutoscaled reports whether an object has an autoscaler that can choose its current replicas. An ordinary autoscaler
 // never scales to zero, and it stops if someone else does.
-func (in *Inspector) isAutoscaled(live plan.Object) (bool, member.Result) {
+func (in *Inspector) isAutoscaled(live kube.Object) (bool, member.Result) {
 	a := in.loadAutoscalers(live.Ref().Namespace)
 	if !a.OK() {
 		return false, a
@@ -81,7 +81,7 @@ func (in *Inspector) isAutoscaled(live plan.Object) (bool, member.Result) {
 // regardless of the minimum of its autoscaler. Only a ScaledObject that the account can read shows otherwise.
 func (in *Inspector) kedaMayWantZero(namespace, name string) (bool, member.Result) {
 	mayWantZero := true
-	a := in.listIfAvailable("ScaledObject.keda.sh", namespace, func(scaledObject plan.Object) {
+	a := in.listIfAvailable("ScaledObject.keda.sh", namespace, func(scaledObject kube.Object) {
 		if scaledObject.Ref().Name == name {
 			mayWantZero = allowsZero(scaledObject) && !scaledObject.HasCondition("Active")
 		}
@@ -90,7 +90,7 @@ func (in *Inspector) kedaMayWantZero(namespace, name string) (bool, member.Resul
 }
 
 // allowsZero reports whether a ScaledObject has no replicas while its triggers are inactive.
-func allowsZero(scaledObject plan.Object) bool {
+func allowsZero(scaledObject kube.Object) bool {
 	spec := scaledObject.NestedObject("spec")
 	if spec["idleReplicaCount"] != nil {
 		return spec.IntField("idleReplicaCount") == 0
@@ -100,10 +100,10 @@ func allowsZero(scaledObject plan.Object) bool {
 
 // isScaledByTemplateUser reports whether a resource that runs the object's pod template also sets its replicas, as a
 // Flagger Canary does.
-func (in *Inspector) isScaledByTemplateUser(live plan.Object) (bool, member.Result) {
+func (in *Inspector) isScaledByTemplateUser(live kube.Object) (bool, member.Result) {
 	isScaled := false
 	for _, kind := range readiness.TemplateUserKinds() {
-		a := in.listIfAvailable(kind, live.Ref().Namespace, func(user plan.Object) {
+		a := in.listIfAvailable(kind, live.Ref().Namespace, func(user kube.Object) {
 			if readiness.ScalesTemplateSource(user, live) {
 				isScaled = true
 			}
@@ -116,7 +116,7 @@ func (in *Inspector) isScaledByTemplateUser(live plan.Object) (bool, member.Resu
 }
 
 // listIfAvailable lists a custom kind, which most clusters lack and most accounts are not permitted to list.
-func (in *Inspector) listIfAvailable(kind, namespace string, visit func(plan.Object)) member.Result {
+func (in *Inspector) listIfAvailable(kind, namespace string, visit func(kube.Object)) member.Result {
 	a := in.List(kind, namespace, visit)
 	if a.IsNotFound() || a.FailedWith("Forbidden") {
 		return member.Success(in.Member)
@@ -130,7 +130,7 @@ func (in *Inspector) loadAutoscalers(namespace string) member.Result {
 	}
 
 	autoscalers := map[string]autoscaler{}
-	a := in.List("horizontalpodautoscalers.autoscaling", namespace, func(o plan.Object) {
+	a := in.List("horizontalpodautoscalers.autoscaling", namespace, func(o kube.Object) {
 		spec := o.NestedObject("spec")
 		target := spec.NestedObject("scaleTargetRef")
 		key := targetKey(target.StringField("kind"), target.StringField("name"))

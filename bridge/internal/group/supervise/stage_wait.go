@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/internal/health"
@@ -36,9 +36,9 @@ type StageWait struct {
 	*journal.Record
 
 	supervisor *Supervisor
-	ref        plan.Ref
+	ref        kube.Ref
 	// WasOnlyResized reports whether in-place resizes explain the restarts in a member. Observe requires it.
-	WasOnlyResized func(member string, t history.TrackedObject, live plan.Object) bool
+	WasOnlyResized func(member string, t history.TrackedObject, live kube.Object) bool
 }
 
 // FindStageWait returns nil unless the caller is a later task of a stage whose rollout had succeeded, or whose Job has
@@ -63,7 +63,7 @@ func (s *Supervisor) FindStageWait(ctx context.Context, group string, get *linkv
 		if r != nil && (r.IsAwaitedByStage() || r.State.Outcome.Succeeded() &&
 			r.Row.HeartbeatAge < journal.StageWaitTTL) {
 			w = &StageWait{Record: r, supervisor: s,
-				ref: plan.Ref{Kind: get.GetKind(), Namespace: get.GetNamespace(), Name: get.GetName()}}
+				ref: kube.Ref{Kind: get.GetKind(), Namespace: get.GetNamespace(), Name: get.GetName()}}
 		}
 		return w, err
 	}
@@ -80,13 +80,13 @@ func (s *Supervisor) FailJobStatus(ctx context.Context, id string) bool {
 		return false
 	}
 	account, job := (&StageWait{Record: r}).FindFailedJob()
-	r.Summary.AwaitedObjects = []plan.Ref{job}
+	r.Summary.AwaitedObjects = []kube.Ref{job}
 	return account != "" && s.Journal.SaveRecord(ctx, r) == nil
 }
 
 // FindFailedJob returns the first member in which the Job of a failed Run Job stage was created and did not succeed,
 // or else "". It ignores members that could not be read. w may be nil.
-func (w *StageWait) FindFailedJob() (account string, job plan.Ref) {
+func (w *StageWait) FindFailedJob() (account string, job kube.Ref) {
 	if w == nil || !w.HasFailed() || history.ActionOf(w.Row.Verb) != history.RunJob {
 		return "", job
 	}
@@ -107,7 +107,7 @@ func (w *StageWait) findObject(member string) (history.TrackedObject, bool) {
 	if t, tracked := w.Detail.Members[member].FindObject(w.ref.Key()); tracked {
 		return t, true
 	}
-	return w.Detail.Members[member].FindObject(plan.Ref{Kind: w.ref.Kind, Name: w.ref.Name}.Key())
+	return w.Detail.Members[member].FindObject(kube.Ref{Kind: w.ref.Kind, Name: w.ref.Name}.Key())
 }
 
 // AdaptRead directs a read of the awaited object to a member's copy. w may be nil.
@@ -153,18 +153,18 @@ func (w *StageWait) application() string {
 // denies the read, so the placeholder has the object's application.
 func (w *StageWait) WriteResult(output io.Writer) (_ *linkv1.Outcome, report *clouddriverv1.Health, _ error) {
 	application := w.application()
-	placeholder := plan.Object{"apiVersion": "meta.k8s.io/v1", "kind": "PartialObjectMetadata",
+	placeholder := kube.Object{"apiVersion": "meta.k8s.io/v1", "kind": "PartialObjectMetadata",
 		"metadata": map[string]any{"name": w.ref.Name, "namespace": w.ref.Namespace,
-			"annotations": map[string]any{plan.ApplicationAnnotation: application},
+			"annotations": map[string]any{kube.ApplicationAnnotation: application},
 			// Clouddriver needs the remaining fields to report the status of a Job.
 			"creationTimestamp": time.Now().UTC().Format(time.RFC3339)},
-		"spec": plan.Object{"template": plan.Object{}}.With(w.ref.Name, "selector", "matchLabels", "job-name")}
+		"spec": kube.Object{"template": kube.Object{}}.With(w.ref.Name, "selector", "matchLabels", "job-name")}
 	if w.HasFailed() {
 		report = w.FailedHealth(application, nil)
 	} else {
-		placeholder["status"] = plan.Object{"succeeded": 1}
+		placeholder["status"] = kube.Object{"succeeded": 1}
 	}
-	content, err := plan.EncodeJSON(placeholder)
+	content, err := kube.EncodeJSON(placeholder)
 	_, _ = output.Write(content) // A write error means that the caller has disconnected.
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, report, err
 }
@@ -196,7 +196,7 @@ func (w *StageWait) Observe(ctx context.Context, readings []healthcheck.Reading,
 		return report, nil
 	}
 	mustStop := len(failures) > 0 || w.Row.StopReason != ""
-	w.Summary.AwaitedObjects = slices.DeleteFunc(w.Summary.AwaitedObjects, func(r plan.Ref) bool { return r == w.ref })
+	w.Summary.AwaitedObjects = slices.DeleteFunc(w.Summary.AwaitedObjects, func(r kube.Ref) bool { return r == w.ref })
 	if isPending || mustStop {
 		w.Summary.AwaitedObjects = append(w.Summary.AwaitedObjects, w.ref)
 	}
@@ -243,7 +243,7 @@ func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]
 		if t.FingerprintAfter == nil || r.State == health.Healthy && !hasRestarted {
 			continue
 		}
-		switch live, err := plan.Decode(r.Output); {
+		switch live, err := kube.Decode(r.Output); {
 		case err != nil || !t.FingerprintAfter.Matches(live.ContentFingerprint()): // It has someone else's change.
 		case r.State == health.Failed:
 			failures[r.Account] = w.describeFailure(r.ReasonCode(), "failed after the last wave", r, live)
@@ -265,7 +265,7 @@ func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]
 // describeFailure returns a member's problem with the cause from its reading. The rollout's manifests are no longer
 // available to redact that cause, so it is not stored if the object holds a Secret.
 func (w *StageWait) describeFailure(code reasoncode.Code, event string, r healthcheck.Reading,
-	live plan.Object) rollout.Problem {
+	live kube.Object) rollout.Problem {
 	if r.Reason == "" {
 		return rollout.Problemf(code, "%s: %s", w.ref, event)
 	}

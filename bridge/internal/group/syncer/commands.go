@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -66,7 +67,7 @@ func (p *planner) commands(ctx context.Context, it *item) (commands []*linkv1.Op
 	}
 
 	ref := it.Step.Ref
-	if diff.HasStrategy(it.Step.Manifest, "recreate") && it.Action == diff.Updated {
+	if kube.HasStrategy(it.Step.Manifest, "recreate") && it.Action == diff.Updated {
 		commands = append(commands, &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{
 			Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name, IgnoreNotFound: true, Wait: true,
 			GracePeriodSeconds: -1,

@@ -7,8 +7,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/delivery"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -71,7 +71,7 @@ func (p *planner) verificationCommands(ctx context.Context, items []*item) (comm
 				return nil, err
 			}
 			name := job.VerificationRef().Key()
-			manifest := string(plan.Manifests(op))
+			manifest := string(kube.Manifests(op))
 			it.jobKeys = append(it.jobKeys, name)
 
 			// The Job of an object other than a workload may have tested a workload that the member does not get.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -34,7 +34,7 @@ var (
 	separatorPattern = regexp.MustCompile(`(\x1b\[[0-9;]*[A-Za-z]|[\pC\pZ])+`)
 )
 
-func (j *jobRun) assess(ctx context.Context, live plan.Object, causes []*linkv1.Cause) rollout.Result {
+func (j *jobRun) assess(ctx context.Context, live kube.Object, causes []*linkv1.Cause) rollout.Result {
 	policy, annotations := j.Policy.For(j.Action.Member), live.NestedObject("metadata", "annotations")
 	if policy.FailAfter == 0 && annotations != nil && annotations[readiness.FailAfterAnnotation] == nil {
 		annotations[readiness.FailAfterAnnotation] = defaultFailAfter
@@ -64,10 +64,10 @@ func (j *jobRun) assess(ctx context.Context, live plan.Object, causes []*linkv1.
 		return pending(j.runningProblem())
 	}
 	// If the pods cannot be read, the Job's status is the reason.
-	pods, _ := j.Client.ListObjects(ctx, j.Action.Member, plan.Ref{Kind: "pod", Namespace: live.Ref().Namespace},
+	pods, _ := j.Client.ListObjects(ctx, j.Action.Member, kube.Ref{Kind: "pod", Namespace: live.Ref().Namespace},
 		cmp.Or(live.PodSelector(), "job-name="+j.step.Ref.Name))
 	message := lastTerminationMessage(pods)
-	isConfidential := j.step.MayTouchSecret || message != "" && confidentialJobPattern.Match(plan.Manifests(j.step.Op))
+	isConfidential := j.step.MayTouchSecret || message != "" && confidentialJobPattern.Match(kube.Manifests(j.step.Op))
 	return rollout.Result{Problem: j.withMessage(problem, cmp.Or(message, status.Summary), isConfidential)}
 }
 
@@ -103,7 +103,7 @@ func (j *jobRun) withMessage(p rollout.Problem, text string, isConfidential bool
 }
 
 // findCondition returns a true condition with one of the types, or nil.
-func findCondition(job plan.Object, types ...string) plan.Object {
+func findCondition(job kube.Object, types ...string) kube.Object {
 	for _, c := range job.NestedObject("status").ListField("conditions") {
 		if c.StringField("status") == "True" && slices.Contains(types, c.StringField("type")) {
 			return c
@@ -113,8 +113,8 @@ func findCondition(job plan.Object, types ...string) plan.Object {
 }
 
 // lastTerminationMessage returns the latest message of a container that has failed, or "".
-func lastTerminationMessage(pods []plan.Object) string {
-	var last plan.Object
+func lastTerminationMessage(pods []kube.Object) string {
+	var last kube.Object
 	for _, pod := range pods {
 		status := pod.NestedObject("status")
 		for _, c := range append(status.ListField("initContainerStatuses"), status.ListField("containerStatuses")...) {

@@ -15,7 +15,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/safeyaml"
@@ -27,17 +27,17 @@ const maxProblems = 10
 
 // ValidateManifests returns the problems in the annotations of manifests. If there are more than maxProblems, a last
 // entry counts the others.
-func ValidateManifests(manifests []plan.Object) []string {
+func ValidateManifests(manifests []kube.Object) []string {
 	return collectProblems(manifests, readiness.ValidateAnnotations)
 }
 
 // Warnings is like ValidateManifests, for the annotations that have no effect on their manifest's kind.
-func Warnings(manifests []plan.Object) []string {
+func Warnings(manifests []kube.Object) []string {
 	return collectProblems(manifests, readiness.AnnotationWarnings)
 }
 
 // SingleAccountProblems is like ValidateManifests, for the annotations that work only in a group.
-func SingleAccountProblems(manifests []plan.Object) []string {
+func SingleAccountProblems(manifests []kube.Object) []string {
 	return collectProblems(manifests, readiness.SingleAccountProblems)
 }
 
@@ -50,7 +50,7 @@ func RejectVerification(op *linkv1.Operation) error {
 	return joinProblems(SingleAccountProblems(manifests))
 }
 
-func collectProblems(manifests []plan.Object, check func(map[string]any) []string) (problems []string) {
+func collectProblems(manifests []kube.Object, check func(map[string]any) []string) (problems []string) {
 	omitted := 0
 	for _, manifest := range manifests {
 		for _, problem := range check(manifest) {
@@ -79,7 +79,7 @@ func ValidateOperations(ops ...*linkv1.Operation) error {
 
 // manifestsOf returns the manifests of operations. For a patch, it returns a manifest with the patched annotations.
 // It skips invalid input, for which the agent reports kubectl's error, so its only error is safeyaml.ErrBusy.
-func manifestsOf(ops ...*linkv1.Operation) (manifests []plan.Object, err error) {
+func manifestsOf(ops ...*linkv1.Operation) (manifests []kube.Object, err error) {
 	for _, op := range ops {
 		decoded, err := decodeOperation(op)
 		if errors.Is(err, safeyaml.ErrBusy) {
@@ -90,10 +90,10 @@ func manifestsOf(ops ...*linkv1.Operation) (manifests []plan.Object, err error) 
 	return manifests, nil
 }
 
-func decodeOperation(op *linkv1.Operation) ([]plan.Object, error) {
+func decodeOperation(op *linkv1.Operation) ([]kube.Object, error) {
 	patch := op.GetPatch()
 	if patch == nil {
-		return plan.DecodeManifests(plan.Manifests(op))
+		return kube.DecodeManifests(kube.Manifests(op))
 	}
 	content, err := safeyaml.ToJSON(patch.GetPatch())
 	if err != nil {
@@ -102,7 +102,7 @@ func decodeOperation(op *linkv1.Operation) ([]plan.Object, error) {
 	metadata := map[string]any{
 		"name": patch.GetName(), "namespace": patch.GetNamespace(), "annotations": patchedAnnotations(patch, content),
 	}
-	return []plan.Object{{"kind": patch.GetKind(), "metadata": metadata}}, nil
+	return []kube.Object{{"kind": patch.GetKind(), "metadata": metadata}}, nil
 }
 
 func joinProblems(problems []string) error {
@@ -117,7 +117,7 @@ func joinProblems(problems []string) error {
 func patchedAnnotations(patch *linkv1.Patch, content []byte) map[string]any {
 	set := map[string]any{}
 	if patch.GetType() != "json" {
-		object, _ := plan.Decode(content) // An invalid patch has no annotations.
+		object, _ := kube.Decode(content) // An invalid patch has no annotations.
 		maps.Copy(set, object.NestedObject("metadata", "annotations"))
 		maps.DeleteFunc(set, func(_ string, value any) bool { return value == nil })
 		return set
@@ -140,7 +140,7 @@ func patchedAnnotations(patch *linkv1.Patch, content []byte) map[string]any {
 		case step.Path == "/metadata/annotations":
 			maps.Copy(set, fields)
 		case step.Path == "/metadata":
-			maps.Copy(set, plan.Object(fields).NestedObject("annotations"))
+			maps.Copy(set, kube.Object(fields).NestedObject("annotations"))
 		}
 	}
 	return set

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/prefetch"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
@@ -87,7 +87,7 @@ func (c *Checker) readFirst(ctx context.Context, task *prefetch.Task, account st
 func (c *Checker) WithDiagnosis(account string, op *linkv1.Operation) *linkv1.Operation {
 	op = proto.CloneOf(op)
 	op.GetGet().Diagnose, op.GetGet().LogLines = true, c.opts.Policy.For(account).MaxLogLines
-	op.GetGet().ManagedFields = !plan.Ref{Kind: op.GetGet().GetKind()}.IsNativeKind()
+	op.GetGet().ManagedFields = !kube.Ref{Kind: op.GetGet().GetKind()}.IsNativeKind()
 	return op
 }
 

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/health"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -50,7 +50,7 @@ func (c *Checker) assessIn(cluster readiness.Cluster, account string, outcome *l
 	if outcome.GetState() != linkv1.Outcome_STATE_DONE || len(outcome.GetFailures()) > 0 {
 		return r
 	}
-	object, err := plan.Decode(output)
+	object, err := kube.Decode(output)
 	if err != nil {
 		return r
 	}
@@ -77,7 +77,7 @@ func (c *Checker) assessIn(cluster readiness.Cluster, account string, outcome *l
 }
 
 // lacksReadinessProbe reports whether a Pod or a controller has a container or sidecar that is ready whenever it runs.
-func lacksReadinessProbe(object plan.Object) bool {
+func lacksReadinessProbe(object kube.Object) bool {
 	spec := object.NestedObject("spec")
 	if ref := object.Ref(); ref.IsController() {
 		spec = spec.NestedObject("template", "spec")
@@ -136,7 +136,7 @@ func (r *Reading) Severity() int {
 
 // isFinalInClouddriver reports whether Clouddriver considers an object stable or failed, although package health
 // considers it progressing. The comment of that package lists these cases. It may modify the object.
-func isFinalInClouddriver(object plan.Object) bool {
+func isFinalInClouddriver(object kube.Object) bool {
 	if metadata := object.NestedObject("metadata"); metadata["deletionTimestamp"] != nil {
 		delete(metadata, "deletionTimestamp")
 		if health.Check(object).State != health.Progressing {
@@ -155,7 +155,7 @@ func isFinalInClouddriver(object plan.Object) bool {
 	return false
 }
 
-func intFieldOrDefault(object plan.Object, field string, fallback int64) int64 {
+func intFieldOrDefault(object kube.Object, field string, fallback int64) int64 {
 	number, _ := object[field].(json.Number)
 	if count, err := number.Int64(); err == nil {
 		return count

@@ -15,7 +15,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -32,7 +32,7 @@ func Allows(account *linkv1.Account, namespace string) bool {
 }
 
 // CheckObject returns an error unless an object is in one of the account's namespaces, or is one of them.
-func CheckObject(account call.Account, ref plan.Ref) error {
+func CheckObject(account call.Account, ref kube.Ref) error {
 	if !IsLimited(account.Declaration) {
 		return nil
 	}
@@ -47,7 +47,7 @@ func checkCommand(account call.Account, op *linkv1.Operation, isMutation bool) e
 	}
 	refs, err := objectsOf(op)
 	for _, ref := range refs {
-		if err = checkObject(account, ref); err == nil && isMutation && plan.ParseKindName(ref.Kind).IsNamespaceKind() {
+		if err = checkObject(account, ref); err == nil && isMutation && kube.ParseKindName(ref.Kind).IsNamespaceKind() {
 			err = errors.New("the command changes a Namespace")
 		}
 		if err != nil {
@@ -65,9 +65,9 @@ func describeDenial(account call.Account, cause error) error {
 		account.Declaration.GetName(), cause)
 }
 
-func checkObject(account call.Account, ref plan.Ref) error {
+func checkObject(account call.Account, ref kube.Ref) error {
 	namespace := ref.Namespace
-	switch kind := plan.ParseKindName(ref.Kind); {
+	switch kind := kube.ParseKindName(ref.Kind); {
 	case kind.IsNamespaceKind() && ref.Name != "":
 		namespace = ref.Name
 	case kind.IsNamespacedBuiltin(), isNamespacedCustomKind(account, kind):
@@ -87,7 +87,7 @@ func checkObject(account call.Account, ref plan.Ref) error {
 
 // isNamespacedCustomKind reports whether kind certainly names a namespaced custom kind. The cluster's CRDs take
 // precedence over the account's customResources, which serve an agent that cannot list CRDs.
-func isNamespacedCustomKind(account call.Account, kind plan.KindName) bool {
+func isNamespacedCustomKind(account call.Account, kind kube.KindName) bool {
 	for _, known := range [][]*linkv1.CustomResource{account.ClusterInfo.GetCustomResources(),
 		account.Declaration.GetCustomResources()} {
 		matches := slices.DeleteFunc(slices.Clone(known), func(r *linkv1.CustomResource) bool {
@@ -102,29 +102,29 @@ func isNamespacedCustomKind(account call.Account, kind plan.KindName) bool {
 
 // objectsOf returns the objects that a command reads or changes. A reference without a name stands for any object of
 // its kind. An unknown operation is an error, so that a new operation cannot bypass the limit.
-func objectsOf(op *linkv1.Operation) (refs []plan.Ref, err error) {
+func objectsOf(op *linkv1.Operation) (refs []kube.Ref, err error) {
 	switch o := op.GetOperation().(type) {
 	case *linkv1.Operation_List:
 		return listedObjects(o.List)
 	case *linkv1.Operation_Get:
-		return []plan.Ref{{Kind: o.Get.GetKind(), Namespace: o.Get.GetNamespace(), Name: o.Get.GetName()}}, nil
+		return []kube.Ref{{Kind: o.Get.GetKind(), Namespace: o.Get.GetNamespace(), Name: o.Get.GetName()}}, nil
 	case *linkv1.Operation_Logs:
-		return []plan.Ref{{Kind: cmp.Or(o.Logs.GetKind(), "pod"), Namespace: o.Logs.GetNamespace()}}, nil
+		return []kube.Ref{{Kind: cmp.Or(o.Logs.GetKind(), "pod"), Namespace: o.Logs.GetNamespace()}}, nil
 	case *linkv1.Operation_Top:
-		return []plan.Ref{{Kind: "pod", Namespace: o.Top.GetNamespace()}}, nil
+		return []kube.Ref{{Kind: "pod", Namespace: o.Top.GetNamespace()}}, nil
 	case *linkv1.Operation_RolloutHistory:
-		return []plan.Ref{{Kind: o.RolloutHistory.GetKind(), Namespace: o.RolloutHistory.GetNamespace()}}, nil
+		return []kube.Ref{{Kind: o.RolloutHistory.GetKind(), Namespace: o.RolloutHistory.GetNamespace()}}, nil
 	}
-	return plan.ChangedObjects(op)
+	return kube.ChangedObjects(op)
 }
 
-func listedObjects(list *linkv1.List) (refs []plan.Ref, err error) {
+func listedObjects(list *linkv1.List) (refs []kube.Ref, err error) {
 	if list.GetAllNamespaces() {
 		return nil, errors.New("--all-namespaces includes other namespaces; use --namespace")
 	}
 	for _, target := range slices.Concat(list.GetKinds(), list.GetObjects()) {
 		kind, name, _ := strings.Cut(target, "/")
-		refs = append(refs, plan.Ref{Kind: kind, Namespace: list.GetNamespace(), Name: name})
+		refs = append(refs, kube.Ref{Kind: kind, Namespace: list.GetNamespace(), Name: name})
 	}
 	return refs, nil
 }

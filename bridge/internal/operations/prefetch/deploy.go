@@ -3,8 +3,7 @@ package prefetch
 import (
 	"context"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
@@ -19,17 +18,17 @@ func (p *Prefetcher) DeployTask(ctx context.Context, account string, hint *cloud
 	if hint == nil {
 		return p.findTask(key)
 	}
-	return p.findOrAddTask(key, func() []plan.Ref { return listDeployReads(hint) })
+	return p.findOrAddTask(key, func() []kube.Ref { return listDeployReads(hint) })
 }
 
 // listDeployReads returns the reads that KubernetesDeployManifestOperation makes before its first write.
-func listDeployReads(hint *clouddriverv1.DeployHint) []plan.Ref {
-	var reads []plan.Ref
+func listDeployReads(hint *clouddriverv1.DeployHint) []kube.Ref {
+	var reads []kube.Ref
 	for _, fields := range hint.GetManifests() {
-		manifest := plan.Object(fields.AsMap())
+		manifest := kube.Object(fields.AsMap())
 		object := manifest.Ref()
-		object.Kind = plan.NormalizeKind(object.Kind)
-		versions := plan.Ref{Kind: object.Kind, Namespace: object.Namespace}
+		object.Kind = kube.NormalizeKind(object.Kind)
+		versions := kube.Ref{Kind: object.Kind, Namespace: object.Namespace}
 
 		switch versioned := isVersioned(manifest, hint); {
 		case versioned && usesSourceCapacity(manifest):
@@ -44,14 +43,14 @@ func listDeployReads(hint *clouddriverv1.DeployHint) []plan.Ref {
 	return reads
 }
 
-func isVersioned(manifest plan.Object, hint *clouddriverv1.DeployHint) bool {
+func isVersioned(manifest kube.Object, hint *clouddriverv1.DeployHint) bool {
 	if hint.Versioned != nil && manifest.Annotation("strategy.spinnaker.io/versioned") == "" {
 		return hint.GetVersioned()
 	}
-	return diff.IsVersionedByDefault(manifest)
+	return kube.IsVersionedByDefault(manifest)
 }
 
-func usesSourceCapacity(manifest plan.Object) bool {
+func usesSourceCapacity(manifest kube.Object) bool {
 	canScale := manifest.Ref().HasKind("deployment", "replicaSet", "statefulSet")
-	return canScale && diff.HasStrategy(manifest, "use-source-capacity")
+	return canScale && kube.HasStrategy(manifest, "use-source-capacity")
 }

@@ -3,7 +3,7 @@ package prefetch
 import (
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // maxUnusedFetches limits how often a read is prefetched without being requested. A bridge cannot tell that Orca has
@@ -12,7 +12,7 @@ const maxUnusedFetches = 4
 
 // expectedRead is a read that a task will probably request. Its ref is constant.
 type expectedRead struct {
-	ref               plan.Ref
+	ref               kube.Ref
 	remainingRequests int
 	unusedFetches     int
 	hasFailed         bool
@@ -23,7 +23,7 @@ func (r *expectedRead) isWorthFetching() bool {
 }
 
 // expectLocked expects one more request for a read, unless that would exceed a limit.
-func (t *Task) expectLocked(ref plan.Ref) {
+func (t *Task) expectLocked(ref kube.Ref) {
 	if read := t.findLocked(ref); read != nil {
 		read.remainingRequests++
 		return
@@ -36,7 +36,7 @@ func (t *Task) expectLocked(ref plan.Ref) {
 	t.reads = append(t.reads, &expectedRead{ref: ref, remainingRequests: 1})
 }
 
-func (t *Task) findLocked(ref plan.Ref) *expectedRead {
+func (t *Task) findLocked(ref kube.Ref) *expectedRead {
 	for _, read := range t.reads {
 		isSameKind := strings.EqualFold(read.ref.Kind, ref.Kind)
 		if isSameKind && read.ref.Namespace == ref.Namespace && read.ref.Name == ref.Name {
@@ -48,9 +48,9 @@ func (t *Task) findLocked(ref plan.Ref) *expectedRead {
 
 // matchLocked returns the expected read for a request, or nil. If a manifest has no namespace, Orca requests its
 // status in the namespace that the agent chose.
-func (t *Task) matchLocked(ref plan.Ref) *expectedRead {
+func (t *Task) matchLocked(ref kube.Ref) *expectedRead {
 	if read := t.findLocked(ref); read != nil || !t.key.isStatus {
 		return read
 	}
-	return t.findLocked(plan.Ref{Kind: ref.Kind, Name: ref.Name})
+	return t.findLocked(kube.Ref{Kind: ref.Kind, Name: ref.Name})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
@@ -32,7 +32,7 @@ type fakeStage struct {
 	t          *testing.T
 	prefetcher *prefetch.Prefetcher
 	checker    *healthcheck.Checker
-	objects    []plan.Ref
+	objects    []kube.Ref
 	account    string
 	caller     call.Caller
 
@@ -58,7 +58,7 @@ func withStage(t *testing.T, name string, test func(s *fakeStage)) {
 				outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, delay: roundTrip, start: time.Now()}
 			for i := range 5 {
 				for _, kind := range []string{"configMap", "secret", "service", "replicaSet"} {
-					s.objects = append(s.objects, plan.Ref{Kind: kind, Namespace: "shop", Name: fmt.Sprint("app-", i)})
+					s.objects = append(s.objects, kube.Ref{Kind: kind, Namespace: "shop", Name: fmt.Sprint("app-", i)})
 				}
 			}
 
@@ -147,7 +147,7 @@ func (s *fakeStage) expectResult(arguments string, want bool) {
 }
 
 // poll reads statuses as Orca and the plugin do, and returns the objects that are still pending.
-func (s *fakeStage) poll(objects []plan.Ref, holdTimeout time.Duration) (pending []plan.Ref) {
+func (s *fakeStage) poll(objects []kube.Ref, holdTimeout time.Duration) (pending []kube.Ref) {
 	for _, object := range objects {
 		isPending := s.isPending(object, 0)
 		if isPending && holdTimeout > 0 {
@@ -160,7 +160,7 @@ func (s *fakeStage) poll(objects []plan.Ref, holdTimeout time.Duration) (pending
 	return pending
 }
 
-func (s *fakeStage) isPending(object plan.Ref, holdTimeout time.Duration) bool {
+func (s *fakeStage) isPending(object kube.Ref, holdTimeout time.Duration) bool {
 	var output strings.Builder
 	op := s.parse(object.String() + " -n " + object.Namespace)
 	_, health, err := s.checker.Check(s.callerContext(), s.account, op, holdTimeout, &output)

@@ -3,12 +3,12 @@ package prefetch
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // newRead returns the Get for a reference with a name, and otherwise the List of its kind and namespace.
-func newRead(ref plan.Ref, caller *linkv1.Caller) *linkv1.Operation {
+func newRead(ref kube.Ref, caller *linkv1.Caller) *linkv1.Operation {
 	if ref.Name == "" {
 		list := &linkv1.List{Kinds: []string{ref.Kind}, Namespace: ref.Namespace}
 		return &linkv1.Operation{Caller: caller, Operation: &linkv1.Operation_List{List: list}}
@@ -18,10 +18,10 @@ func newRead(ref plan.Ref, caller *linkv1.Caller) *linkv1.Operation {
 }
 
 // parseRead reverses newRead. It returns false for every other operation, such as a List with a selector.
-func parseRead(op *linkv1.Operation) (plan.Ref, bool) {
-	ref := plan.RefOf(op.GetGet())
+func parseRead(op *linkv1.Operation) (kube.Ref, bool) {
+	ref := kube.RefOf(op.GetGet())
 	if kinds := op.GetList().GetKinds(); len(kinds) > 0 {
-		ref = plan.Ref{Kind: kinds[0], Namespace: op.GetList().GetNamespace()}
+		ref = kube.Ref{Kind: kinds[0], Namespace: op.GetList().GetNamespace()}
 	}
 	return ref, proto.Equal(op, newRead(ref, op.GetCaller()))
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -148,7 +148,7 @@ func TestStatusTask_IsBounded(t *testing.T) {
 		s.readyAt = time.Now().Add(time.Hour)
 		for range 5 {
 			s.sleep(orcaPollInterval)
-			s.poll([]plan.Ref{s.objects[3]}, 0)
+			s.poll([]kube.Ref{s.objects[3]}, 0)
 		}
 		s.expectCost(cost{operations: 1, roundTrips: 1})
 	})

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
@@ -68,7 +68,7 @@ func New(opts Options) *Prefetcher {
 }
 
 // findOrAddTask returns the task with a key, and calls listReads if that task is new. It returns nil at a limit.
-func (p *Prefetcher) findOrAddTask(key taskKey, listReads func() []plan.Ref) *Task {
+func (p *Prefetcher) findOrAddTask(key taskKey, listReads func() []kube.Ref) *Task {
 	if t := p.findTask(key); t != nil {
 		return t
 	}

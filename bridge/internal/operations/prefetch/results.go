@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -17,7 +17,7 @@ type Result struct {
 }
 
 func (r *Result) isInNamespace(namespace string) bool {
-	object, err := plan.Decode(r.Output)
+	object, err := kube.Decode(r.Output)
 	return err == nil && object.Ref().Namespace == namespace
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
@@ -20,11 +20,11 @@ func (p *Prefetcher) StatusTask(ctx context.Context, account string) *Task {
 	}
 	stage := caller.Execution[:strings.LastIndex(caller.Execution, ":")]
 	key := taskKey{account: account, user: caller.User, execution: caller.Execution, isStatus: true}
-	return p.findOrAddTask(key, func() []plan.Ref { return p.listWrittenObjects(ctx, account, stage) })
+	return p.findOrAddTask(key, func() []kube.Ref { return p.listWrittenObjects(ctx, account, stage) })
 }
 
 // listWrittenObjects reads a stage's objects from the history, because another bridge may have written them.
-func (p *Prefetcher) listWrittenObjects(ctx context.Context, account, stage string) []plan.Ref {
+func (p *Prefetcher) listWrittenObjects(ctx context.Context, account, stage string) []kube.Ref {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	writes, err := p.opts.History.Operations(ctx,
@@ -33,7 +33,7 @@ func (p *Prefetcher) listWrittenObjects(ctx context.Context, account, stage stri
 		return nil // Status reads do not depend on the database.
 	}
 
-	var objects []plan.Ref
+	var objects []kube.Ref
 	for _, write := range writes {
 		// Clouddriver writes one object with each command.
 		key, _, _ := strings.Cut(write.ObjectKeys, "\n")
@@ -44,9 +44,9 @@ func (p *Prefetcher) listWrittenObjects(ctx context.Context, account, stage stri
 	return objects
 }
 
-// parseObjectKey reverses plan.Ref.Key. It reports whether the key names one object.
-func parseObjectKey(key string) (plan.Ref, bool) {
+// parseObjectKey reverses kube.Ref.Key. It reports whether the key names one object.
+func parseObjectKey(key string) (kube.Ref, bool) {
 	kind, rest, _ := strings.Cut(key, "/")
 	namespace, name, _ := strings.Cut(rest, "/")
-	return plan.Ref{Kind: plan.NormalizeKind(kind), Namespace: namespace, Name: name}, kind != "" && name != ""
+	return kube.Ref{Kind: kube.NormalizeKind(kind), Namespace: namespace, Name: name}, kind != "" && name != ""
 }

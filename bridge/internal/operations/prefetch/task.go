@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -63,13 +63,13 @@ func (t *Task) ExpectAgain(op *linkv1.Operation) {
 	}
 	t.prefetcher.mu.Lock()
 	defer t.prefetcher.mu.Unlock()
-	if read := t.matchLocked(plan.RefOf(op.GetGet())); read != nil {
+	if read := t.matchLocked(kube.RefOf(op.GetGet())); read != nil {
 		read.remainingRequests = 1
 	}
 }
 
 // claim records a request and returns its expected read. It returns nil if a prefetch cannot save a round trip.
-func (t *Task) claim(ref plan.Ref) *expectedRead {
+func (t *Task) claim(ref kube.Ref) *expectedRead {
 	t.prefetcher.mu.Lock()
 	defer t.prefetcher.mu.Unlock()
 	read := t.matchLocked(ref)

@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -56,7 +56,7 @@ func (read Reader) List(kind, namespace string, visit func(map[string]any)) erro
 }
 
 func decode(content []byte) (map[string]any, error) {
-	object, err := plan.Decode(content)
+	object, err := kube.Decode(content)
 	if err != nil {
 		return nil, errInvalidResponse // The decoder's error can quote the object.
 	}

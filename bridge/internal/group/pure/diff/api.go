@@ -1,7 +1,7 @@
 package diff
 
 import (
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -46,7 +46,7 @@ func FromProto(m *adminv1.Diff) *Report {
 	}
 	for _, resource := range m.GetResources() {
 		r.Resources = append(r.Resources, Resource{
-			Ref:      plan.RefOf(resource),
+			Ref:      kube.RefOf(resource),
 			Variants: convertAll(resource.GetVariants(), variantFromProto),
 		})
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file reproduces what Clouddriver does to a manifest before it applies the manifest
@@ -21,30 +21,25 @@ const (
 	sequenceLabel     = "moniker.spinnaker.io/sequence"
 )
 
-// HasStrategy reports whether a manifest enables one of Spinnaker's strategies, such as "recreate".
-func HasStrategy(manifest plan.Object, name string) bool {
-	return strings.EqualFold(manifest.Annotation("strategy.spinnaker.io/"+name), "true")
-}
-
 // CopyPipelineFields copies the annotations, the labels and the source capacity that Clouddriver set on a live object
 // to a manifest. trafficLabels lists the selector labels of the Services that the object receives traffic from.
-func CopyPipelineFields(manifest, live plan.Object, trafficLabels []string) {
+func CopyPipelineFields(manifest, live kube.Object, trafficLabels []string) {
 	replicas, spec := live.NestedObject("spec")["replicas"], manifest.NestedObject("spec")
-	if HasStrategy(manifest, "use-source-capacity") && replicas != nil && spec != nil &&
+	if kube.HasStrategy(manifest, "use-source-capacity") && replicas != nil && spec != nil &&
 		manifest.Ref().HasKind("deployment", "replicaSet", "statefulSet") {
 		spec["replicas"] = replicas
 	}
 	if live.Annotation("artifact.spinnaker.io/type") == "" {
 		return // No pipeline deployed the object.
 	}
-	application := live.Annotation(plan.ApplicationAnnotation)
+	application := live.Annotation(kube.ApplicationAnnotation)
 	copyMetadata(manifest, live, application, trafficLabels)
 	if template := manifest.NestedObject("spec", "template"); template != nil {
 		copyMetadata(template, live.NestedObject("spec", "template"), application, trafficLabels)
 	}
 }
 
-func copyMetadata(to, from plan.Object, application string, trafficLabels []string) {
+func copyMetadata(to, from kube.Object, application string, trafficLabels []string) {
 	set := func(field, name string, value any, overwrite bool) {
 		if fields := ensureMap(ensureMap(to, "metadata"), field); overwrite || fields[name] == nil {
 			fields[name] = value
@@ -78,24 +73,15 @@ func ensureMap(parent map[string]any, name string) map[string]any {
 }
 
 // TrafficServices returns the names of the Services to which Clouddriver has attached a live object.
-func TrafficServices(live plan.Object) (names []string) {
+func TrafficServices(live kube.Object) (names []string) {
 	var loadBalancers []string
 	_ = json.Unmarshal([]byte(live.Annotation(trafficAnnotation)), &loadBalancers) // Clouddriver ignores errors too.
 	for _, loadBalancer := range loadBalancers {
-		if kind, name, _ := strings.Cut(loadBalancer, " "); (plan.Ref{Kind: kind}).HasKind("service") {
+		if kind, name, _ := strings.Cut(loadBalancer, " "); (kube.Ref{Kind: kind}).HasKind("service") {
 			names = append(names, name)
 		}
 	}
 	return names
-}
-
-// IsVersionedByDefault reports whether Clouddriver appends a version to a manifest's name, unless the stage disables
-// versioning.
-func IsVersionedByDefault(manifest plan.Object) bool {
-	if manifest.Annotation("strategy.spinnaker.io/versioned") != "" {
-		return HasStrategy(manifest, "versioned")
-	}
-	return manifest.Ref().HasKind("configMap", "secret", "replicaSet", "pod")
 }
 
 // Versions summarizes the objects that one cluster has for a versioned manifest. The zero value has no objects.
@@ -109,7 +95,7 @@ type Versions struct {
 
 // Add records an object of the manifest's kind and namespace. It reports whether the object is a version of the
 // manifest.
-func (v *Versions) Add(manifest, o plan.Object) (isVersion bool) {
+func (v *Versions) Add(manifest, o kube.Object) (isVersion bool) {
 	base, number, isVersioned := o.Version()
 	createdAt := o.NestedObject("metadata").StringField("creationTimestamp")
 	switch name := manifest.Ref().Name; {
@@ -125,13 +111,13 @@ func (v *Versions) Add(manifest, o plan.Object) (isVersion bool) {
 }
 
 // IsDisabled reports whether the last deploy of the manifest did not use versions.
-func (v *Versions) IsDisabled(manifest plan.Object) bool {
-	return v.unversionedCreatedAt > v.latestCreatedAt && !HasStrategy(manifest, "versioned")
+func (v *Versions) IsDisabled(manifest kube.Object) bool {
+	return v.unversionedCreatedAt > v.latestCreatedAt && !kube.HasStrategy(manifest, "versioned")
 }
 
 // IsReusable reports whether Clouddriver would deploy a manifest to the version that has the given last applied
 // manifest, which may be nil.
-func IsReusable(applied, manifest plan.Object) bool {
+func IsReusable(applied, manifest kube.Object) bool {
 	return applied != nil && Compare(applied.Content(), manifest.Content()).IsEmpty()
 }
 
@@ -141,7 +127,7 @@ var versionSuffixPattern = regexp.MustCompile(`-v\d{3,}$`)
 //
 // deployedName returns the name under which an object of the same deploy is applied, or "" for other objects. For
 // those, the manifest gets the version that the live object refers to, because an earlier stage may have supplied it.
-func BindVersions(manifest, live plan.Object, deployedName func(kind, name string) string) {
+func BindVersions(manifest, live kube.Object, deployedName func(kind, name string) string) {
 	liveNames := map[[2]string]string{}
 	for _, r := range findReferences(live) {
 		if key := [2]string{r.Kind, versionSuffixPattern.ReplaceAllString(r.Name, "")}; liveNames[key] != key[1] {
@@ -157,7 +143,7 @@ func BindVersions(manifest, live plan.Object, deployedName func(kind, name strin
 }
 
 // RequiredConfiguration returns the ConfigMaps and Secrets that the pods of a workload need, without their namespace.
-func RequiredConfiguration(workload plan.Object) (refs []plan.Ref) {
+func RequiredConfiguration(workload kube.Object) (refs []kube.Ref) {
 	for _, r := range findReferences(workload) {
 		if r.HasKind("configMap", "secret") && r.parent["optional"] != true && !slices.Contains(refs, r.Ref) {
 			refs = append(refs, r.Ref)
@@ -168,20 +154,20 @@ func RequiredConfiguration(workload plan.Object) (refs []plan.Ref) {
 
 // reference is a field that names another object.
 type reference struct {
-	plan.Ref
-	parent plan.Object
+	kube.Ref
+	parent kube.Object
 	field  string
 }
 
 // findReferences returns the names that Clouddriver can bind to a versioned object.
-func findReferences(o plan.Object) (references []reference) {
-	add := func(kind string, parent plan.Object, field string) {
+func findReferences(o kube.Object) (references []reference) {
+	add := func(kind string, parent kube.Object, field string) {
 		if name := parent.StringField(field); name != "" {
-			references = append(references, reference{plan.Ref{Kind: kind, Name: name}, parent, field})
+			references = append(references, reference{kube.Ref{Kind: kind, Name: name}, parent, field})
 		}
 	}
 	if target := o.NestedObject("spec", "scaleTargetRef"); o.Ref().HasKind("horizontalpodautoscaler") {
-		add(plan.NormalizeKind(target.StringField("kind")), target, "name")
+		add(kube.NormalizeKind(target.StringField("kind")), target, "name")
 	}
 	pod := o.NestedObject("spec", "template", "spec")
 	if ref := o.Ref(); ref.HasKind("cronJob") {

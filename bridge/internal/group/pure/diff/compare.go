@@ -12,13 +12,13 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // Comparison lists the fields in which two objects differ.
 type Comparison struct {
-	before, after plan.Object
+	before, after kube.Object
 	fields        []field
 }
 
@@ -37,21 +37,21 @@ func (c Comparison) IsEmpty() bool { return len(c.fields) == 0 }
 
 // Compare compares two complete objects, such as a live object and the result of a dry run. It ignores the status and
 // the metadata that Kubernetes maintains.
-func Compare(before, after plan.Object) Comparison {
+func Compare(before, after kube.Object) Comparison {
 	w := walker{}
 	return Comparison{before: before, after: after, fields: w.walk(before, after)}
 }
 
 // CompareWithManifest compares a live object with the fields that a manifest sets. It is an estimate for cases without
 // a dry run: it cannot see removed fields, defaults or the effects of admission webhooks.
-func CompareWithManifest(live, manifest plan.Object) Comparison {
+func CompareWithManifest(live, manifest kube.Object) Comparison {
 	w := walker{partial: true, zeroEqualsMissing: true}
 	return Comparison{before: live, after: manifest, fields: w.walk(live, withEncodedStringData(manifest))}
 }
 
 // HasContent reports whether a live object was deployed from a manifest, apart from metadata and replicas. Without
 // kubectl's annotation, it reports whether the object has every field of the manifest.
-func HasContent(live, manifest plan.Object) bool {
+func HasContent(live, manifest kube.Object) bool {
 	if applied := live.LastApplied(); applied != nil {
 		return Compare(applied.ComparableContent(), manifest.ComparableContent()).IsEmpty()
 	}
@@ -59,7 +59,7 @@ func HasContent(live, manifest plan.Object) bool {
 }
 
 // IsOtherVersion reports whether a versioned manifest would overwrite different content. live can be nil.
-func IsOtherVersion(live, manifest plan.Object) bool {
+func IsOtherVersion(live, manifest kube.Object) bool {
 	return live != nil && manifest.IsVersioned() && !HasContent(live, manifest)
 }
 
@@ -78,7 +78,7 @@ type walker struct {
 }
 
 // walk returns the differences between two objects. The managed fields of the first provide the keys of lists.
-func (w *walker) walk(before, after plan.Object) []field {
+func (w *walker) walk(before, after kube.Object) []field {
 	w.managed = parseManagedFields(before)
 	w.compareMaps(nil, before, after)
 	return slices.DeleteFunc(w.fields, func(f field) bool {
@@ -212,14 +212,14 @@ func isIgnored(p path) bool {
 	case len(p) == 2 && p.hasPrefix("metadata"):
 		return name != "labels" && name != "annotations" && name != "finalizers" && name != "ownerReferences"
 	case len(p) == 3 && p.hasPrefix("metadata", "annotations"):
-		return name == plan.LastAppliedAnnotation || name == "kubernetes.io/change-cause" ||
-			plan.IsStatusAnnotation(name) || name == substitution.PositionsAnnotation
+		return name == kube.LastAppliedAnnotation || name == "kubernetes.io/change-cause" ||
+			kube.IsStatusAnnotation(name) || name == substitution.PositionsAnnotation
 	}
 	return false
 }
 
 // HasAggregatedRules reports whether Kubernetes computes the rules of a ClusterRole, and overwrites any others.
-func HasAggregatedRules(o plan.Object) bool { return o["aggregationRule"] != nil }
+func HasAggregatedRules(o kube.Object) bool { return o["aggregationRule"] != nil }
 
 // isCAPlaceholder reports whether a value only reserves the field that a CA injector fills in. "Cg==" is a newline.
 func isCAPlaceholder(p path, value any) bool {
@@ -281,7 +281,7 @@ func parseQuantity(value any) (_ resource.Quantity, ok bool) {
 
 // withEncodedStringData returns a Secret's manifest with its stringData moved to data, as the API server stores it. It
 // returns any other manifest unchanged.
-func withEncodedStringData(manifest plan.Object) plan.Object {
+func withEncodedStringData(manifest kube.Object) kube.Object {
 	plain := manifest.NestedObject("stringData")
 	if plain == nil || !manifest.Ref().HasKind("secret") {
 		return manifest

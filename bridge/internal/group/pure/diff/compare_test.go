@@ -5,13 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func decode(t *testing.T, text string) plan.Object {
+func decode(t *testing.T, text string) kube.Object {
 	t.Helper()
-	objects, err := plan.DecodeManifests([]byte("---\n" + text))
+	objects, err := kube.DecodeManifests([]byte("---\n" + text))
 	must.NoError(t, err)
 	return objects[0]
 }
@@ -49,7 +49,7 @@ func TestCompare_DescribesChangesForEachAudience(t *testing.T) {
 			"resources.limits.cpu 1 → 1e999999999", "resources.limits.cpu 1 → 1e999999999"},
 		"other type": {deployment("port: %s"), "80", `"80"`, `port 80 → "80"`, `port 80 → "80"`},
 		"server metadata": {configMap, "metadata: {uid: a, resourceVersion: '1'}, status: {a: 1}",
-			"metadata: {generation: 2, annotations: {" + plan.LastAppliedAnnotation + ": x}}", "", ""},
+			"metadata: {generation: 2, annotations: {" + kube.LastAppliedAnnotation + ": x}}", "", ""},
 		"data under a public name": {configMap, "data: {image: a}", "data: {image: b}",
 			"data.image a → b", "data.image changed"},
 		"data that looks like quantities": {configMap, "data: {limits: 1k}", "data: {limits: '1000'}",
@@ -87,7 +87,7 @@ func TestChanges_HideEveryValueOfObjectsWithSecrets(t *testing.T) {
 		`{apiVersion: v1, kind: ConfigMap, data: {a: '{"b":"{\"kind\":\"Secret\",\"data\":\"%s\"}"}'}}`,
 	} {
 		secret, other := decode(t, fmt.Sprintf(format, "hunter2")), decode(t, fmt.Sprintf(format, "hunter"))
-		empty := plan.Object{"kind": "ConfigMap"}
+		empty := kube.Object{"kind": "ConfigMap"}
 		for _, c := range []Comparison{
 			Compare(secret, other), Compare(secret, empty), Compare(empty, secret), CompareWithManifest(other, secret),
 			Drift(secret, nil, other),
@@ -121,7 +121,7 @@ func TestDrift_CoversOnlyFieldsOfManifest(t *testing.T) {
 			"rules: [{name: a}, {name: b}]", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var dryRun plan.Object
+			var dryRun kube.Object
 			if c.dryRun != "" {
 				dryRun = decode(t, deployment(c.dryRun))
 			}

@@ -8,7 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/redact"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
@@ -47,7 +47,7 @@ func (c Comparison) Changes(audience Audience) []Change {
 }
 
 // Highlights returns the images and the replicas of a new object, as added fields.
-func Highlights(o plan.Object) Comparison {
+func Highlights(o kube.Object) Comparison {
 	c := Comparison{after: o}
 	if replicas := o.NestedObject("spec")["replicas"]; replicas != nil {
 		c.fields = append(c.fields, field{path: path{{name: "spec"}, {name: "replicas"}}, after: replicas})

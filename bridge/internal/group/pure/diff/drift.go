@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file compares a live object with the manifest that was deployed. In the resulting comparisons, the deployed
@@ -13,7 +13,7 @@ import (
 
 // MayHaveDrifted reports whether a live object lacks a literal value of a manifest. If it does not, the object has not
 // drifted, and no dry run is needed.
-func MayHaveDrifted(manifest, live plan.Object) bool {
+func MayHaveDrifted(manifest, live kube.Object) bool {
 	w := walker{partial: true, wholeSelectors: true}
 	return len(w.walk(live, withEncodedStringData(manifest))) > 0
 }
@@ -22,7 +22,7 @@ func MayHaveDrifted(manifest, live plan.Object) bool {
 //
 // dryRun is the result of applying the manifest again, or nil. It replaces the manifest's values with the values that
 // defaults and mutating webhooks turn them into. If the live object has managedFields, the result names the managers.
-func Drift(manifest, dryRun, live plan.Object) Comparison {
+func Drift(manifest, dryRun, live kube.Object) Comparison {
 	w := walker{partial: true, wholeSelectors: true, zeroEqualsMissing: dryRun == nil}
 	want, owners := withEncodedStringData(manifest), parseManagedFields(live)
 	if dryRun != nil {
@@ -40,7 +40,7 @@ func Drift(manifest, dryRun, live plan.Object) Comparison {
 // Edits returns the edits to the fields of a manifest since a rollout changed an object from before to after. before
 // may be nil. An edit is drift that changes which version runs, which excludes routine fields and the metadata. A field
 // that has its earlier value again is not edited.
-func Edits(manifest, before, after, live plan.Object) Comparison {
+func Edits(manifest, before, after, live kube.Object) Comparison {
 	c := Drift(manifest, after, live)
 	c.fields = slices.DeleteFunc(c.fields, func(f field) bool {
 		value := f.path.valueIn(live)
@@ -53,11 +53,11 @@ func Edits(manifest, before, after, live plan.Object) Comparison {
 // isRoutine reports whether a restart, a reloader, an autoscaler or a controller is expected to overwrite a field.
 func isRoutine(p path) bool {
 	return p.is("spec", "replicas") || p.is("metadata", "finalizers") || p.fieldFromEnd(0) == "caBundle" ||
-		p.hasField("template") && slices.ContainsFunc(p, func(s segment) bool { return plan.IsRestartTrigger(s.name) })
+		p.hasField("template") && slices.ContainsFunc(p, func(s segment) bool { return kube.IsRestartTrigger(s.name) })
 }
 
 // IsOnlyFilledIn reports whether a ConfigMap or a Secret has all data of its manifest, and controllers own the rest.
-func IsOnlyFilledIn(manifest, live plan.Object) bool {
+func IsOnlyFilledIn(manifest, live kube.Object) bool {
 	owners := parseManagedFields(live)
 	return manifest.Ref().HasKind("configMap", "secret") &&
 		!slices.ContainsFunc(Compare(withEncodedStringData(manifest), live).fields, func(f field) bool {
@@ -78,7 +78,7 @@ func (c Comparison) MayHaveCreationChanges() bool {
 
 // WithoutCreationChanges removes the differences that admission causes when the object is created. created is the
 // result of a dry run that creates the object from the deployed manifest.
-func (c Comparison) WithoutCreationChanges(created plan.Object) Comparison {
+func (c Comparison) WithoutCreationChanges(created kube.Object) Comparison {
 	applier := c.applier()
 	c.fields = slices.DeleteFunc(slices.Clone(c.fields), func(f field) bool {
 		return applier.manager != "" && f.owner == applier && equalValues(f.path, f.path.valueIn(created), f.after)
@@ -89,7 +89,7 @@ func (c Comparison) WithoutCreationChanges(created plan.Object) Comparison {
 // applier returns the owner of the live object's last applied manifest.
 func (c Comparison) applier() fieldOwner {
 	return parseManagedFields(c.after).ownerOf(
-		path{{name: "metadata"}, {name: "annotations"}, {name: plan.LastAppliedAnnotation}})
+		path{{name: "metadata"}, {name: "annotations"}, {name: kube.LastAppliedAnnotation}})
 }
 
 // omittedZero is a zero value of a manifest that the API server does not store.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
@@ -39,7 +39,7 @@ type Collector struct {
 	Audience Audience
 
 	accounts       map[string]bool
-	resources      map[plan.Ref]variantSet
+	resources      map[kube.Ref]variantSet
 	notCompared    variantSet
 	collectedBytes int
 	// droppedResults counts the results for resources beyond maxCollectedResources.
@@ -69,11 +69,11 @@ func (r Result) signature() string {
 }
 
 // Add records the result for one resource in one account.
-func (c *Collector) Add(account string, ref plan.Ref, r Result) {
+func (c *Collector) Add(account string, ref kube.Ref, r Result) {
 	c.addAccount(account)
 	c.incomplete = c.incomplete || r.Action == Unknown
 	c.hasChanges = c.hasChanges || r.Action != Unknown && r.Action != Unchanged
-	ref.Kind = plan.NormalizeKind(ref.Kind)
+	ref.Kind = kube.NormalizeKind(ref.Kind)
 	if c.resources[ref] == nil {
 		if len(c.resources) >= maxCollectedResources {
 			c.droppedResults++
@@ -120,7 +120,7 @@ func (c *Collector) HasAccount(account string) bool { return c.accounts[account]
 
 func (c *Collector) addAccount(account string) {
 	if c.accounts == nil {
-		c.accounts, c.resources, c.notCompared = map[string]bool{}, map[plan.Ref]variantSet{}, variantSet{}
+		c.accounts, c.resources, c.notCompared = map[string]bool{}, map[kube.Ref]variantSet{}, variantSet{}
 	}
 	c.accounts[account] = true
 }
@@ -152,7 +152,7 @@ func (c *Collector) Report() *Report {
 	return report
 }
 
-func sanitizeRef(ref plan.Ref) plan.Ref {
+func sanitizeRef(ref kube.Ref) kube.Ref {
 	const maxNameLength = 253
 	for _, text := range []*string{&ref.Kind, &ref.Namespace, &ref.Name} {
 		*text = Sanitize(truncate.Text(*text, maxNameLength))

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-var web = plan.Ref{Kind: "Deployment.apps", Namespace: "shop", Name: "web"}
+var web = kube.Ref{Kind: "Deployment.apps", Namespace: "shop", Name: "web"}
 
 // updated returns a result with changes in the form "field before after".
 func updated(changes ...string) Result {
@@ -87,10 +87,10 @@ func TestReport_IsBoundedAndKeepsFlagsOfOmittedParts(t *testing.T) {
 			for k := range 20 {
 				changes = append(changes, fmt.Sprintf("field-%d-%d %s b", i, k, strings.Repeat("a", maxValueLength)))
 			}
-			c.Add(fmt.Sprint("c", i), plan.Ref{Kind: "Service", Name: fmt.Sprint("s", j)}, updated(changes...))
+			c.Add(fmt.Sprint("c", i), kube.Ref{Kind: "Service", Name: fmt.Sprint("s", j)}, updated(changes...))
 		}
 	}
-	c.Add("c0", plan.Ref{Kind: "Service", Name: "z"}, Result{Action: Unknown})
+	c.Add("c0", kube.Ref{Kind: "Service", Name: "z"}, Result{Action: Unknown})
 	report := c.Report()
 	content, err := json.Marshal(report)
 	must.NoError(t, err)
@@ -118,7 +118,7 @@ func TestCollector_KeepsImageAmongManyChanges(t *testing.T) {
 		slices.Repeat([]Change{{Path: "spec.template.spec.containers[web].env[A]", Hidden: true}}, 20),
 		[]Change{image})
 	var c Collector
-	c.Add("a", plan.Ref{Kind: "deployment", Name: "web"}, Result{Action: Updated, Changes: changes})
+	c.Add("a", kube.Ref{Kind: "deployment", Name: "web"}, Result{Action: Updated, Changes: changes})
 	if v := c.Report().Resources[0].Variants[0]; !slices.Contains(v.Changes, image) || v.OmittedChanges == 0 {
 		t.Errorf("got %+v, want the image and some omitted changes", v)
 	}

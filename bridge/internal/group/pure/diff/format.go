@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
@@ -148,7 +148,7 @@ func (c Change) withExample(values string) string {
 
 // FormatRef returns a resource's name for a report, such as "deployment/shop/web" or "namespace/shop". A sync names
 // resources in the same form.
-func FormatRef(ref plan.Ref) string {
+func FormatRef(ref kube.Ref) string {
 	switch kind := strings.ToLower(ref.Kind); {
 	case ref.Name == "" && ref.Namespace == "":
 		return kind

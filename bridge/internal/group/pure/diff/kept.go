@@ -9,27 +9,27 @@ import (
 	"k8s.io/apimachinery/pkg/util/jsonmergepatch"
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file finds the fields that an apply keeps although its manifest does not set them.
 
 // AppliedManifest is a manifest together with the fields that its apply keeps.
 type AppliedManifest struct {
-	Object plan.Object
+	Object kube.Object
 
 	kept []field
 }
 
 // PredictApply returns what a client-side apply of a manifest leaves of current, an earlier manifest with its patches.
 // It reports false if the merge fails, or loses a value of the manifest, such as port 443/UDP next to 443/TCP.
-func PredictApply(lastApplied, current, manifest plan.Object) (AppliedManifest, bool) {
+func PredictApply(lastApplied, current, manifest kube.Object) (AppliedManifest, bool) {
 	content, err := mergeThreeWay(lastApplied, current, manifest)
 	if err != nil {
 		return AppliedManifest{}, false
 	}
-	merged, err := plan.Decode(content)
+	merged, err := kube.Decode(content)
 	if err != nil {
 		return AppliedManifest{}, false
 	}
@@ -44,9 +44,9 @@ func PredictApply(lastApplied, current, manifest plan.Object) (AppliedManifest, 
 }
 
 // mergeThreeWay merges as kubectl does: strategically for a built-in kind, and with a JSON merge patch for any other.
-func mergeThreeWay(lastApplied, current, manifest plan.Object) ([]byte, error) {
+func mergeThreeWay(lastApplied, current, manifest kube.Object) ([]byte, error) {
 	var documents [3][]byte
-	for i, o := range []plan.Object{lastApplied, manifest, current} {
+	for i, o := range []kube.Object{lastApplied, manifest, current} {
 		var err error
 		if documents[i], err = json.Marshal(o); err != nil {
 			return nil, err
@@ -54,7 +54,7 @@ func mergeThreeWay(lastApplied, current, manifest plan.Object) ([]byte, error) {
 	}
 	original, modified, live := documents[0], documents[1], documents[2]
 
-	if !plan.ParseKindName(manifest.Ref().Kind).IsBuiltin() {
+	if !kube.ParseKindName(manifest.Ref().Kind).IsBuiltin() {
 		patch, err := jsonmergepatch.CreateThreeWayJSONMergePatch(original, modified, live)
 		if err != nil {
 			return nil, err
@@ -79,12 +79,12 @@ func (a AppliedManifest) KeepsPlaceholder() bool {
 }
 
 // IsKeptIn reports whether a live object has all kept fields.
-func (a AppliedManifest) IsKeptIn(live plan.Object) bool {
+func (a AppliedManifest) IsKeptIn(live kube.Object) bool {
 	return !slices.ContainsFunc(a.kept, func(f field) bool { return !f.isKeptIn(live) })
 }
 
 // WithoutLostFields removes the kept fields that none of the live objects has.
-func (a AppliedManifest) WithoutLostFields(manifest plan.Object, live []plan.Object) AppliedManifest {
+func (a AppliedManifest) WithoutLostFields(manifest kube.Object, live []kube.Object) AppliedManifest {
 	result := AppliedManifest{Object: a.Object}
 	for _, f := range slices.Backward(a.kept) { // Removing an item changes the indexes of the later items.
 		if slices.ContainsFunc(live, f.isKeptIn) {
@@ -102,7 +102,7 @@ func (a AppliedManifest) WithoutLostFields(manifest plan.Object, live []plan.Obj
 }
 
 // isKeptIn reports whether a live object has an added field.
-func (f field) isKeptIn(live plan.Object) bool {
+func (f field) isKeptIn(live kube.Object) bool {
 	if hasPlaceholder(f.path.String()) {
 		return true // The field has another name in each member.
 	}
@@ -122,12 +122,12 @@ func hasPlaceholder(value any) bool {
 }
 
 // isEmptyAddition reports whether the path is an empty map or list in an object, and absent from its manifest.
-func (p path) isEmptyAddition(o, manifest plan.Object) bool {
+func (p path) isEmptyAddition(o, manifest kube.Object) bool {
 	return len(p) > 0 && isZero(p.valueIn(o)) && p.valueIn(manifest) == nil
 }
 
 // removeFrom returns a copy of an object without the value at the path.
-func (p path) removeFrom(o plan.Object) plan.Object {
+func (p path) removeFrom(o kube.Object) kube.Object {
 	result, _ := withoutValue(map[string]any(o), p).(map[string]any)
 	return result
 }
@@ -158,7 +158,7 @@ func withoutValue(parent any, p path) any {
 
 // WrittenPaths returns the paths of the fields that a change has added or set. It omits the replicas of a workload,
 // because the API server gives them a default.
-func WrittenPaths(before, after plan.Object) (paths []string) {
+func WrittenPaths(before, after kube.Object) (paths []string) {
 	for _, f := range Compare(withEncodedStringData(before), after).fields {
 		isReplicas := f.path.is("spec", "replicas") && before.Ref().IsController()
 		if f.after != nil && !isReplicas {
@@ -169,7 +169,7 @@ func WrittenPaths(before, after plan.Object) (paths []string) {
 }
 
 // UnstatedPaths returns the paths of the fields that a live object has and its manifest does not set.
-func UnstatedPaths(manifest, live plan.Object) (paths []string) {
+func UnstatedPaths(manifest, live kube.Object) (paths []string) {
 	for _, f := range Compare(live, withEncodedStringData(manifest)).fields {
 		if f.before != nil && f.after == nil {
 			paths = append(paths, f.path.String())

@@ -4,13 +4,13 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func objectWithSpec(t *testing.T, apiVersion, kind, spec string) plan.Object {
+func objectWithSpec(t *testing.T, apiVersion, kind, spec string) kube.Object {
 	t.Helper()
-	o, err := plan.Decode([]byte(`{"apiVersion":"` + apiVersion + `","kind":"` + kind +
+	o, err := kube.Decode([]byte(`{"apiVersion":"` + apiVersion + `","kind":"` + kind +
 		`","metadata":{"name":"a"},"spec":` + spec + `}`))
 	must.NoError(t, err)
 	return o
@@ -39,12 +39,12 @@ func TestPredictApply_KeepsWhatLiveObjectHas(t *testing.T) {
 			`{"x":1,"y":"((fairlead.account))"}`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			object := func(spec string) plan.Object { return objectWithSpec(t, c.apiVersion, "Pod", spec) }
+			object := func(spec string) kube.Object { return objectWithSpec(t, c.apiVersion, "Pod", spec) }
 			applied, ok := PredictApply(object(c.lastApplied), object(c.patched), object(c.manifest))
 			if !ok {
 				t.Fatal("the merge failed")
 			}
-			applied = applied.WithoutLostFields(object(c.manifest), []plan.Object{object(c.live)})
+			applied = applied.WithoutLostFields(object(c.manifest), []kube.Object{object(c.live)})
 			if !reflect.DeepEqual(applied.Object, object(c.want)) {
 				t.Errorf("got %v, want %s", applied.Object["spec"], c.want)
 			}

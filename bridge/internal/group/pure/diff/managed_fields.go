@@ -4,13 +4,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // managedFields holds the entries of an object's metadata.managedFields.
-type managedFields []plan.Object
+type managedFields []kube.Object
 
-func parseManagedFields(o plan.Object) managedFields {
+func parseManagedFields(o kube.Object) managedFields {
 	return o.NestedObject("metadata").ListField("managedFields")
 }
 
@@ -18,7 +18,7 @@ func parseManagedFields(o plan.Object) managedFields {
 // "kubectl scale" and "kubectl rollout undo" are all recorded as "kubectl".
 type fieldOwner struct{ manager, operation, subresource string }
 
-func ownerOfEntry(entry plan.Object) fieldOwner {
+func ownerOfEntry(entry kube.Object) fieldOwner {
 	return fieldOwner{manager: entry.StringField("manager"), operation: entry.StringField("operation"),
 		subresource: entry.StringField("subresource")}
 }
@@ -67,7 +67,7 @@ func (m managedFields) lastWriteTime() (last time.Time) {
 }
 
 // ownedDepth returns the length of the prefix of a path that a field set owns as a whole, or 0 if there is none.
-func ownedDepth(fields plan.Object, p path) int {
+func ownedDepth(fields kube.Object, p path) int {
 	for depth, s := range p {
 		if fields = childFields(fields, s); fields == nil {
 			return 0
@@ -80,7 +80,7 @@ func ownedDepth(fields plan.Object, p path) int {
 }
 
 // childFields returns the part of a field set for a field ("f:NAME") or for a list item ("k:{KEYS}").
-func childFields(fields plan.Object, s segment) plan.Object {
+func childFields(fields kube.Object, s segment) kube.Object {
 	if !s.isItem {
 		return fields.NestedObject("f:" + s.name)
 	}
@@ -95,7 +95,7 @@ func childFields(fields plan.Object, s segment) plan.Object {
 // parseItemKeys returns the keys in a name of the form "k:{KEYS}", or nil.
 func parseItemKeys(name string) (keys map[string]any) {
 	if text, isItem := strings.CutPrefix(name, "k:"); isItem {
-		keys, _ = plan.Decode([]byte(text)) // The API server has validated the name.
+		keys, _ = kube.Decode([]byte(text)) // The API server has validated the name.
 	}
 	return keys
 }

@@ -6,20 +6,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // Origins knows who wrote the fields of a live object, from its last applied manifest and its managed fields.
 type Origins struct {
-	live, applied plan.Object
+	live, applied kube.Object
 	// deploys has the entries that a deploy writes. Any other client can use their managers too.
 	all, deploys managedFields
 	isReplace    bool
 }
 
 // NewOrigins returns the origins of the fields of a live object that op deploys.
-func NewOrigins(live plan.Object, op *linkv1.Operation) Origins {
+func NewOrigins(live kube.Object, op *linkv1.Operation) Origins {
 	o := Origins{live: live, applied: withEncodedStringData(live.LastApplied()), all: parseManagedFields(live),
 		isReplace: op.GetReplace() != nil}
 	manager := cmp.Or(op.GetApply().GetFieldManager(), op.GetReplace().GetFieldManager())
@@ -36,7 +36,7 @@ func NewOrigins(live plan.Object, op *linkv1.Operation) Origins {
 	return o
 }
 
-func isServerSide(entry plan.Object) bool { return entry.StringField("operation") == "Apply" }
+func isServerSide(entry kube.Object) bool { return entry.StringField("operation") == "Apply" }
 
 // wasDeployed reports whether the manifest that was last deployed to the object sets a field.
 func (o Origins) wasDeployed(p path) bool {
@@ -51,18 +51,18 @@ func (o Origins) HasDeployedReplicas() bool {
 }
 
 // ReplicasManager returns the field manager of a live object's replicas, or "".
-func ReplicasManager(live plan.Object) string {
+func ReplicasManager(live kube.Object) string {
 	return parseManagedFields(live).ownerOf(path{{name: "spec"}, {name: "replicas"}}).manager
 }
 
 // MayHaveDroppedFields reports whether the object has a field that an earlier deploy set and a manifest does not set.
-func (o Origins) MayHaveDroppedFields(manifest plan.Object) bool {
+func (o Origins) MayHaveDroppedFields(manifest kube.Object) bool {
 	return len(o.droppedFields(manifest, withEncodedStringData(manifest))) > 0
 }
 
 // WithDroppedFields adds the fields to a result of Drift that an earlier deploy set and that the manifest's dry run
 // removes or resets. dryRun may be nil.
-func (o Origins) WithDroppedFields(drift Comparison, dryRun plan.Object) Comparison {
+func (o Origins) WithDroppedFields(drift Comparison, dryRun kube.Object) Comparison {
 	if dryRun == nil {
 		return drift
 	}
@@ -79,7 +79,7 @@ func (o Origins) WithDroppedFields(drift Comparison, dryRun plan.Object) Compari
 	return drift
 }
 
-func (o Origins) droppedFields(manifest, expected plan.Object) []field {
+func (o Origins) droppedFields(manifest, expected kube.Object) []field {
 	manifest = withEncodedStringData(manifest)
 	return slices.DeleteFunc(Compare(expected, o.live).fields, func(f field) bool {
 		return f.after == nil || f.path.valueIn(manifest) != nil || !o.wasDeployed(f.path)
@@ -88,10 +88,10 @@ func (o Origins) droppedFields(manifest, expected plan.Object) []field {
 
 // HasAdditions reports whether a field that a manifest does not set was written after a time, by kubectl or a patch.
 // In the spec of a workload, any writer counts. Controllers fill in other objects.
-func (o Origins) HasAdditions(manifest plan.Object, after time.Time) bool {
+func (o Origins) HasAdditions(manifest kube.Object, after time.Time) bool {
 	var later managedFields
 	for _, entry := range o.all {
-		isSame := func(other plan.Object) bool { return ownerOfEntry(other) == ownerOfEntry(entry) }
+		isSame := func(other kube.Object) bool { return ownerOfEntry(other) == ownerOfEntry(entry) }
 		if entry.StringField("subresource") == "" && !slices.ContainsFunc(o.deploys, isSame) &&
 			!(managedFields{entry}).lastWriteTime().Before(after.Truncate(time.Second)) {
 			later = append(later, entry)
@@ -103,7 +103,7 @@ func (o Origins) HasAdditions(manifest plan.Object, after time.Time) bool {
 	fields := Compare(withEncodedStringData(manifest), o.live.WithoutRestartTriggers()).fields
 	return slices.ContainsFunc(fields, func(f field) bool {
 		return f.before == nil && !isRoutine(f.path) &&
-			slices.ContainsFunc(later.entriesFor(f.path), func(entry plan.Object) bool {
+			slices.ContainsFunc(later.entriesFor(f.path), func(entry kube.Object) bool {
 				return strings.HasPrefix(entry.StringField("manager"), "kubectl") ||
 					f.path.hasPrefix("spec") && o.live.Ref().IsController()
 			})

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/safeyaml"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -27,7 +28,7 @@ const (
 
 // ManifestResult returns the effect of a step with a manifest. live is nil if the object does not exist, and expected
 // is nil if the dry run returned no object.
-func ManifestResult(step plan.Step, live, expected plan.Object, audience Audience) Result {
+func ManifestResult(step plan.Step, live, expected kube.Object, audience Audience) Result {
 	r := Result{Action: Updated}
 	switch {
 	case live == nil && expected == nil:
@@ -55,7 +56,7 @@ func ManifestResult(step plan.Step, live, expected plan.Object, audience Audienc
 
 // Predict returns a live object as a scale, a patch, a pause or a resume would leave it. The dry runs of these
 // operations return no object. Predict returns nil if it cannot compute the result.
-func Predict(live plan.Object, op *linkv1.Operation) plan.Object {
+func Predict(live kube.Object, op *linkv1.Operation) kube.Object {
 	patch := plan.AsPatch(op)
 	switch {
 	case live == nil:
@@ -69,7 +70,7 @@ func Predict(live plan.Object, op *linkv1.Operation) plan.Object {
 	if err != nil {
 		return nil
 	}
-	patched, _ := plan.Decode(content) // The result is nil if the patch does not leave an object.
+	patched, _ := kube.Decode(content) // The result is nil if the patch does not leave an object.
 	return withEncodedStringData(patched)
 }
 
@@ -78,7 +79,7 @@ const maxPointerSegments = 10_000
 
 // WithPatchTargets returns a manifest with an empty field for each missing field that a JSON patch sets. Such a patch
 // is written for the live object, which also has default values.
-func WithPatchTargets(manifest plan.Object, patch *linkv1.Patch) plan.Object {
+func WithPatchTargets(manifest kube.Object, patch *linkv1.Patch) kube.Object {
 	var operations []struct{ Op, Path string }
 	body, _ := safeyaml.PatchToJSON(patch.GetPatch())
 	if manifest == nil || patch.GetType() != "json" || json.Unmarshal(body, &operations) != nil {
@@ -116,7 +117,7 @@ func withField(value any, pointer []string) any {
 	return result
 }
 
-func applyPatch(live plan.Object, patch *linkv1.Patch) ([]byte, error) {
+func applyPatch(live kube.Object, patch *linkv1.Patch) ([]byte, error) {
 	original, err := json.Marshal(live)
 	if err != nil {
 		return nil, err

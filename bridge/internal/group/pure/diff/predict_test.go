@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -34,7 +34,7 @@ func TestPredict_MatchesStrategicMergeOfKubernetesTypes(t *testing.T) {
 		must.NoError(t, err)
 		content, err := strategicpatch.StrategicMergePatch(original, []byte(c.patch), c.typed)
 		must.NoError(t, err)
-		want, err := plan.Decode(content)
+		want, err := kube.Decode(content)
 		must.NoError(t, err)
 		got := Predict(live, &linkv1.Operation{
 			Operation: &linkv1.Operation_Patch{Patch: &linkv1.Patch{Patch: []byte(c.patch)}},

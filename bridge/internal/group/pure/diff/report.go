@@ -3,7 +3,7 @@ package diff
 import (
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -24,7 +24,7 @@ type Report struct {
 
 // Resource is the diff of one resource in all clusters.
 type Resource struct {
-	Ref plan.Ref `json:"ref"`
+	Ref kube.Ref `json:"ref"`
 	// Variants lists the different results, starting with the most common one. Each account is in at most one variant.
 	Variants []Variant `json:"variants"`
 }

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // Revert undoes the change from before to after in a live object, and keeps what others have written elsewhere. It also
 // returns the conflicts, which are the edits to the changed fields. manifest is nil unless it caused the change.
-func Revert(manifest, before, after, live plan.Object) (target plan.Object, conflicts Comparison) {
+func Revert(manifest, before, after, live kube.Object) (target kube.Object, conflicts Comparison) {
 	r := reverter{manifest: withEncodedStringData(manifest), managed: parseManagedFields(live)}
 	target = r.revertMap(nil, before, after, live)
 	return target, Comparison{before: after, after: live, fields: r.conflicts}
@@ -19,7 +19,7 @@ func Revert(manifest, before, after, live plan.Object) (target plan.Object, conf
 
 // reverter is a three-way merge. It does not modify its inputs, and nil stands for a missing value.
 type reverter struct {
-	manifest  plan.Object
+	manifest  kube.Object
 	managed   managedFields
 	conflicts []field
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 func TestRevert_MergesThreeVersions(t *testing.T) {
@@ -30,7 +30,7 @@ func TestRevert_MergesThreeVersions(t *testing.T) {
 			conflicts: "args"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			object := func(text string) plan.Object { return decode(t, fmt.Sprintf(c.format, text)) }
+			object := func(text string) kube.Object { return decode(t, fmt.Sprintf(c.format, text)) }
 			got, conflicts := Revert(object(c.after), object(c.before), object(c.after), object(c.live))
 			if toJSON(got) != toJSON(object(c.want)) || conflicts.Summary() != c.conflicts {
 				t.Errorf("got %s with the conflicts %q", toJSON(got), conflicts.Summary())

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file defines what an event did to one object in one member.
@@ -55,7 +55,7 @@ func (c Change) isKnownUnchanged() bool {
 }
 
 // areKnownEqual reports whether two fingerprints were both read, and are equal.
-func areKnownEqual(a, b *plan.Fingerprint) bool { return a != nil && b != nil && *a == *b }
+func areKnownEqual(a, b *kube.Fingerprint) bool { return a != nil && b != nil && *a == *b }
 
 // Change returns the event's change of an object in a member. It reports false unless the event includes both.
 func (e *Event) Change(member string, o Object) (Change, bool) {

@@ -3,7 +3,7 @@ package history
 import (
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file defines which objects Kubernetes deletes together with a Namespace or a CRD.
@@ -12,15 +12,15 @@ const crdKind = "customResourceDefinition"
 
 // Containers returns the Namespace and the CRD whose deletion also deletes the object. The name of the CRD has the
 // conventional plural of the object's kind.
-func (o Object) Containers() (containers []plan.Ref) {
-	kind := plan.ParseKindName(o.Kind)
+func (o Object) Containers() (containers []kube.Ref) {
+	kind := kube.ParseKindName(o.Kind)
 	if !kind.IsBuiltin() {
 		name, group, _ := strings.Cut(strings.ToLower(o.Kind), ".")
-		containers = append(containers, plan.Ref{Kind: crdKind, Name: plan.Plural(name) + "." + group})
+		containers = append(containers, kube.Ref{Kind: crdKind, Name: kube.Plural(name) + "." + group})
 	}
 	isClusterScoped := kind.IsBuiltin() && !kind.IsNamespacedBuiltin()
 	if !isClusterScoped && !o.isClusterScoped {
-		containers = append(containers, plan.Ref{Kind: "namespace", Name: o.namespace()})
+		containers = append(containers, kube.Ref{Kind: "namespace", Name: o.namespace()})
 	}
 	return containers
 }
@@ -53,7 +53,7 @@ func (e *Event) findContainerKey(o Object) (key string, isAmbiguous, found bool)
 
 // mayNameContainer reports whether a deleted object can be a container of another name: its name was not recorded, or
 // it is a CRD of the same API group, whose plural can be any word.
-func mayNameContainer(deleted, container plan.Ref) bool {
+func mayNameContainer(deleted, container kube.Ref) bool {
 	if !deleted.HasKind(container.Kind) {
 		return false
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file defines what a rollout records about each member. The journal stores it, so JSON names never change.
@@ -29,7 +29,7 @@ type MemberDetail struct {
 	// wave started.
 	AgentProcessIDs []string  `json:"processes,omitempty"`
 	StartedAt       time.Time `json:"startedAt,omitzero"`
-	// Objects maps the key of each step's object (plan.Ref.Key) to its fingerprints.
+	// Objects maps the key of each step's object (kube.Ref.Key) to its fingerprints.
 	Objects map[string]TrackedObject `json:"objects,omitempty"`
 	// WasHealthy is true once the member has passed a health check. Restarts count from then on.
 	WasHealthy bool `json:"wasHealthy,omitempty"`
@@ -42,14 +42,14 @@ type MemberDetail struct {
 // until it has been read.
 type TrackedObject struct {
 	// Ref identifies the object. It includes the namespace that the cluster assigned if the manifest had none.
-	Ref plan.Ref `json:"ref"`
+	Ref kube.Ref `json:"ref"`
 	// Application is the object's Spinnaker application. Release 0.4.0 did not store it.
 	Application string `json:"app,omitempty"`
 	// FingerprintBefore is the fingerprint before the change. ExpectedFingerprint is the fingerprint that the dry run
 	// predicted. FingerprintAfter is the fingerprint immediately after the change.
-	FingerprintBefore   *plan.Fingerprint `json:"before,omitempty"`
-	ExpectedFingerprint *plan.Fingerprint `json:"expected,omitempty"`
-	FingerprintAfter    *plan.Fingerprint `json:"after,omitempty"`
+	FingerprintBefore   *kube.Fingerprint `json:"before,omitempty"`
+	ExpectedFingerprint *kube.Fingerprint `json:"expected,omitempty"`
+	FingerprintAfter    *kube.Fingerprint `json:"after,omitempty"`
 	// GenerationAfter is metadata.generation at the time of FingerprintAfter, or 0 if it is unknown.
 	GenerationAfter int64 `json:"generation,omitempty"`
 	// JobVersion is the resourceVersion of a Job after the change. With it, an agent finds the result of the Job even

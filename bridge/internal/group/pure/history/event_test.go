@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
-func deployment(namespace string) plan.Ref {
-	return plan.Ref{Kind: "Deployment.apps", Namespace: namespace, Name: "web"}
+func deployment(namespace string) kube.Ref {
+	return kube.Ref{Kind: "Deployment.apps", Namespace: namespace, Name: "web"}
 }
 
 // newEvent returns a successful deploy to the members a and b.

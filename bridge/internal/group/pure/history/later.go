@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // MemberObject identifies an object of a rollback's target in one member.
@@ -106,7 +106,7 @@ func (l *LaterChanges) ReplacedBy(member string) *Source {
 
 // keepsNameAcrossVersions reports whether an object is a workload that its next release replaces. The successor of a
 // ReplicaSet has a new name instead.
-func keepsNameAcrossVersions(ref plan.Ref) bool {
+func keepsNameAcrossVersions(ref kube.Ref) bool {
 	return ref.IsController() && !ref.HasKind("replicaSet")
 }
 

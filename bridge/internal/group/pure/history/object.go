@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -16,7 +16,7 @@ import (
 // Object identifies an object in one member.
 type Object struct {
 	// Ref is the reference in the manifest or the command.
-	plan.Ref
+	kube.Ref
 	// LiveNamespace is the namespace that the cluster assigned, or "" if that is unknown.
 	LiveNamespace string
 	// isClusterScoped is true if the cluster has ignored the namespace of the reference.
@@ -25,7 +25,7 @@ type Object struct {
 
 // ResolvedKey returns the key that the object has, or probably has, in the cluster.
 func (o Object) ResolvedKey() string {
-	return plan.Ref{Kind: o.Kind, Namespace: o.namespace(), Name: o.Name}.Key()
+	return kube.Ref{Kind: o.Kind, Namespace: o.namespace(), Name: o.Name}.Key()
 }
 
 func (o Object) namespace() string { return cmp.Or(o.Namespace, o.LiveNamespace, "default") }
@@ -59,31 +59,31 @@ func isSameKind(a, b string) bool {
 		return true
 	}
 
-	a = plan.NormalizeKind(a)
-	b = plan.NormalizeKind(b)
+	a = kube.NormalizeKind(a)
+	b = kube.NormalizeKind(b)
 	if strings.EqualFold(a, b) {
 		return true
 	}
 	if cats.Type(a).Native() || cats.Type(b).Native() {
 		return false // A native kind has only one normalized name.
 	}
-	return plan.ParseKindName(a).Is(b) || plan.ParseKindName(b).Is(a)
+	return kube.ParseKindName(a).Is(b) || kube.ParseKindName(b).Is(a)
 }
 
 // LookupKeys returns the keys under which a rollout may have claimed the object.
 func (o Object) LookupKeys() []string {
-	return []string{plan.Ref{Kind: o.Kind, Name: o.Name}.Key(), o.ResolvedKey()}
+	return []string{kube.Ref{Kind: o.Kind, Name: o.Name}.Key(), o.ResolvedKey()}
 }
 
 // RefOf returns the reference for a key, with Clouddriver's spelling of the kind.
-func RefOf(key string) plan.Ref {
+func RefOf(key string) kube.Ref {
 	ref := parseKey(key)
-	ref.Kind = plan.NormalizeKind(ref.Kind)
+	ref.Kind = kube.NormalizeKind(ref.Kind)
 	return ref
 }
 
-// parseKey is the inverse of plan.Ref.Key.
-func parseKey(key string) (ref plan.Ref) {
+// parseKey is the inverse of kube.Ref.Key.
+func parseKey(key string) (ref kube.Ref) {
 	ref.Kind, key, _ = strings.Cut(key, "/")
 	ref.Namespace, ref.Name, _ = strings.Cut(key, "/")
 	return ref

@@ -1,8 +1,8 @@
 package history
 
 import (
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file finds the changes that an undo can roll back.
@@ -24,7 +24,7 @@ func (c UndoableChange) MayHaveTemplate(hash string) bool {
 }
 
 // HasVersion reports whether a live object runs a version that the change introduced, even after a restart.
-func (c UndoableChange) HasVersion(live plan.Fingerprint) bool {
+func (c UndoableChange) HasVersion(live kube.Fingerprint) bool {
 	if c.FingerprintBefore == nil || c.FingerprintAfter == nil {
 		return false
 	}
@@ -56,7 +56,7 @@ func (t Timeline) UndoableChanges(members []string) map[string][]UndoableChange 
 
 func (t Timeline) undoableChangesIn(member string) (changes []UndoableChange, hasIncompleteRollout bool) {
 	// undone is what the oldest partial undo so far has found. It identifies a change of release 0.2.0.
-	var undone *plan.Fingerprint
+	var undone *kube.Fingerprint
 	for _, e := range t.Events {
 		c, found := e.Change(member, t.Object)
 		if e.IsPartialUndo { // Undoing a partial undo would reapply the change that it rolled back.

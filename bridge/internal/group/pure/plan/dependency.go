@@ -34,12 +34,6 @@ func (p *Plan) FindCRDStep(i int) (Step, bool) {
 	return Step{}, false
 }
 
-// Defines reports whether a CustomResourceDefinition defines the kind of another object.
-func (o Object) Defines(other Ref) bool {
-	spec := o.NestedObject("spec")
-	return strings.EqualFold(spec.NestedObject("names").StringField("kind")+"."+spec.StringField("group"), other.Kind)
-}
-
 // IndependentSteps returns the index first, and the indexes of the following steps that may run at the same time. Only
 // versions of ConfigMaps and Secrets qualify, because they have no effect until a later step refers to them.
 func (p *Plan) IndependentSteps(first int) []int {

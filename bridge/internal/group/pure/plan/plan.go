@@ -1,6 +1,5 @@
 // Package plan describes what one Clouddriver operation does in one member of a group: an ordered list of steps, each
-// of which changes one object. It also identifies the content of objects, so that a rollout can tell its own change
-// from someone else's. The package does no I/O.
+// of which changes one object. The package does no I/O.
 package plan
 
 import (
@@ -12,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -64,9 +64,9 @@ type Step struct {
 	// CommandIndex is the index in Plan.Commands of the command that the step is part of.
 	CommandIndex int
 	// Ref identifies the object that the step changes. Its name is empty for a delete by selector.
-	Ref Ref
+	Ref kube.Ref
 	// Manifest is the object that an apply, a create or a replace sends. It is nil for other operations.
-	Manifest Object
+	Manifest kube.Object
 	// IsRecreate is true for a delete that is followed by an apply of the same object, and for that apply.
 	IsRecreate bool
 	// IsTrafficPatch is true for a patch of a pod's labels. Clouddriver sends these patches after it patches a workload
@@ -122,21 +122,21 @@ func (p *Plan) addStep(step Step) {
 
 // splitIntoSteps returns the steps of one command, one for each manifest.
 func splitIntoSteps(op *linkv1.Operation, seed string) (steps []Step, err error) {
-	source, hasManifests := manifestsOf(op)
+	source, hasManifests := kube.ManifestInputOf(op)
 	if !hasManifests {
-		ref, err := targetRef(op)
+		ref, err := kube.TargetRef(op)
 		return []Step{{Op: op, Ref: ref}}, err
 	}
-	selector, err := labels.Parse(source.selector)
+	selector, err := labels.Parse(source.Selector)
 	if err != nil {
-		return nil, fmt.Errorf("invalid label selector %q: %w", source.selector, err)
+		return nil, fmt.Errorf("invalid label selector %q: %w", source.Selector, err)
 	}
-	documents, err := DecodeManifests(source.manifests)
+	documents, err := kube.DecodeManifests(source.Manifests)
 	if err != nil {
 		return nil, err
 	}
 	// Forward a single JSON object unchanged instead of re-encoding it. That is the form that Clouddriver sends.
-	verbatim := len(documents) == 1 && isSingleJSONObject(source.manifests)
+	verbatim := len(documents) == 1 && isSingleJSONObject(source.Manifests)
 	if len(documents) > 1 {
 		// Each step gets a copy of the command, which must not include the other manifests.
 		if op, err = WithManifest(op, nil); err != nil {
@@ -152,14 +152,14 @@ func splitIntoSteps(op *linkv1.Operation, seed string) (steps []Step, err error)
 			continue
 		}
 		step := Step{Op: op, Manifest: manifest}
-		generated := op.GetCreate() != nil && manifest.generateName(fmt.Sprint(seed, "/", i))
+		generated := op.GetCreate() != nil && generateName(manifest, fmt.Sprint(seed, "/", i))
 		if generated || !verbatim {
 			if step.Op, err = WithManifest(op, manifest); err != nil {
 				return nil, err
 			}
 		}
 		if step.Ref = manifest.Ref(); step.Ref.Namespace == "" {
-			step.Ref.Namespace = source.namespace
+			step.Ref.Namespace = source.Namespace
 		}
 		steps = append(steps, step)
 	}
@@ -199,7 +199,7 @@ func UsesSourceCapacity(step Step) bool {
 }
 
 // HasPodTemplate reports whether a custom resource runs pods from a template, as an Argo Rollout does.
-func HasPodTemplate(o Object) bool {
+func HasPodTemplate(o kube.Object) bool {
 	return o.NestedObject("spec", "template", "spec")["containers"] != nil ||
 		o.NestedObject("spec", "workloadRef") != nil
 }
@@ -212,13 +212,13 @@ func (p *Plan) claimedObjects() map[string]string {
 		}
 		digest := ""
 		if step.Manifest != nil && !step.IsRecreate {
-			digest = hashJSON([]any{step.Ref.Name, step.Manifest.Content()})
+			digest = kube.HashJSON([]any{step.Ref.Name, step.Manifest.Content()})
 		}
 		AddClaim(claims, step.Ref.Key(), digest)
 		// Also claim the unversioned name, so that a rollout of a new ReplicaSet or ConfigMap version supersedes a
 		// rollout of the previous version.
 		if base := step.Ref; step.Manifest.IsVersioned() {
-			base.Name = step.Manifest.Annotation(artifactNameAnnotation)
+			base.Name, _, _ = step.Manifest.Version()
 			AddClaim(claims, base.Key(), digest)
 		}
 	}
@@ -243,4 +243,28 @@ func ClaimsConflict(a, b map[string]string) bool {
 		}
 	}
 	return false
+}
+
+// IsRoutine reports whether a step scales or restarts whichever version runs.
+func (s Step) IsRoutine() bool { return s.Op.GetScale() != nil || s.Op.GetRolloutRestart() != nil }
+
+// generateName sets metadata.name if the manifest has only metadata.generateName, and reports whether it did. The name
+// has the API server's format, but its suffix is derived from seed.
+func generateName(o kube.Object, seed string) bool {
+	const (
+		alphabet     = "bcdfghjklmnpqrstvwxz2456789"
+		suffixLength = 5
+		maxPrefix    = 63 - suffixLength
+	)
+	metadata := o.NestedObject("metadata")
+	prefix := metadata.StringField("generateName")
+	if prefix == "" || metadata.StringField("name") != "" {
+		return false
+	}
+	name, sum := []byte(prefix[:min(len(prefix), maxPrefix)]), sha256.Sum256([]byte(seed))
+	for _, b := range sum[:suffixLength] {
+		name = append(name, alphabet[int(b)%len(alphabet)])
+	}
+	metadata["name"] = string(name)
+	return true
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -94,7 +95,7 @@ func TestNew_RejectsInvalidInputWithoutQuotingIt(t *testing.T) {
 
 func TestNew_KeepsSingleManifestVerbatim(t *testing.T) {
 	const text = `{ "kind": "Pod", "metadata": {"name": "a"}, "spec": {"n": 1.0} }`
-	if got := string(Manifests(planOf(t, apply+text).Steps[0].Op)); got != text {
+	if got := string(kube.Manifests(planOf(t, apply+text).Steps[0].Op)); got != text {
 		t.Errorf("got %s, want %s", got, text)
 	}
 }
@@ -107,7 +108,7 @@ func TestNew_GeneratesNamesFromSeed(t *testing.T) {
 		p, err := New(commands, seed, nil)
 		must.NoError(t, err)
 		for _, step := range p.Steps {
-			if names = append(names, step.Ref.Name); !strings.Contains(string(Manifests(step.Op)), step.Ref.Name) {
+			if names = append(names, step.Ref.Name); !strings.Contains(string(kube.Manifests(step.Op)), step.Ref.Name) {
 				t.Errorf("the operation lacks the name %s", step.Ref.Name)
 			}
 		}

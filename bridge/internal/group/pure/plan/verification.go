@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -25,7 +26,7 @@ const (
 )
 
 // IsVerification reports whether a manifest is a verification Job.
-func (o Object) IsVerification() bool {
+func IsVerification(o kube.Object) bool {
 	return o.Annotation(readiness.VerifyAnnotation) == "true" && o.Ref().HasKind("job")
 }
 
@@ -46,7 +47,7 @@ func (p *Plan) IsVerificationCommand(index int) bool {
 func (p *Plan) extractVerifications(seed string) error {
 	var changes []Step
 	for _, step := range p.Steps {
-		if !step.Manifest.IsVerification() {
+		if !IsVerification(step.Manifest) {
 			changes = append(changes, step)
 			continue
 		}
@@ -84,7 +85,7 @@ func (s *Step) convertToVerification(seed string) (err error) {
 }
 
 // VerificationRef identifies a verification Job without the suffix of its rollout.
-func (s Step) VerificationRef() Ref {
+func (s Step) VerificationRef() kube.Ref {
 	s.Ref.Name = s.Ref.Name[:strings.LastIndexByte(s.Ref.Name, '-')]
 	return s.Ref
 }
@@ -98,7 +99,7 @@ func (s Step) VerificationCommand() (*linkv1.Operation, error) {
 	return op, err
 }
 
-func setVerificationDefaults(spec Object) {
+func setVerificationDefaults(spec kube.Object) {
 	spec["ttlSecondsAfterFinished"] = verificationTTLSeconds
 	if spec["activeDeadlineSeconds"] == nil {
 		spec["activeDeadlineSeconds"] = defaultVerificationDeadlineSeconds

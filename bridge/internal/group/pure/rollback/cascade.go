@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file decides which dependents are deleted with an object.
@@ -20,7 +20,7 @@ type Query struct {
 
 // DependentQueries returns the queries for what the built-in controllers create or adopt for an object or a manifest.
 // Owners come before their dependents.
-func DependentQueries(o plan.Object) []Query {
+func DependentQueries(o kube.Object) []Query {
 	pods := Query{Kind: "pod", LabelSelector: o.PodSelector()}
 	switch ref := o.Ref(); {
 	case ref.HasKind("deployment"):
@@ -45,7 +45,7 @@ func DependentQueries(o plan.Object) []Query {
 	return nil
 }
 
-func hasSelector(service plan.Object) bool {
+func hasSelector(service kube.Object) bool {
 	spec := service.NestedObject("spec")
 	return len(spec.NestedObject("selector")) > 0 && spec.StringField("type") != "ExternalName"
 }
@@ -68,7 +68,7 @@ type Dependent struct {
 // them as its owner at any time. That removes the owner references, so Cascade also recognizes a dependent by the name
 // that the root's controller gave it.
 type Cascade struct {
-	Root plan.Object
+	Root kube.Object
 
 	adoptable *Adoptable
 	// owners has the UIDs of the root and its dependents. unrelated has the UIDs of the other objects that were seen
@@ -78,7 +78,7 @@ type Cascade struct {
 
 // NewCascade returns the cascade of the rollout's object. If live is not that object, the root is the object as the
 // rollout left it, or else its manifest.
-func (c Change) NewCascade(live plan.Object) *Cascade {
+func (c Change) NewCascade(live kube.Object) *Cascade {
 	root := live
 	if c.after != nil && c.after.UID() != live.UID() {
 		root = c.after
@@ -92,7 +92,7 @@ func (c Change) NewCascade(live plan.Object) *Cascade {
 
 // Add reports whether an object is a dependent that is not being deleted yet. Call it for the results of
 // DependentQueries in order. isRootDeleted is true once the owner references may have been removed.
-func (c *Cascade) Add(o plan.Object, isRootDeleted bool) (Dependent, bool) {
+func (c *Cascade) Add(o kube.Object, isRootDeleted bool) (Dependent, bool) {
 	isOrphan := isRootDeleted && len(o.Owners()) == 0 && !c.unrelated[o.UID()] && c.hasGeneratedName(o) &&
 		!c.isOlder(o)
 	isKnownJob := o.Ref().HasKind("job") && c.owners[o.UID()] // A manually created Job can have any name.
@@ -110,15 +110,15 @@ func (c *Cascade) Add(o plan.Object, isRootDeleted bool) (Dependent, bool) {
 // Exclude records that a dependent stays, so that its own dependents stay too.
 func (c *Cascade) Exclude(d Dependent) { delete(c.owners, d.UID) }
 
-func (c *Cascade) isOwner(reference plan.Object) bool { return c.owners[reference.StringField("uid")] }
+func (c *Cascade) isOwner(reference kube.Object) bool { return c.owners[reference.StringField("uid")] }
 
-func (c *Cascade) isImplicitDependent(o plan.Object) bool {
+func (c *Cascade) isImplicitDependent(o kube.Object) bool {
 	ref, name := o.Ref(), c.Root.Ref().Name
 	return hasKind(ref, "endpoints") && ref.Name == name ||
 		ref.HasKind("secret") && o.Annotation("kubernetes.io/service-account.name") == name
 }
 
-func (c *Cascade) findObjection(o plan.Object) string {
+func (c *Cascade) findObjection(o kube.Object) string {
 	rootTime := creationTime(c.Root)
 	switch {
 	case o.Ref().HasKind("job"):
@@ -129,7 +129,7 @@ func (c *Cascade) findObjection(o plan.Object) string {
 		return "was not created by the rollout"
 	case rootTime.IsZero() || c.Root.Ref().IsController() && c.adoptable == nil && creationTime(o).Equal(rootTime):
 		return "may have existed before the rollout"
-	case slices.ContainsFunc(o.Owners(), func(owner plan.Object) bool { return !c.isOwner(owner) }):
+	case slices.ContainsFunc(o.Owners(), func(owner kube.Object) bool { return !c.isOwner(owner) }):
 		return "has another owner"
 	case hasUnknownFinalizers(o):
 		return "has finalizers that may delete data"
@@ -139,13 +139,13 @@ func (c *Cascade) findObjection(o plan.Object) string {
 	return ""
 }
 
-func (c *Cascade) isOlder(o plan.Object) bool {
+func (c *Cascade) isOlder(o kube.Object) bool {
 	return creationTime(o).Before(creationTime(c.Root)) ||
 		c.adoptable != nil && slices.Contains(c.adoptable.UIDs, o.UID())
 }
 
 // hasGeneratedName reports whether an object has the name that the built-in controllers derive from the root's name.
-func (c *Cascade) hasGeneratedName(o plan.Object) bool {
+func (c *Cascade) hasGeneratedName(o kube.Object) bool {
 	ref, root := o.Ref(), c.Root.Ref()
 	prefix, generateName := root.Name+"-", o.NestedObject("metadata").StringField("generateName")
 	switch replicaSet := prefix + o.Labels()["pod-template-hash"]; {

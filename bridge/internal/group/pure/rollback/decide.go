@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/redact"
 )
@@ -14,15 +15,15 @@ import (
 // Change is one object that a rollout changed or may have changed in a member.
 type Change struct {
 	// Ref identifies the object. It includes the namespace that the cluster assigned, if that is known.
-	Ref plan.Ref
+	Ref kube.Ref
 	// PlanKey is the key of the object in the rollout's plan, which may lack the namespace.
 	PlanKey string
 	Intent  Intent
 	// Autoscaler is the autoscaler that the rollout created for the object, or the zero Ref.
-	Autoscaler plan.Ref
+	Autoscaler kube.Ref
 
 	// before and after are nil if the object did not exist. after is meaningful only if outcomeKnown is true.
-	before, after             plan.Object
+	before, after             kube.Object
 	outcomeKnown, isUncertain bool
 	wasCreated                *bool
 	adoptable                 *Adoptable
@@ -39,7 +40,7 @@ func Changes(entries []Entry, outcomes []Outcome, period Period) []Change {
 		byKey[o.Ref.Key()] = o
 	}
 	var first, existing, created []Change
-	autoscalers, scalesCreation := findCreatedAutoscalers(entries), map[plan.Ref]bool{}
+	autoscalers, scalesCreation := findCreatedAutoscalers(entries), map[kube.Ref]bool{}
 	for _, e := range entries {
 		if autoscaler, found := autoscalers[e.Ref.Key()]; found {
 			scalesCreation[autoscaler] = len(e.Before) == 0
@@ -61,7 +62,7 @@ func Changes(entries []Entry, outcomes []Outcome, period Period) []Change {
 			// Omit what a concurrent rollback has written between the two reads.
 			c.after, c.outcomeKnown = c.inferAfter(c.after)
 		}
-		for _, object := range []plan.Object{c.before, c.after} {
+		for _, object := range []kube.Object{c.before, c.after} {
 			if object != nil {
 				c.Ref = object.Ref()
 			}
@@ -128,10 +129,10 @@ func (c Change) IsAlwaysKept() bool {
 }
 
 // Previous returns the object before the rollout, or nil.
-func (c Change) Previous() plan.Object { return c.before }
+func (c Change) Previous() kube.Object { return c.before }
 
 // Stored returns a stored version of the object, or nil. Decide needs the live object in the same API version.
-func (c Change) Stored() plan.Object {
+func (c Change) Stored() kube.Object {
 	if c.after != nil {
 		return c.after
 	}
@@ -155,7 +156,7 @@ const (
 type Decision struct {
 	Action Action
 	// Target is the object to create, or the object that an update must produce.
-	Target plan.Object
+	Target kube.Object
 	// State and Reason are the object's result once the action has succeeded.
 	State      ObjectState
 	Reason     string
@@ -182,7 +183,7 @@ func KeepUnverified(reason string) Decision {
 }
 
 // MayHaveOrphans reports whether an object that the rollout created is already gone, and may have left dependents.
-func (c Change) MayHaveOrphans(d Decision, live plan.Object, interrupted bool) bool {
+func (c Change) MayHaveOrphans(d Decision, live kube.Object, interrupted bool) bool {
 	isReplaced := c.after != nil && c.after.UID() != c.before.UID() && c.after.UID() != live.UID()
 	return d.Action == NoAction && d.State == Removed ||
 		interrupted && (isReplaced && d.State == Restored || live == nil && c.IsCreation() && !c.outcomeKnown)
@@ -198,7 +199,7 @@ const (
 
 // Decide returns what to do with an object, given its live state, which is nil if it does not exist. interrupted is
 // true if an earlier attempt of the rollback may have stopped between two writes.
-func (c Change) Decide(live plan.Object, interrupted bool) Decision {
+func (c Change) Decide(live kube.Object, interrupted bool) Decision {
 	live = withoutRebuiltAnnotation(live)
 	switch {
 	case c.isUncertain:
@@ -235,7 +236,7 @@ func skipEdited(edits string) Decision {
 }
 
 // decideCreated decides about an object that the rollout created.
-func (c Change) decideCreated(live plan.Object) Decision {
+func (c Change) decideCreated(live kube.Object) Decision {
 	switch {
 	case c.after == nil:
 		return Decision{State: Unchanged}
@@ -262,7 +263,7 @@ func (c Change) decideCreated(live plan.Object) Decision {
 }
 
 // decideDeleted decides about an object that the rollout deleted, and may have created again.
-func (c Change) decideDeleted(live plan.Object, interrupted bool) Decision {
+func (c Change) decideDeleted(live kube.Object, interrupted bool) Decision {
 	isRolloutsObject := live != nil && live.UID() == c.after.UID()
 	switch {
 	case c.before.IsTerminating():
@@ -308,7 +309,7 @@ func (c Change) decideCreation(action Action) Decision {
 }
 
 // decideUpdated decides about an object that the rollout changed in place.
-func (c Change) decideUpdated(live plan.Object) Decision {
+func (c Change) decideUpdated(live kube.Object) Decision {
 	before, after, current := restorableFields(c.before), restorableFields(c.after), restorableFields(live)
 	target, conflicts := diff.Revert(c.manifest(), before, after, live)
 	target = restorableFields(target)
@@ -337,13 +338,13 @@ func (c Change) decideUpdated(live plan.Object) Decision {
 }
 
 // holdsData reports whether deleting an object of this kind deletes data or other objects.
-func holdsData(ref plan.Ref) bool {
+func holdsData(ref kube.Ref) bool {
 	return ref.HasKind("namespace", "persistentVolumeClaim", "persistentVolume", "customResourceDefinition") ||
 		strings.HasPrefix(strings.ToLower(ref.Kind), "volumesnapshot")
 }
 
 // deletesClaims reports whether a StatefulSet deletes its volume claims on an event, "whenDeleted" or "whenScaled".
-func deletesClaims(o plan.Object, event string) bool {
+func deletesClaims(o kube.Object, event string) bool {
 	templates, _ := o.NestedObject("spec")["volumeClaimTemplates"].([]any)
 	return len(templates) > 0 &&
 		o.NestedObject("spec", "persistentVolumeClaimRetentionPolicy").StringField(event) == "Delete"

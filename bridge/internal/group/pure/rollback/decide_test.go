@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // object returns the JSON of an object named "web". metadata and fields are lists of JSON members, and may be empty.
@@ -155,7 +155,7 @@ func TestPredictBlockingPods_KeepsPodOfEarlierUpdate(t *testing.T) {
 	for day, want := range map[string]string{"2026-05-31": "it existed before the rollout", "2026-06-01": ""} {
 		pod := decode([]byte(`{"kind":"Pod","metadata":{"name":"web-0","ownerReferences":[{"uid":"1"}],` +
 			`"labels":{"controller-revision-hash":"a"},"creationTimestamp":"` + day + `T00:00:00Z"}}`))
-		if got := c.PredictBlockingPods(c.before, []plan.Object{pod}); len(got) != 1 || got[0].Objection != want {
+		if got := c.PredictBlockingPods(c.before, []kube.Object{pod}); len(got) != 1 || got[0].Objection != want {
 			t.Errorf("%s: got %+v", day, got)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file reads, selects and compares the fields of objects. No function modifies its arguments.
@@ -18,14 +18,14 @@ import (
 const maxAnnotationBytes = 256 << 10
 
 // decode returns a stored object, or nil if there is none.
-func decode(content json.RawMessage) plan.Object {
-	o, _ := plan.Decode(content) // Stored content is either empty or an object that the API server returned.
+func decode(content json.RawMessage) kube.Object {
+	o, _ := kube.Decode(content) // Stored content is either empty or an object that the API server returned.
 	return withoutRebuiltAnnotation(o)
 }
 
 // withoutRebuiltAnnotation removes a last-applied annotation that is too large to be stored. The agent adds such an
 // annotation to the objects that it reads, but the cluster does not have it.
-func withoutRebuiltAnnotation(o plan.Object) plan.Object {
+func withoutRebuiltAnnotation(o kube.Object) kube.Object {
 	size, annotations := 0, o.NestedObject("metadata", "annotations")
 	for name := range annotations {
 		size += len(name) + len(annotations.StringField(name))
@@ -37,20 +37,20 @@ func withoutRebuiltAnnotation(o plan.Object) plan.Object {
 }
 
 // withAnnotationOf returns a copy of o whose annotation has the same value as in source, which may be nil.
-func withAnnotationOf(o, source plan.Object, name string) plan.Object {
+func withAnnotationOf(o, source kube.Object, name string) kube.Object {
 	return o.With(source.NestedObject("metadata", "annotations")[name], "metadata", "annotations", name)
 }
 
-func withLastApplied(o, source plan.Object) plan.Object {
-	return withAnnotationOf(o, source, plan.LastAppliedAnnotation)
+func withLastApplied(o, source kube.Object) kube.Object {
+	return withAnnotationOf(o, source, kube.LastAppliedAnnotation)
 }
 
 // restorableFields returns the fields of an object that a rollback may write. It omits the status, and the metadata
 // that the API server and the built-in controllers maintain.
-func restorableFields(o plan.Object) plan.Object {
+func restorableFields(o kube.Object) kube.Object {
 	annotations := map[string]any{}
 	for name, value := range o.NestedObject("metadata", "annotations") {
-		if !plan.IsStatusAnnotation(name) {
+		if !kube.IsStatusAnnotation(name) {
 			annotations[name] = value
 		}
 	}
@@ -70,17 +70,17 @@ func restorableFields(o plan.Object) plan.Object {
 
 func equal(a, b any) bool { return reflect.DeepEqual(a, b) }
 
-func hasSameLastApplied(a, b plan.Object) bool {
-	return a.Annotation(plan.LastAppliedAnnotation) == b.Annotation(plan.LastAppliedAnnotation)
+func hasSameLastApplied(a, b kube.Object) bool {
+	return a.Annotation(kube.LastAppliedAnnotation) == b.Annotation(kube.LastAppliedAnnotation)
 }
 
 // hasSameContent reports whether a live object is a copy of a stored object that nobody has edited or applied since.
-func hasSameContent(stored, live plan.Object) bool {
+func hasSameContent(stored, live kube.Object) bool {
 	return hasSameLastApplied(stored, live) && diff.Edits(stored, nil, stored, live).IsEmpty()
 }
 
 // manifest returns the rollout's manifest, or nil if there is none in the API version of the stored objects.
-func (c Change) manifest() plan.Object {
+func (c Change) manifest() kube.Object {
 	if m := decode(c.Intent.Manifest); m.StringField("apiVersion") == c.after.StringField("apiVersion") {
 		return m
 	}
@@ -88,7 +88,7 @@ func (c Change) manifest() plan.Object {
 }
 
 // findEdits names what someone has edited since the rollout, or returns "".
-func (c Change) findEdits(live plan.Object) string {
+func (c Change) findEdits(live kube.Object) string {
 	manifest := c.manifest()
 	if manifest == nil {
 		manifest = c.after.LastApplied()
@@ -106,7 +106,7 @@ func (c Change) findEdits(live plan.Object) string {
 }
 
 // isSameObject reports whether a and b are both nil, or have the same UID and the same restorable fields.
-func isSameObject(a, b plan.Object) bool {
+func isSameObject(a, b kube.Object) bool {
 	if a == nil || b == nil {
 		return a == nil && b == nil
 	}
@@ -114,8 +114,8 @@ func isSameObject(a, b plan.Object) bool {
 }
 
 // mergePatch returns the JSON merge patch (RFC 7386) that turns from into to.
-func mergePatch(from, to plan.Object) plan.Object {
-	patch := plan.Object{}
+func mergePatch(from, to kube.Object) kube.Object {
+	patch := kube.Object{}
 	for name := range from {
 		if to[name] == nil && from[name] != nil {
 			patch[name] = nil
@@ -134,31 +134,31 @@ func mergePatch(from, to plan.Object) plan.Object {
 }
 
 // replicasOf returns spec.replicas, or -1 if the object has no such field.
-func replicasOf(o plan.Object) int64 {
+func replicasOf(o kube.Object) int64 {
 	if replicas, found := o.NestedObject("spec").LookupInt("replicas"); found {
 		return replicas
 	}
 	return -1
 }
 
-func hasController(o plan.Object) bool {
-	return slices.ContainsFunc(o.Owners(), func(owner plan.Object) bool { return owner["controller"] == true })
+func hasController(o kube.Object) bool {
+	return slices.ContainsFunc(o.Owners(), func(owner kube.Object) bool { return owner["controller"] == true })
 }
 
-func isOwnedBy(o, owner plan.Object) bool {
-	return slices.ContainsFunc(o.Owners(), func(ref plan.Object) bool { return ref.StringField("uid") == owner.UID() })
+func isOwnedBy(o, owner kube.Object) bool {
+	return slices.ContainsFunc(o.Owners(), func(ref kube.Object) bool { return ref.StringField("uid") == owner.UID() })
 }
 
 // creationTime returns the zero time if an object has no valid timestamp, so that the object counts as old.
-func creationTime(o plan.Object) time.Time {
+func creationTime(o kube.Object) time.Time {
 	created, _ := time.Parse(time.RFC3339, o.NestedObject("metadata").StringField("creationTimestamp"))
 	return created
 }
 
-// hasKind is like plan.Ref.HasKind, but also accepts kinds for which Clouddriver has no fixed spelling.
-func hasKind(ref plan.Ref, kinds ...string) bool {
-	actual := plan.NormalizeKind(ref.Kind)
+// hasKind is like kube.Ref.HasKind, but also accepts kinds for which Clouddriver has no fixed spelling.
+func hasKind(ref kube.Ref, kinds ...string) bool {
+	actual := kube.NormalizeKind(ref.Kind)
 	return slices.ContainsFunc(kinds, func(kind string) bool {
-		return strings.EqualFold(actual, plan.NormalizeKind(kind))
+		return strings.EqualFold(actual, kube.NormalizeKind(kind))
 	})
 }

@@ -8,7 +8,7 @@ import (
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file determines from the live object what a rollout did, if the result of its step was lost.
@@ -20,7 +20,7 @@ const (
 
 // inferAfter returns the object as the rollout would have left it. It reports false if the live object does not show
 // that. The result has no field that someone else has set, so that a rollback does not revert such a field.
-func (c Change) inferAfter(live plan.Object) (after plan.Object, ok bool) {
+func (c Change) inferAfter(live kube.Object) (after kube.Object, ok bool) {
 	in := c.Intent
 	switch {
 	case in.Deletes && (live == nil || live.IsTerminating() || in.Manifest == nil):
@@ -48,7 +48,7 @@ func (c Change) inferAfter(live plan.Object) (after plan.Object, ok bool) {
 }
 
 // inferApplied infers the result of an apply, a create or a replace.
-func (c Change) inferApplied(live plan.Object) (plan.Object, bool) {
+func (c Change) inferApplied(live kube.Object) (kube.Object, bool) {
 	manifest := decode(c.Intent.Manifest)
 	if live.LastApplied() != nil && !diff.HasContent(live, manifest) {
 		return nil, false
@@ -60,7 +60,7 @@ func (c Change) inferApplied(live plan.Object) (plan.Object, bool) {
 	}
 	// The dry run's hash is exact for a controller, whose manifest may spell quantities differently than the cluster.
 	exact := c.Ref.IsController() && c.Intent.ExpectedHash != ""
-	if exact && !live.Fingerprint().HasSameVersion(plan.Fingerprint{ContentHash: c.Intent.ExpectedHash}) ||
+	if exact && !live.Fingerprint().HasSameVersion(kube.Fingerprint{ContentHash: c.Intent.ExpectedHash}) ||
 		!exact && !diff.CompareWithManifest(live, manifest.ComparableContent()).IsEmpty() {
 		return nil, false
 	}
@@ -72,7 +72,7 @@ func (c Change) inferApplied(live plan.Object) (plan.Object, bool) {
 		after = after.With(live["spec"], "spec")
 	}
 	// Take the replicas from the manifest, because an autoscaler may have changed them since.
-	for _, source := range []plan.Object{c.before, manifest} {
+	for _, source := range []kube.Object{c.before, manifest} {
 		if replicas := replicasOf(source); replicas >= 0 {
 			after = after.WithReplicas(replicas)
 		}
@@ -81,7 +81,7 @@ func (c Change) inferApplied(live plan.Object) (plan.Object, bool) {
 }
 
 // inferPatched infers the result of a patch.
-func (c Change) inferPatched(live plan.Object) (plan.Object, bool) {
+func (c Change) inferPatched(live kube.Object) (kube.Object, bool) {
 	content, err := json.Marshal(c.before)
 	if err != nil {
 		return nil, false
@@ -101,8 +101,8 @@ func (c Change) inferPatched(live plan.Object) (plan.Object, bool) {
 
 // takeFields returns before with the live values of the fields that a manifest or a patch sets, and without the fields
 // that the live object no longer has.
-func takeFields(before, live, fields plan.Object) plan.Object {
-	after := plan.Object{}
+func takeFields(before, live, fields kube.Object) kube.Object {
+	after := kube.Object{}
 	maps.Copy(after, before)
 	maps.DeleteFunc(after, func(name string, _ any) bool { return live[name] == nil })
 	for name := range fields {

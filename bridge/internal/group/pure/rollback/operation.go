@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -17,7 +17,7 @@ const clientSideManager = "kubectl-client-side-apply"
 //
 // If the rollout applied the object server-side, the write is a server-side apply by the same field manager. A patch
 // would make another manager the owner of the restored fields, and the next deploy would conflict with that manager.
-func (c Change) UpdateOperation(live, target plan.Object) *linkv1.Operation {
+func (c Change) UpdateOperation(live, target kube.Object) *linkv1.Operation {
 	wasServerSide := c.Intent.IsServerSide || c.Intent.Applies && c.after != nil && c.after.LastApplied() == nil
 	if !wasServerSide || live.UID() != c.before.UID() {
 		return c.PatchOperation(live, target)
@@ -33,8 +33,8 @@ func (c Change) UpdateOperation(live, target plan.Object) *linkv1.Operation {
 }
 
 // selectFields returns the fields of o that occur in a manifest or in a merge patch.
-func selectFields(o, manifest, patch plan.Object) plan.Object {
-	selected := plan.Object{}
+func selectFields(o, manifest, patch kube.Object) kube.Object {
+	selected := kube.Object{}
 	for name, value := range o {
 		switch {
 		case manifest[name] == nil && patch[name] == nil:
@@ -49,7 +49,7 @@ func selectFields(o, manifest, patch plan.Object) plan.Object {
 }
 
 // PatchOperation returns the patch that turns live into target, or nil if they do not differ.
-func (c Change) PatchOperation(live, target plan.Object) *linkv1.Operation {
+func (c Change) PatchOperation(live, target kube.Object) *linkv1.Operation {
 	patch := mergePatch(restorableFields(withoutRebuiltAnnotation(live)), restorableFields(target))
 	if len(patch) == 0 {
 		return nil
@@ -71,7 +71,7 @@ func (c Change) CreateOperation() *linkv1.Operation {
 
 // FollowUpTarget returns the state into which current must still be patched after a create or a server-side apply has
 // returned written. It reports false if someone has changed the object since that write.
-func (d Decision) FollowUpTarget(written, current plan.Object) (plan.Object, bool) {
+func (d Decision) FollowUpTarget(written, current kube.Object) (kube.Object, bool) {
 	wanted := d.Target
 	if d.Action != Update {
 		wanted = withLastApplied(written, d.Target)
@@ -83,17 +83,17 @@ func (d Decision) FollowUpTarget(written, current plan.Object) (plan.Object, boo
 
 // Identity identifies one version of an object.
 type Identity struct {
-	Ref                  plan.Ref
+	Ref                  kube.Ref
 	UID, ResourceVersion string
 }
 
 // IdentityOf returns the identity of a live object.
-func IdentityOf(live plan.Object) Identity {
+func IdentityOf(live kube.Object) Identity {
 	return Identity{Ref: live.Ref(), UID: live.UID(), ResourceVersion: live.ResourceVersion()}
 }
 
 // IsAlive reports whether live, which may be nil, is the same object and is not being deleted.
-func (id Identity) IsAlive(live plan.Object) bool {
+func (id Identity) IsAlive(live kube.Object) bool {
 	return live.UID() == id.UID && !live.IsTerminating()
 }
 
@@ -117,7 +117,7 @@ func (c Change) fieldManager() string {
 }
 
 // withIdentity returns a copy of a manifest with the API version, kind, namespace and name of an object.
-func withIdentity(manifest, o plan.Object) plan.Object {
+func withIdentity(manifest, o kube.Object) kube.Object {
 	manifest = manifest.With(o["apiVersion"], "apiVersion").With(o["kind"], "kind")
 	for _, name := range []string{"namespace", "name"} {
 		manifest = manifest.With(o.NestedObject("metadata")[name], "metadata", name)
@@ -126,11 +126,11 @@ func withIdentity(manifest, o plan.Object) plan.Object {
 }
 
 // withPreconditions returns a copy of a manifest or a patch that the API server rejects once live has changed.
-func withPreconditions(o, live plan.Object) plan.Object {
+func withPreconditions(o, live kube.Object) kube.Object {
 	return o.With(live.UID(), "metadata", "uid").With(live.ResourceVersion(), "metadata", "resourceVersion")
 }
 
-func encode(o plan.Object) []byte {
+func encode(o kube.Object) []byte {
 	content, _ := json.Marshal(o) // Marshal cannot fail on decoded JSON.
 	return content
 }

@@ -1,6 +1,6 @@
 package rollback
 
-import "github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+import "github.com/fairlead/fairlead/bridge/internal/kube"
 
 // This file relates the changes of one member to each other.
 
@@ -33,15 +33,15 @@ func (c Change) IsEssential() bool {
 }
 
 // Defines reports whether the object is the CRD of another object.
-func (c Change) Defines(other plan.Ref) bool { return c.before.Defines(other) }
+func (c Change) Defines(other kube.Ref) bool { return c.before.Defines(other) }
 
 // findCreatedAutoscalers returns the autoscalers that a rollout created, by the key of their target.
-func findCreatedAutoscalers(entries []Entry) map[string]plan.Ref {
-	autoscalers := map[string]plan.Ref{}
+func findCreatedAutoscalers(entries []Entry) map[string]kube.Ref {
+	autoscalers := map[string]kube.Ref{}
 	for _, e := range entries {
 		if len(e.Before) == 0 && hasKind(e.Ref, "horizontalPodAutoscaler") {
 			target := decode(e.Intent.Manifest).NestedObject("spec", "scaleTargetRef")
-			ref := plan.Ref{Kind: target.Ref().Kind, Namespace: e.Ref.Namespace, Name: target.StringField("name")}
+			ref := kube.Ref{Kind: target.Ref().Kind, Namespace: e.Ref.Namespace, Name: target.StringField("name")}
 			autoscalers[ref.Key()] = e.Ref
 		}
 	}
@@ -49,7 +49,7 @@ func findCreatedAutoscalers(entries []Entry) map[string]plan.Ref {
 }
 
 // RestoringReplicas returns a change that counts the live replicas as the rollout's, because its autoscaler set them.
-func (c Change) RestoringReplicas(live plan.Object) Change {
+func (c Change) RestoringReplicas(live kube.Object) Change {
 	if c.after != nil && replicasOf(live) >= 0 {
 		c.after = c.after.WithReplicas(replicasOf(live))
 	}
@@ -57,7 +57,7 @@ func (c Change) RestoringReplicas(live plan.Object) Change {
 }
 
 // KeepingReplicas returns a change that leaves the live replicas as they are, because a later rollout set them.
-func (c Change) KeepingReplicas(live plan.Object) Change {
+func (c Change) KeepingReplicas(live kube.Object) Change {
 	if c.before != nil && replicasOf(live) >= 0 {
 		c.before = c.before.WithReplicas(replicasOf(live))
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -55,7 +55,7 @@ const (
 
 // ObjectResult is what a rollback did with one object.
 type ObjectResult struct {
-	Ref        plan.Ref        `json:"ref"`
+	Ref        kube.Ref        `json:"ref"`
 	State      ObjectState     `json:"state"`
 	Reason     string          `json:"reason,omitempty"`
 	ReasonCode reasoncode.Code `json:"reasonCode,omitempty"`

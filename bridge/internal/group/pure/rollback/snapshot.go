@@ -9,6 +9,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
@@ -31,7 +32,7 @@ var errInvalidState = errors.New("the state is not valid JSON")
 // Entry is one object before a rollout changed it.
 type Entry struct {
 	// Ref is the object as the rollout's plan names it. Its namespace may be empty.
-	Ref plan.Ref `json:"ref"`
+	Ref kube.Ref `json:"ref"`
 	// Before is the object as it was read from the cluster. It is empty if the object did not exist.
 	Before json.RawMessage `json:"before,omitempty"`
 	// IsUncertain is true if the rollout may have changed the object before it was read.
@@ -51,7 +52,7 @@ type Adoptable struct {
 type Intent struct {
 	// Manifest is the manifest of an apply, a create or a replace.
 	Manifest json.RawMessage `json:"manifest,omitempty"`
-	// ExpectedHash is the plan.Fingerprint.ContentHash that the dry run predicted, if any.
+	// ExpectedHash is the kube.Fingerprint.ContentHash that the dry run predicted, if any.
 	ExpectedHash string `json:"expected,omitempty"`
 	Applies      bool   `json:"applies,omitempty"`
 	IsServerSide bool   `json:"serverSide,omitempty"`
@@ -73,7 +74,7 @@ func (in *Intent) AddStep(step plan.Step) {
 	in.MayTouchSecret = in.MayTouchSecret || step.MayTouchSecret
 	switch op, patch := step.Op, plan.AsPatch(step.Op); {
 	case step.Manifest != nil:
-		in.Manifest, in.Applies = plan.Manifests(op), op.GetApply() != nil
+		in.Manifest, in.Applies = kube.Manifests(op), op.GetApply() != nil
 		in.IsServerSide, in.FieldManager = op.GetApply().GetServerSide(), op.GetApply().GetFieldManager()
 	case op.GetDelete() != nil:
 		in.Deletes = true
@@ -92,7 +93,7 @@ func (in Intent) OnlyScales() bool { return in.Replicas != nil && in.Manifest ==
 
 // Outcome is what a rollout did to one object. An object without an Outcome may or may not have been changed.
 type Outcome struct {
-	Ref plan.Ref `json:"ref"`
+	Ref kube.Ref `json:"ref"`
 	// IsUnchanged is true if the rollout certainly did not change the object.
 	IsUnchanged bool `json:"unchanged,omitempty"`
 	// After is the object as the rollout left it. It is empty if the rollout deleted the object.

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 func expectRoundTrip[T any](t *testing.T, want []T) {
@@ -22,7 +22,7 @@ func expectRoundTrip[T any](t *testing.T, want []T) {
 }
 
 func TestCodec_KeepsEntriesAndOutcomes(t *testing.T) {
-	ref, object := plan.Ref{Kind: "configMap", Name: "a"}, json.RawMessage(`{"data": {"page": "<p>\"a\"</p>"}}`)
+	ref, object := kube.Ref{Kind: "configMap", Name: "a"}, json.RawMessage(`{"data": {"page": "<p>\"a\"</p>"}}`)
 	expectRoundTrip(t, []Entry{})
 	expectRoundTrip(t, []Entry{
 		{Ref: ref, Before: object, IsUncertain: true, Intent: Intent{Manifest: json.RawMessage(`{}`), Applies: true}},

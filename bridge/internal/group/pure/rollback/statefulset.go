@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file finds the pods that keep a StatefulSet from rolling back.
@@ -13,7 +13,7 @@ import (
 // BlockingPods returns the pods that keep a restored StatefulSet from rolling back. The controller waits for a pod to
 // become ready before it replaces the pod, so a broken pod of the rollout's revision must be deleted. See "Forced
 // rollback" in the Kubernetes documentation of StatefulSets.
-func (c Change) BlockingPods(set plan.Object, pods []plan.Object) []Dependent {
+func (c Change) BlockingPods(set kube.Object, pods []kube.Object) []Dependent {
 	spec, status := set.NestedObject("spec"), set.NestedObject("status")
 	if spec.NestedObject("updateStrategy").StringField("type") == "OnDelete" ||
 		status.IntField("observedGeneration") < set.Generation() ||
@@ -24,14 +24,14 @@ func (c Change) BlockingPods(set plan.Object, pods []plan.Object) []Dependent {
 }
 
 // PredictBlockingPods returns the pods that would block a StatefulSet that is not restored yet.
-func (c Change) PredictBlockingPods(set plan.Object, pods []plan.Object) []Dependent {
+func (c Change) PredictBlockingPods(set kube.Object, pods []kube.Object) []Dependent {
 	if c.before.NestedObject("spec", "updateStrategy").StringField("type") == "OnDelete" {
 		return nil
 	}
 	return c.findBrokenPods(set.With(c.before["spec"], "spec"), pods, "")
 }
 
-func (c Change) findBrokenPods(set plan.Object, pods []plan.Object, restoredRevision string) (broken []Dependent) {
+func (c Change) findBrokenPods(set kube.Object, pods []kube.Object, restoredRevision string) (broken []Dependent) {
 	previous := c.before.NestedObject("status")
 	goodRevisions := []string{"", restoredRevision, previous.StringField("currentRevision"),
 		previous.StringField("updateRevision")}
@@ -48,7 +48,7 @@ func (c Change) findBrokenPods(set plan.Object, pods []plan.Object, restoredRevi
 
 // findPodObjection returns why a blocking pod must not be deleted, or "". If all pods had the same revision before the
 // rollout, the pod's other revision shows that it is new.
-func (c Change) findPodObjection(pod plan.Object) string {
+func (c Change) findPodObjection(pod kube.Object) string {
 	switch previous := c.before.NestedObject("status"); {
 	case previous.IntField("updatedReplicas") != previous.IntField("replicas") && c.period.startsAfter(pod):
 		return "it existed before the rollout"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
@@ -83,6 +83,6 @@ func (r *Report) Abort(reason string) {
 }
 
 // MayArriveLate reports whether the result of the rollout's write is unknown, and the live object does not show it.
-func (c Change) MayArriveLate(live plan.Object) bool {
+func (c Change) MayArriveLate(live kube.Object) bool {
 	return !c.outcomeKnown && c.Decide(live, false).State == Unchanged
 }

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -40,7 +40,7 @@ func FoldRollback(r *adminv1.Rollback, isPrediction, perMember bool) (results []
 			add(m.GetAccount(), "", m.GetState(), m.GetReason(), m.GetFromEarlierRun())
 		}
 		for _, o := range m.GetResources() {
-			add(m.GetAccount(), diff.FormatRef(plan.RefOf(o)), o.GetState(), o.GetReason(), o.GetFromEarlierRun())
+			add(m.GetAccount(), diff.FormatRef(kube.RefOf(o)), o.GetState(), o.GetReason(), o.GetFromEarlierRun())
 		}
 	}
 	return results

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // maxPlaceholders limits the placeholders and escape sequences in one manifest or patch.
@@ -25,7 +25,7 @@ var embeddedSecretPattern = regexp.MustCompile(`kind["']?\s*:\s*["']?Secret\b`)
 
 // document is a decoded manifest or patch, with the strings in it that have placeholders.
 type document struct {
-	ref  plan.Ref
+	ref  kube.Ref
 	root any
 	// isJSONPatch is true if root is a list of JSON patch operations.
 	isJSONPatch bool
@@ -58,7 +58,7 @@ func (d *document) visit(node any, location path, inSecret bool) error {
 			if markerPattern.MatchString(key) {
 				return d.errorAt(location, errors.New("a placeholder is not allowed in a key, only in a value"))
 			}
-			if key == plan.LastAppliedAnnotation { // An apply replaces this annotation.
+			if key == kube.LastAppliedAnnotation { // An apply replaces this annotation.
 				continue
 			}
 			if err := d.visit(node[key], append(location, key), inSecret); err != nil {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file has the rules for particular fields: where placeholders are not allowed, and which type a field needs.
@@ -31,12 +31,12 @@ func matchesField(pattern *regexp.Regexp, field path) bool {
 }
 
 // isBase64Field reports whether a field of an object holds base64 data.
-func isBase64Field(ref plan.Ref, field path) bool {
+func isBase64Field(ref kube.Ref, field path) bool {
 	return field.hasPrefix("data") && ref.HasKind("secret") || field.hasPrefix("binaryData") && ref.HasKind("configMap")
 }
 
 // validateField returns an error if a field of an object must not have a placeholder.
-func validateField(ref plan.Ref, field path) error {
+func validateField(ref kube.Ref, field path) error {
 	switch {
 	case matchesField(identityPattern, field):
 		return errors.New("a placeholder is not allowed here, because a resource has the same identity in all members")
@@ -51,7 +51,7 @@ func validateField(ref plan.Ref, field path) error {
 // requiredType returns the type that a field needs, or "" if the type is unknown. It covers the fields in which type
 // errors are common, because the API server's message for them does not mention the placeholder. The dry run validates
 // all other fields.
-func requiredType(ref plan.Ref, field path) groupspec.ValueType {
+func requiredType(ref kube.Ref, field path) groupspec.ValueType {
 	switch {
 	case matchesField(metadataStringPattern, field):
 		return groupspec.StringType

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/spelling"
 )
 
@@ -63,7 +64,7 @@ func HasPlaceholder(text []byte) bool { return markerPattern.Match(text) }
 
 // StepHasPlaceholder is like HasPlaceholder for the manifest or the patch of a step.
 func StepHasPlaceholder(step plan.Step) bool {
-	return HasPlaceholder(plan.Manifests(step.Op)) || HasPlaceholder(step.Op.GetPatch().GetPatch())
+	return HasPlaceholder(kube.Manifests(step.Op)) || HasPlaceholder(step.Op.GetPatch().GetPatch())
 }
 
 func formatPlaceholder(reference string) string { return "((fairlead." + reference + "))" }

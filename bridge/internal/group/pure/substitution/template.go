@@ -17,6 +17,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/safeyaml"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -111,7 +112,7 @@ func validateSelector(command *linkv1.Operation) error {
 	}
 	// plan.New has already validated the selector and the manifests.
 	requirements, _ := labels.ParseToRequirements(selector)
-	manifests, err := plan.DecodeManifests(plan.Manifests(command))
+	manifests, err := kube.DecodeManifests(kube.Manifests(command))
 	if errors.Is(err, safeyaml.ErrBusy) {
 		return err
 	}
@@ -234,7 +235,7 @@ func renderStep(step *plan.Step, d *document, lookup Lookup) error {
 // WithValuesOf returns the template's first manifest with the values that another manifest has in place of the
 // placeholders. Comparing the result with that manifest shows whether the two differ only in their values. It returns
 // nil if no values could have produced the manifest's strings.
-func (t *Template) WithValuesOf(manifest plan.Object) plan.Object {
+func (t *Template) WithValuesOf(manifest kube.Object) kube.Object {
 	d := t.documents[0]
 	if d == nil {
 		return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -95,7 +96,7 @@ func TestRender_ReplacesPlaceholders(t *testing.T) {
 	} {
 		step, err := render(t, widget("spec: {list: ["+toJSON(t, text)+"]}"), "shop-1")
 		must.NoError(t, err)
-		sent, err := plan.Decode(plan.Manifests(step.Op))
+		sent, err := kube.Decode(kube.Manifests(step.Op))
 		must.NoError(t, err)
 		if got := toJSON(t, sent["spec"]); got != `{"list":[`+want+`]}` {
 			t.Errorf("%s: got %s, want %s", text, got, want)

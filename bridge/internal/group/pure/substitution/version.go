@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // This file recovers the template of a versioned object. Clouddriver reuses a version if its last applied manifest
@@ -53,7 +53,7 @@ func MayHaveTemplate(content []byte) bool {
 // RecoverTemplate returns the template of a versioned manifest that was applied to a member. It returns false unless
 // substituting the member's current values in that template yields the same content again. The manifest comes from a
 // cluster, so its annotation may be arbitrary.
-func RecoverTemplate(applied plan.Object, lookup Lookup) (template plan.Object, isCurrent bool) {
+func RecoverTemplate(applied kube.Object, lookup Lookup) (template kube.Object, isCurrent bool) {
 	var positions []position
 	if annotation := applied.Annotation(PositionsAnnotation); annotation != "" {
 		if json.Unmarshal([]byte(annotation), &positions) != nil || len(positions) > maxPlaceholders {

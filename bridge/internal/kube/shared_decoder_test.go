@@ -1,4 +1,4 @@
-package plan
+package kube
 
 import (
 	"encoding/json"

@@ -1,7 +1,6 @@
-package plan
+package kube
 
 import (
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -248,27 +247,6 @@ func (o Object) WithReplicas(replicas int64) Object {
 	return o.With(json.Number(strconv.FormatInt(replicas, 10)), "spec", "replicas")
 }
 
-// generateName sets metadata.name if the manifest has only metadata.generateName, and reports whether it did. The name
-// has the API server's format, but its suffix is derived from seed.
-func (o Object) generateName(seed string) bool {
-	const (
-		alphabet     = "bcdfghjklmnpqrstvwxz2456789"
-		suffixLength = 5
-		maxPrefix    = 63 - suffixLength
-	)
-	metadata := o.NestedObject("metadata")
-	prefix := metadata.StringField("generateName")
-	if prefix == "" || metadata.StringField("name") != "" {
-		return false
-	}
-	name, sum := []byte(prefix[:min(len(prefix), maxPrefix)]), sha256.Sum256([]byte(seed))
-	for _, b := range sum[:suffixLength] {
-		name = append(name, alphabet[int(b)%len(alphabet)])
-	}
-	metadata["name"] = string(name)
-	return true
-}
-
 // Generation returns metadata.generation, or 0 if the object has none.
 func (o Object) Generation() int64 { return o.NestedObject("metadata").IntField("generation") }
 
@@ -289,4 +267,10 @@ func (o Object) CountPods() (ready, desired int64) {
 		return status.IntField("numberReady"), status.IntField("desiredNumberScheduled")
 	}
 	return status.IntField("readyReplicas"), o.NestedObject("spec").IntField("replicas")
+}
+
+// Defines reports whether a CustomResourceDefinition defines the kind of another object.
+func (o Object) Defines(other Ref) bool {
+	spec := o.NestedObject("spec")
+	return strings.EqualFold(spec.NestedObject("names").StringField("kind")+"."+spec.StringField("group"), other.Kind)
 }

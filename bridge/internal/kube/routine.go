@@ -1,4 +1,4 @@
-package plan
+package kube
 
 import (
 	"maps"
@@ -24,9 +24,6 @@ func IsStatusAnnotation(name string) bool {
 		name == "autoscaling.alpha.kubernetes.io/current-metrics"
 }
 
-// IsRoutine reports whether a step scales or restarts whichever version runs.
-func (s Step) IsRoutine() bool { return s.Op.GetScale() != nil || s.Op.GetRolloutRestart() != nil }
-
 // versionHash returns Fingerprint.VersionHash for a controller.
 func versionHash(o Object) string {
 	isTrigger := func(variable Object) bool { return IsRestartTrigger(variable.StringField("name")) }
@@ -37,7 +34,7 @@ func versionHash(o Object) string {
 		!slices.ContainsFunc(template.NestedObject("spec").ListField("containers"), hasTrigger) {
 		return ""
 	}
-	return hashJSON(withoutRestartTriggers(map[string]any(withoutReplicas(o.NestedObject("spec")))))
+	return HashJSON(withoutRestartTriggers(map[string]any(withoutReplicas(o.NestedObject("spec")))))
 }
 
 // WithoutRestartTriggers returns a copy of an object without the fields that a restart or a reloader adds to its spec.

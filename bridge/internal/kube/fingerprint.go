@@ -1,4 +1,4 @@
-package plan
+package kube
 
 import (
 	"cmp"
@@ -57,15 +57,15 @@ func (s *SharedDecoder) Fingerprint(o Object) Fingerprint {
 		if spec != nil {
 			content["spec"] = encodedSpec
 		}
-		f.ContentHash, f.PodTemplateHash, f.VersionHash = hashJSON(encodedSpec), hashJSON(template), versionHash(o)
+		f.ContentHash, f.PodTemplateHash, f.VersionHash = HashJSON(encodedSpec), HashJSON(template), versionHash(o)
 	case ref.HasKind("configMap", "secret"):
 		// Leave ContentHash empty for a ConfigMap or Secret without data, because a controller may add the data later,
 		// such as a CA bundle or a service account token.
 		if len(o.NestedObject("data"))+len(o.NestedObject("binaryData")) > 0 {
-			f.ContentHash = hashJSON([]any{o["data"], o["binaryData"]})
+			f.ContentHash = HashJSON([]any{o["data"], o["binaryData"]})
 		}
 	case o.LastApplied() != nil:
-		f.ContentHash = hashJSON(o.LastApplied().Content())
+		f.ContentHash = HashJSON(o.LastApplied().Content())
 	}
 	f.FullHash = s.fullHash(o, content)
 	return f
@@ -85,7 +85,7 @@ func (s *SharedDecoder) ContentFingerprint(o Object) Fingerprint {
 	if spec = withoutReplicas(spec); spec["template"] != nil {
 		spec["template"] = s.encodedOrSelf(spec["template"])
 	}
-	f := Fingerprint{Exists: true, UID: o.UID(), ContentHash: hashJSON(spec), VersionHash: versionHash(o)}
+	f := Fingerprint{Exists: true, UID: o.UID(), ContentHash: HashJSON(spec), VersionHash: versionHash(o)}
 	f.Replicas, _ = replicas.Int64() // A DaemonSet has no replicas.
 	return f
 }
@@ -99,7 +99,7 @@ func (s *SharedDecoder) fullHash(o Object, content map[string]any) string {
 	} else {
 		annotations = withoutControllerAnnotations(metadata.NestedObject("annotations"))
 	}
-	return hashJSON([]any{content, o.Labels(), annotations, metadata["finalizers"]})
+	return HashJSON([]any{content, o.Labels(), annotations, metadata["finalizers"]})
 }
 
 // withoutControllerAnnotations omits the annotations that the Deployment controller updates after a change.
@@ -140,7 +140,8 @@ func withoutReplicas(spec Object) Object {
 	return spec
 }
 
-func hashJSON(value any) string {
+// HashJSON returns a hash of the JSON encoding of a value.
+func HashJSON(value any) string {
 	e := newScratchEncoder()
 	defer e.release()
 	sum := sha256.Sum256(e.encode(value))
