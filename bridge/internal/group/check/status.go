@@ -145,7 +145,8 @@ func (c *Checker) assessObject(ctx context.Context, step plan.Step, t *history.T
 	if o.result != nil {
 		return o
 	}
-	switch r := c.checkReplicas(ctx, step, t, live); r.Code {
+	r := c.checkReplicas(ctx, step, t, live)
+	switch r.Code {
 	case rollout.Conflict:
 		return objectStatus{result: &r}
 	case rollout.Unknown:
@@ -224,7 +225,8 @@ func (c *Checker) applyPolicy(ctx context.Context, t *history.TrackedObject, liv
 	for _, cause := range outcome.GetCauses() {
 		cause.AgeMs = min(cause.GetAgeMs(), uint64(time.Since(c.Detail.FirstCheckAt).Milliseconds()))
 	}
-	policy, cluster := c.Policy.For(c.MemberName), c.Client.Related(ctx, c.MemberName)
+	policy := c.Policy.For(c.MemberName)
+	cluster := c.Client.Related(ctx, c.MemberName)
 	status := policy.AssessIn(cluster, live, outcome.GetCauses())
 	if status.TimeUntilHealthy <= 0 {
 		return status

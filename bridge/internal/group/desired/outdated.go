@@ -67,7 +67,8 @@ func (s *State) explainUnstoredPatches(ctx context.Context, group string, keys [
 	rows, err := s.FindGroupObjects(ctx, group, keys)
 	for _, row := range rows {
 		cause, isExplained := causes[row.Object]
-		if isExplained && (!cause.isDeploy || cause.IsIncomplete) {
+		isSuccessfulDeploy := cause.isDeploy && !cause.IsIncomplete
+		if isExplained && !isSuccessfulDeploy {
 			continue
 		}
 		if paths := s.releaseOf(row).UnstoredPaths; len(paths) > 0 {
