@@ -51,7 +51,7 @@ func (b *Bridge) Audit(now time.Time, account string, stored []*linkv1.Digest) {
 	}
 }
 
-// RequestVerification is like RequestComparison, but the comparison's ReadDigest has Verify set.
+// RequestVerification is like RequestComparison, but each ReadDigest has Verify set until the comparison ends.
 func (b *Bridge) RequestVerification(now time.Time, account string, g *linkv1.Group) {
 	b.advanceClock(now)
 	acc := b.accounts[account]

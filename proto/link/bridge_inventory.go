@@ -72,15 +72,17 @@ func (b *Bridge) processSteps(acc *bridgeAccount) {
 				return
 			}
 			acc.blockingStep = next
+			c := acc.comparisons.find(key)
+			c.wasVerified = c.needsVerification
+			c.needsVerification = false
 			b.emit(ReadDigest{
 				Account: acc.name,
 				Epoch:   acc.epoch,
 				Seq:     seq,
 				Group:   s.Digest.GetGroup(),
-				First:   !acc.comparisons.find(key).inSync,
-				Verify:  acc.comparisons.find(key).needsVerification,
+				First:   !c.inSync,
+				Verify:  c.wasVerified,
 			})
-			acc.comparisons.find(key).needsVerification = false
 		case *linkv1.InventoryUp_Page:
 			b.handlePage(acc, next, s.Page)
 		}

@@ -28,8 +28,8 @@ type groupComparison struct {
 	awaitingResyncSlot bool
 	// resyncedSinceDigest is true if a snapshot was completed since the last digest.
 	resyncedSinceDigest bool
-	// needsVerification is true from Bridge.RequestVerification until the next ReadDigest.
-	needsVerification bool
+	// needsVerification is true if the next ReadDigest must verify the rows. wasVerified is true if the last one did.
+	needsVerification, wasVerified bool
 	// inSync is true if the row group was already reported as in sync. It ensures that the in-sync event (NoteAgreed)
 	// is emitted only once.
 	inSync bool
@@ -120,6 +120,9 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 		*c = groupComparison{lastComparedDigest: &Rows{r.Count, r.Xor}}
 		verdict.GiveUp, note.What = true, NoteGaveUp
 	default:
+		if c.wasVerified { // The agent may send another digest before its snapshot, and the stored hashes would match.
+			c.needsVerification = true
+		}
 		note.IsUnexpected = c.isDifferenceUnexpected(d.GetCount(), r.Count)
 		note.IsLoss = c.detectLoss(key, d.GetCount(), r.Count)
 		note.What, c.inSync = NoteDiffers, false

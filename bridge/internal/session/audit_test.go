@@ -202,6 +202,7 @@ func TestVerification_RepairsEditedRowsOfSmallFleet(t *testing.T) {
 		c.CacheCheckInterval = 5 * time.Second
 	})
 	f := joinAccounts(w, "a", 2)
+	f.agents[0].relistsToCatchUp.Store(true) // This agent sends a second digest before its snapshot.
 
 	d.Exec(t, "UPDATE cats_v1_pod SET body = REPLACE(body, 'node', 'mode') WHERE id LIKE '%-1-0'")
 	f.waitForRepair("after the edit")

@@ -26,7 +26,8 @@ type simulatedAgent struct {
 	// bridge is where the agent connects next. The agent does not reconnect while bridge is nil.
 	bridge atomic.Pointer[fixture]
 	// hasCachePolicy is set when a real agent would start its watches.
-	hasCachePolicy atomic.Bool
+	hasCachePolicy   atomic.Bool
+	relistsToCatchUp atomic.Bool
 
 	mu        sync.Mutex
 	machine   *link.Agent
@@ -172,8 +173,8 @@ func (m *simulatedAgent) connect(ctx context.Context) {
 				m.hasCachePolicy.Store(true)
 			case link.Fetch:
 				m.fetch(act)
-			case link.CatchUp: // The records are always up to date.
-				m.step(func(now time.Time) { m.machine.CaughtUp(now, act.Account, act.Type, act.Since) })
+			case link.CatchUp:
+				m.catchUp(act)
 			case link.StartRelist:
 				m.step(func(now time.Time) {
 					m.machine.Relisted(now, &linkv1.Relisted{Account: act.Request.GetAccount(),
@@ -256,6 +257,15 @@ func (m *simulatedAgent) fetch(act link.Fetch) {
 		}
 		m.machine.FetchDone(now, act.Account, act.Type)
 	})
+}
+
+// catchUp confirms the records, which are always up to date. A real agent may list the kind again first.
+func (m *simulatedAgent) catchUp(act link.CatchUp) {
+	if m.relistsToCatchUp.Load() {
+		m.step(func(time.Time) { m.machine.NotLive(act.Account, act.Type) })
+		m.step(func(now time.Time) { m.machine.Live(now, act.Account, act.Type) })
+	}
+	m.step(func(now time.Time) { m.machine.CaughtUp(now, act.Account, act.Type, act.Since) })
 }
 
 // cacheDiff describes the first difference between the tables and the agent's records, including bodies and links. It
