@@ -12,16 +12,21 @@ import (
 // This file remembers the conditions of a cluster that only a write reveals, until a later write succeeds.
 
 // ObserveOutcome records whether the cluster has blocked an operation. A dry run can reveal a blocker, but only a
-// mutation proves that it is gone. ObserveOutcome does not wait for the database.
-func (r *Registry) ObserveOutcome(name string, isMutation bool, outcome *linkv1.Outcome) {
+// mutation or the pods of the blocked workload prove that it is gone. ObserveOutcome does not wait for the database.
+func (r *Registry) ObserveOutcome(name, target string, isMutation bool, outcome *linkv1.Outcome) {
 	if isMutation && outcome.GetState() == linkv1.Outcome_STATE_DONE && len(outcome.GetFailures()) == 0 {
 		r.recordSuccessfulChange(name)
 	}
+	if showsCreatedPods(outcome) && r.forgetBlockedTarget(name, target) {
+		r.recordSuccessfulChange(name)
+	}
+
 	for _, change := range findBlockedChanges(isMutation, outcome) {
 		change.BlockedAtMs = time.Now().UnixMilli()
 		if account, _ := r.Get(name); !account.isBlockedBy(change) {
 			continue
 		}
+		r.rememberBlockedTarget(name, target, outcome)
 		r.observe(name, observedBlockedChange, func(facts *linkv1.Facts) {
 			facts.BlockedChange = change
 			if r.isUnblocked(name, facts) {
@@ -51,6 +56,28 @@ func isExplainedByOutage(change *linkv1.BlockedChange, facts *linkv1.Facts) bool
 		return false
 	}
 	return facts.GetAccess().GetFailure() != "" || Account{Facts: facts}.hasUnusableCluster()
+}
+
+// rememberBlockedTarget records the workload whose pods have revealed an account's latest blocker. If a request was
+// rejected instead, the pods of its target prove nothing, because they belong to an earlier change.
+func (r *Registry) rememberBlockedTarget(name, target string, outcome *linkv1.Outcome) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.observations.blockedTargets, name)
+	if r.accounts[name] != nil && len(outcome.GetFailures()) == 0 {
+		r.observations.blockedTargets[name] = target
+	}
+}
+
+// forgetBlockedTarget reports whether the target was that of the account's latest blocker.
+func (r *Registry) forgetBlockedTarget(name, target string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if blocked, exists := r.observations.blockedTargets[name]; !exists || blocked != target {
+		return false
+	}
+	delete(r.observations.blockedTargets, name)
+	return true
 }
 
 func (r *Registry) recordSuccessfulChange(name string) {

@@ -100,6 +100,14 @@ func explainCause(cause *linkv1.Cause) *linkv1.BlockedChange {
 	return nil
 }
 
+// showsCreatedPods reports whether the agent has read all pods of a workload, and found no denied creation.
+func showsCreatedPods(outcome *linkv1.Outcome) bool {
+	hasReadPods := outcome != nil && outcome.RestartCount != nil
+	return hasReadPods && !slices.ContainsFunc(outcome.GetCauses(), func(cause *linkv1.Cause) bool {
+		return cause.GetType() == linkv1.Cause_TYPE_CREATION_DENIED
+	})
+}
+
 // match returns nil if the message does not name the blocker.
 func (b blocker) match(message string) *linkv1.BlockedChange {
 	match := b.pattern.FindStringSubmatch(message)

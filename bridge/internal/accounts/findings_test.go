@@ -102,7 +102,8 @@ func testLostAccess(t *testing.T, d *storetest.DB) {
 func testBlockedChange(t *testing.T, d *storetest.DB) {
 	b := startTwoBridges(t, d)
 	fail := func(message string) {
-		b.first.ObserveOutcome("prod", true, &linkv1.Outcome{Failures: []*linkv1.Failure{{Message: message}}})
+		failures := []*linkv1.Failure{{Message: message}}
+		b.first.ObserveOutcome("prod", "web", true, &linkv1.Outcome{Failures: failures})
 		failedAt := time.Now().UnixMilli()
 		must.Eventually(t, time.Minute, "the clock advances", func() bool { return time.Now().UnixMilli() > failedAt })
 	}
@@ -117,13 +118,13 @@ func testBlockedChange(t *testing.T, d *storetest.DB) {
 		`pods "hunter2" is forbidden: exceeded quota: small`:        "CreationDenied",
 	} {
 		fail(message)
-		b.first.ObserveOutcome("prod", false, success)
+		b.first.ObserveOutcome("prod", "web", false, success)
 		b.expect(want)
-		b.second.ObserveOutcome("prod", true, success)
+		b.second.ObserveOutcome("prod", "web", true, success)
 		b.expect("")
 	}
 
-	b.first.ObserveOutcome("prod", false, &linkv1.Outcome{Failures: []*linkv1.Failure{{Message: denial}}})
+	b.first.ObserveOutcome("prod", "web", false, &linkv1.Outcome{Failures: []*linkv1.Failure{{Message: denial}}})
 	b.expect("")
 
 	b.report(b.first, accessIn("shop", "DA"))
@@ -215,14 +216,25 @@ func TestObserveOutcome_ReportsOnlyFaultsOfCluster(t *testing.T) {
 		{"a policy denies the pods", false, denied("violates PodSecurity", false), ""},
 	} {
 		t.Log(test.name)
-		b.first.ObserveOutcome("prod", test.isMutation, test.outcome)
+		b.first.ObserveOutcome("prod", "web", test.isMutation, test.outcome)
 		b.expect(test.want)
 		_, err := b.first.Acknowledge(t.Context(), "prod")
 		must.NoError(t, err)
 	}
 
+	t.Log("the blocked workload gets its pods")
+	b.first.ObserveOutcome("prod", "web", false, denied("exceeded quota: small", false))
+	blockedAt := time.Now().UnixMilli()
+	must.Eventually(t, time.Minute, "the clock advances", func() bool { return time.Now().UnixMilli() > blockedAt })
+	diagnosed := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, RestartCount: new(uint64)}
+	b.first.ObserveOutcome("prod", "other", false, diagnosed)
+	b.first.ObserveOutcome("prod", "web", false, &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})
+	b.expect("CreationDenied")
+	b.first.ObserveOutcome("prod", "web", false, diagnosed)
+	b.expect("")
+
 	t.Log("an outage explains the failure, and its end clears it")
-	b.first.ObserveOutcome("prod", true, unavailable)
+	b.first.ObserveOutcome("prod", "web", true, unavailable)
 	b.expect("RequestFailed")
 	b.report(b.first, &linkv1.AccessReport{Failure: "x", FailureCode: "Timeout"})
 	b.expect("Timeout")

@@ -47,11 +47,13 @@ type observationState struct {
 	awaitingRecovery map[string]bool
 	// changeSucceededAt holds when each account's last change through this bridge succeeded, in Unix milliseconds.
 	changeSucceededAt map[string]int64
+	// blockedTargets holds the workload whose pods could not be created, by account.
+	blockedTargets map[string]string
 }
 
 func newObservationState() observationState {
 	return observationState{unwritten: map[observationKey]*observation{}, awaitingRecovery: map[string]bool{},
-		changeSucceededAt: map[string]int64{}}
+		changeSucceededAt: map[string]int64{}, blockedTargets: map[string]string{}}
 }
 
 func (s *observationState) track(name string, facts *linkv1.Facts) {
@@ -65,6 +67,7 @@ func (s *observationState) track(name string, facts *linkv1.Facts) {
 func (s *observationState) forget(name string) {
 	delete(s.awaitingRecovery, name)
 	delete(s.changeSucceededAt, name)
+	delete(s.blockedTargets, name)
 	for subject := range observationTypeCount {
 		delete(s.unwritten, observationKey{name, subject})
 	}

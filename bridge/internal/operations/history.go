@@ -52,7 +52,7 @@ const outcomeRunning = "running"
 // mutations. Dropped rows are counted and logged.
 type History struct {
 	// OnOutcome receives the outcome of each operation, and must not block. It may be nil. Set it before the first use.
-	OnOutcome func(account string, isMutation bool, outcome *linkv1.Outcome)
+	OnOutcome func(account, target string, isMutation bool, outcome *linkv1.Outcome)
 
 	store           HistoryStore
 	bridgeName      string
@@ -89,7 +89,7 @@ func (h *History) recordStart(e operationRecord) {
 // recordEnd queues the row of a finished operation.
 func (h *History) recordEnd(e operationRecord) {
 	if h.OnOutcome != nil {
-		h.OnOutcome(e.account, e.mutation, e.outcome)
+		h.OnOutcome(e.account, e.target, e.mutation, e.outcome)
 	}
 	row := h.newRow(e)
 	row.Outcome, row.Reason = classifyOutcome(e)

@@ -34,7 +34,7 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 					return err
 				}
 				return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-					fmt.Fprintf(w, "Accepted the current permissions of account %s.\n", name)
+					fmt.Fprintf(w, "Accepted the current permissions of account %s, and cleared any blocked change.\n", name)
 				})
 			})
 		},
