@@ -146,7 +146,9 @@ func (s *Service) runBalancer(ctx context.Context) {
 		roundsWithoutAgents: roundsWithoutAgentsByBridge{}}
 	for now := range wake.Every(ctx, balanceInterval) {
 		s.refreshCapacity(now)
-		b.rebalance(now)
+		if !s.cfg.Directory.CannotPublish() { // Otherwise, no other bridge could find a moved agent.
+			b.rebalance(now)
+		}
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/reasoncode"
-	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
@@ -133,6 +132,6 @@ func (s *Service) SettingsFindings(now time.Time) []problem.Finding {
 	return []problem.Finding{{Check: "agents-configuration", Level: problem.Warning, Code: reasoncode.Mismatch,
 		Text: text, Summary: "the account's agents have different settings, so views and deployments can be wrong",
 		Fix:      "give all agents of the account the same configuration, or stop the agent that should not serve it",
-		Command:  "fairlead account show " + shell.Quote(first.account),
+		Command:  "fairlead agent list",
 		Accounts: problem.NewAccountList(names...)}}
 }

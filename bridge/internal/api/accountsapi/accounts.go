@@ -83,6 +83,8 @@ type AccountsHandler struct {
 	Repairs func(ctx context.Context, accounts []string) continuity.Repairs
 	// CanRollBackCA reports whether a new CA has been activated and the previous CA is not retired yet. It may be nil.
 	CanRollBackCA func() bool
+	// CannotPublishSessions reports whether this bridge cannot write its sessions to the database. It may be nil.
+	CannotPublishSessions func() bool
 	// PollProblem returns the problem with an account's polls, which is always empty in SQL mode. It may be nil.
 	PollProblem func(account string) polls.AccountProblem
 	// ActiveFreeze returns the freeze that blocks changes to an account, or nil if there is none.

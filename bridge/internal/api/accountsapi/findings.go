@@ -67,13 +67,16 @@ func freezeFinding(f *adminv1.Freeze) *adminv1.Finding {
 	}
 }
 
-// findings returns the result of accountFindings, and any problem with polls. During a CA rotation, it names the
-// rotation as the likely reason for a disconnected agent.
+// findings returns the result of accountFindings, and any problem with polls. The fix for a disconnected agent
+// starts with any likely cause outside of that agent.
 func (l *AccountsHandler) findings(a *adminv1.Account) []*adminv1.Finding {
 	list := accountFindings(a, l.AgentsAddress)
 	for _, f := range list {
-		if f.GetCheck() == "agent-away" && l.CanRollBackCA != nil && l.CanRollBackCA() {
-			f.Fix = doctor.CALockoutAdvice + ". Otherwise, " + f.GetFix()
+		if f.GetCheck() != "agent-away" {
+			continue
+		}
+		if advice := l.sharedCauseAdvice(); advice != "" {
+			f.Fix = advice + ". Otherwise, " + f.GetFix()
 		}
 	}
 	if problem := l.pollProblem(a); problem.Text != "" {
@@ -88,6 +91,17 @@ func (l *AccountsHandler) findings(a *adminv1.Account) []*adminv1.Finding {
 		list = append(list, finding)
 	}
 	return list
+}
+
+// sharedCauseAdvice returns the advice for a condition of the bridges that can disconnect any account, or "".
+func (l *AccountsHandler) sharedCauseAdvice() string {
+	if l.CannotPublishSessions != nil && l.CannotPublishSessions() {
+		return "fix the database first, because the bridges cannot record an agent that has reconnected"
+	}
+	if l.CanRollBackCA != nil && l.CanRollBackCA() {
+		return doctor.CALockoutAdvice
+	}
+	return ""
 }
 
 // pollProblem returns the problem with the polls of a connected account. Other states explain missing polls already.
@@ -164,7 +178,7 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 		add(code, "refused", "warning", problem, accounthealth.WaitingAdvice)
 	case code == reasoncode.DeclarationRejected:
 		add(code, "refused", "fault", problem,
-			"if this agent should not serve the account, remove the account from kubernetes.accounts in the agent configuration")
+			"resolve the rejection, correct the name, or remove the account from kubernetes.accounts in the agent configuration")
 	case a.GetState() == "failed" && (code == reasoncode.NoEligibleAgent || code == reasoncode.Disconnected):
 		add(code, "problem", "fault", problem, eligibleAgentFix)
 	default:

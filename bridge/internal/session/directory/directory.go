@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -50,6 +51,8 @@ type Directory struct {
 	tableLock chan struct{}
 	// hasWriteFailed is true if the last call of writeRows failed. tableLock guards it.
 	hasWriteFailed bool
+	// hasHeartbeatFailed is true if the last heartbeat failed.
+	hasHeartbeatFailed atomic.Bool
 	// tableLock guards the cursors.
 	sessionCursor, fenceCursor store.ChangeCursor
 	// unwrittenSessions holds the IDs of this bridge's sessions whose rows may be outdated.

@@ -105,8 +105,14 @@ func (d *Directory) heartbeat(ctx context.Context) error {
 	if d.opts.Capacity != nil {
 		row.CapacityJSON = d.opts.Capacity()
 	}
-	return d.opts.Store.RecordBridgeHeartbeat(ctx, row)
+	err := d.opts.Store.RecordBridgeHeartbeat(ctx, row)
+	d.hasHeartbeatFailed.Store(err != nil)
+	return err
 }
+
+// CannotPublish reports whether the last heartbeat failed. Other bridges then do not learn of this bridge's new
+// sessions, and probably cannot publish theirs either.
+func (d *Directory) CannotPublish() bool { return d.hasHeartbeatFailed.Load() }
 
 // deregister deletes this bridge's rows, so that other bridges need not wait for its heartbeat to time out.
 func (d *Directory) deregister(ctx context.Context) {
