@@ -44,7 +44,6 @@ func TestScaleToZero_HasSameOwnerInRolloutsAndDriftChecks(t *testing.T) {
 		"KEDA idles at zero":     {fakeKEDA(`"minReplicaCount":2,"idleReplicaCount":0`, "False"), scaleToZero(), false},
 		"only KEDA's autoscaler": {fakeKEDA("", "")[:1], scaleToZero(), false},
 		"autoscaler from zero":   {[]command{autoscaler("", 0)}, scaleToZero(), false},
-		"Flagger":                {[]command{applyCommand(flaggerCanary)}, scaleToZero(), false},
 		"migration to a Rollout": {[]command{applyCommand(migration.Replace(argoRollout))}, scaleToZero(), false},
 		"no autoscaler":          {nil, scaleToZero(), true},
 		"ordinary autoscaler":    {[]command{autoscaler("", 1)}, scaleToZero(), true},

@@ -10,7 +10,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
 	"github.com/fairlead/fairlead/bridge/internal/kube"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
-	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -20,8 +19,6 @@ const (
 	argoRollout = `{"apiVersion":"argoproj.io/v1alpha1","kind":"Rollout","metadata":{"name":"app","namespace":"n",` +
 		`"annotations":{"fairlead.io/wait":"true"}},` +
 		`"spec":{"replicas":2,"workloadRef":{"apiVersion":"apps/v1","kind":"Deployment","name":"web"}}}`
-	flaggerCanary = `{"apiVersion":"flagger.app/v1beta1","kind":"Canary","metadata":{"name":"app","namespace":"n"},` +
-		`"spec":{"targetRef":{"apiVersion":"apps/v1","kind":"Deployment","name":"web"}}}`
 
 	// These images are Degraded after the analysis of a fake Argo Rollouts controller, and 30 seconds after that.
 	rejectedImage, lateFailingImage = "rejected", "late"
@@ -178,71 +175,4 @@ func TestDefaultSoak_CoversAwaitedCustomResources(t *testing.T) {
 			expectText(t, w.rollOut(t, deployStage(applyCommand(configMap("a", value)), db)), want)
 		})
 	}
-}
-
-// setFakeFlaggerPhase writes the status of flaggerCanary in every member.
-func (w *fixture) setFakeFlaggerPhase(phase string) {
-	status := fromJSON(fmt.Sprintf(`{"phase":%q,"conditions":[{"type":"Promoted","lastUpdateTime":%q}]}`, phase,
-		time.Now().UTC().Format(time.RFC3339)))
-	for account := range w.clusters {
-		w.edit(account, func(c *fakeCluster) { c.statuses[fromJSON(flaggerCanary).Ref().Key()] = status })
-	}
-}
-
-// recordRevision gives the Deployment "web" of each member the condition that its controller sets for a new revision.
-func (w *fixture) recordRevision() {
-	for account := range w.clusters {
-		w.edit(account, func(c *fakeCluster) {
-			c.statuses[webKey] = kube.Object{"conditions": []any{map[string]any{"type": "Progressing", "status": "True",
-				"lastUpdateTime": time.Now().UTC().Format(time.RFC3339)}}}
-		})
-	}
-}
-
-func runWithFakeFlagger(t *testing.T, name string, test func(t *testing.T, w *fixture)) {
-	t.Helper()
-	succeeded, err := readiness.Compile("status.phase == 'Succeeded'")
-	must.NoError(t, err)
-	policy := readiness.Policy{Rules: readiness.NewRules(
-		readiness.Rule{APIGroup: "flagger.app", Kind: "Canary", Wait: true, Healthy: succeeded})}
-	runWithDefaults(t, name, func(t *testing.T, w *fixture) {
-		w.policies = map[string]readiness.Policy{"shop-00": policy, "shop-01": policy, "shop-02": policy}
-		w.kubectl("*", applyWeb("1"), applyCommand(flaggerCanary))
-		w.recordRevision()
-		time.Sleep(time.Minute)
-		w.setFakeFlaggerPhase("Succeeded")
-		time.Sleep(time.Minute)
-		test(t, w)
-	})
-}
-
-func TestCheckHealth_IgnoresFlaggerStatusFromBeforeRevision(t *testing.T) {
-	for _, object := range []string{"Canary.flagger.app app", "deployment web"} {
-		runWithFakeFlagger(t, object, func(t *testing.T, w *fixture) {
-			expectState := w.healthExpectation(t, "shop-00", object)
-			expectState(0, clouddriverv1.Health_STATE_UNSPECIFIED, "")
-
-			w.kubectl("*", applyWeb("2"))
-			w.recordRevision()
-			expectState(0, clouddriverv1.Health_STATE_PROGRESSING, "has not observed")
-
-			time.Sleep(time.Minute)
-			w.setFakeFlaggerPhase("Progressing")
-			expectState(0, clouddriverv1.Health_STATE_PROGRESSING, "Progressing")
-			w.setFakeFlaggerPhase("Succeeded")
-			expectState(0, clouddriverv1.Health_STATE_UNSPECIFIED, "")
-		})
-	}
-}
-
-func TestSoak_PausesWhileFlaggerAnalyzesConfiguration(t *testing.T) {
-	runWithFakeFlagger(t, "succeeds", func(t *testing.T, w *fixture) {
-		time.AfterFunc(30*time.Second, func() { w.setFakeFlaggerPhase("Progressing") })
-		time.AfterFunc(2*time.Minute, func() { w.setFakeFlaggerPhase("Succeeded") })
-		start := time.Now()
-		w.mustRollOut(t, deployStage(applyCommand(configMap("a", "1")), applyCommand(flaggerCanary)))
-		if elapsed := time.Since(start); elapsed < 2*time.Minute {
-			t.Errorf("succeeded after %s, before the analysis", elapsed)
-		}
-	})
 }

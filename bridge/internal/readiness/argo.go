@@ -22,8 +22,12 @@ func checkArgoRollout(object map[string]any, _ health.Status) health.Status {
 	return progressing(cmp.Or(describeStatus(object), "the status has no phase yet"))
 }
 
-func argoWorkloadRef(rollout map[string]any) map[string]any {
-	return mapField(mapField(rollout, "spec"), "workloadRef")
+// argoWorkloadRef returns a Rollout's reference to its template source. It returns nil for any other object.
+func argoWorkloadRef(object map[string]any) map[string]any {
+	if t := typeOf(object); t.kind+"."+t.group != TemplateUserKind {
+		return nil
+	}
+	return mapField(mapField(object, "spec"), "workloadRef")
 }
 
 // argoHasObserved compares the status with the source's own generation. The annotation workload-generation cannot
@@ -39,6 +43,3 @@ func argoScalesSource(rollout map[string]any) bool {
 	policy := stringField(argoWorkloadRef(rollout), "scaleDown")
 	return policy == "onsuccess" || policy == "progressively"
 }
-
-// argoMayDecideHealth is true for a Deployment without replicas. Any other tests its template with its own pods.
-func argoMayDecideHealth(_ Rule, deployment map[string]any) bool { return IsScaledToZero(deployment) }

@@ -95,7 +95,7 @@ func (p Policy) AssessIn(cluster Cluster, object map[string]any, causes []*linkv
 
 // assessCustomResource returns the health of an awaited custom resource. cluster may be nil.
 func (p Policy) assessCustomResource(cluster Cluster, object map[string]any) (a Assessment) {
-	if IsTemplateUser(object) {
+	if isTemplateUser(object) {
 		a = p.assessTemplateUser(cluster, object)
 	} else {
 		a = overridingAssessment(p.Rules.find(typeOf(object)).check(object))

@@ -22,97 +22,51 @@ type Cluster interface {
 	List(kind, namespace string, visit func(map[string]any)) error
 }
 
-// templateUserKind describes a kind of template users.
-type templateUserKind struct {
-	group, kind string
-	// sourceRef returns a user's reference to its source, or nil.
-	sourceRef func(user map[string]any) map[string]any
-	// hasObserved reports whether a user's status describes the current template of its source.
-	hasObserved func(user, source map[string]any) bool
-	// scalesSource reports whether a user's controller sets the replicas of its source.
-	scalesSource func(user map[string]any) bool
-	// mayDecideHealth reports whether a Deployment's health can depend on users of this kind, given the rule for the
-	// kind. It saves a list for all other Deployments.
-	mayDecideHealth func(rule Rule, deployment map[string]any) bool
-}
+// TemplateUserKind is the kind of template users.
+const TemplateUserKind = "Rollout.argoproj.io"
 
-var templateUserKinds = []templateUserKind{
-	{"argoproj.io", "Rollout", argoWorkloadRef, argoHasObserved, argoScalesSource, argoMayDecideHealth},
-	{"flagger.app", "Canary", flaggerTargetRef, flaggerHasObserved, flaggerScalesSource, flaggerMayDecideHealth},
-}
-
-func (k templateUserKind) name() string { return k.kind + "." + k.group }
-
-func (k templateUserKind) rule(p Policy) Rule {
-	return p.Rules.find(objectType{group: k.group, kind: k.kind})
-}
-
-// TemplateUserKinds returns the kinds of template users, such as "Rollout.argoproj.io".
-func TemplateUserKinds() (names []string) {
-	for _, k := range templateUserKinds {
-		names = append(names, k.name())
-	}
-	return names
-}
-
-// findTemplateSource returns the kind of a template user and its reference. ref is nil for any other object.
-func findTemplateSource(object map[string]any) (_ templateUserKind, ref map[string]any) {
-	t := typeOf(object)
-	for _, k := range templateUserKinds {
-		if k.group == t.group && k.kind == t.kind {
-			return k, k.sourceRef(object)
-		}
-	}
-	return templateUserKind{}, nil
-}
-
-// IsTemplateUser reports whether an object runs the pod template of another object.
-func IsTemplateUser(object map[string]any) bool {
-	_, ref := findTemplateSource(object)
-	return ref != nil
-}
+// isTemplateUser reports whether an object runs the pod template of another object.
+func isTemplateUser(object map[string]any) bool { return argoWorkloadRef(object) != nil }
 
 // UsesTemplateOf reports whether user runs the pod template of source, which must be in the same namespace.
 func UsesTemplateOf(user, source map[string]any) bool {
-	_, ref := findTemplateSource(user)
+	ref := argoWorkloadRef(user)
 	return ref != nil && ref["kind"] == source["kind"] && stringField(ref, "name") == nameOf(source)
 }
 
 // ScalesTemplateSource reports whether the controller of user sets the replicas of source.
 func ScalesTemplateSource(user, source map[string]any) bool {
-	k, _ := findTemplateSource(user)
-	return UsesTemplateOf(user, source) && k.scalesSource(user)
+	return UsesTemplateOf(user, source) && argoScalesSource(user)
 }
 
 // NeedsCluster reports whether the object's health can depend on other objects, which only AssessIn reads.
 func (p Policy) NeedsCluster(object map[string]any) bool {
-	if IsTemplateUser(object) {
+	if isTemplateUser(object) {
 		return p.ShouldWaitFor(object)
 	}
-	return len(p.decidingKinds(object)) > 0
+	return mayDependOnUsers(object)
 }
 
-// decidingKinds returns the kinds of the template users that can decide the health of an object.
-func (p Policy) decidingKinds(object map[string]any) []templateUserKind {
-	if t := typeOf(object); t.group != "apps" || t.kind != "Deployment" {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(templateUserKinds), func(k templateUserKind) bool {
-		return !k.mayDecideHealth(k.rule(p), object)
-	})
+// mayDependOnUsers reports whether an object is a Deployment without replicas. Any other Deployment tests its template
+// with its own pods, which saves a list.
+func mayDependOnUsers(object map[string]any) bool {
+	t := typeOf(object)
+	return t.group == "apps" && t.kind == "Deployment" && IsScaledToZero(object)
 }
 
 // findAwaitedUsers returns the users of a workload's template that have opted in to health checks.
 func (p Policy) findAwaitedUsers(cluster Cluster, workload map[string]any) (users []map[string]any, _ error) {
-	for _, k := range p.decidingKinds(workload) {
-		err := cluster.List(k.name(), namespaceOf(workload), func(object map[string]any) {
-			if UsesTemplateOf(object, workload) && p.ShouldWaitFor(object) {
-				users = append(users, object)
-			}
-		})
-		if err != nil {
-			return nil, fmt.Errorf("cannot list %s: %w", k.name(), err)
+	if !mayDependOnUsers(workload) {
+		return nil, nil
+	}
+
+	err := cluster.List(TemplateUserKind, namespaceOf(workload), func(object map[string]any) {
+		if UsesTemplateOf(object, workload) && p.ShouldWaitFor(object) {
+			users = append(users, object)
 		}
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot list %s: %w", TemplateUserKind, err)
 	}
 	return users, nil
 }
@@ -158,7 +112,7 @@ func (p Policy) assessThroughUsers(cluster Cluster, workload map[string]any) Ass
 
 // assessTemplateUser returns the health of an awaited template user. cluster may be nil.
 func (p Policy) assessTemplateUser(cluster Cluster, user map[string]any) Assessment {
-	_, ref := findTemplateSource(user)
+	ref := argoWorkloadRef(user)
 	kind, name := stringField(ref, "kind"), stringField(ref, "name")
 	if cluster == nil {
 		return unknownAssessment(fmt.Errorf("%s was not read", describeObject(kind, name)))
@@ -180,7 +134,7 @@ func (p Policy) checkTemplateUser(user, source map[string]any) health.Status {
 	if status, observed := checkObservedGeneration(user); !observed {
 		return status
 	}
-	if k, _ := findTemplateSource(user); k.hasObserved(user, source) {
+	if argoHasObserved(user, source) {
 		return p.Rules.find(typeOf(user)).check(user)
 	}
 	// Show the status, because a controller that rejects the template may never record that it has observed it.

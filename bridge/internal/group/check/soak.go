@@ -12,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/kube"
-	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -197,16 +196,10 @@ func (c *Checker) assessSoakStatus(ctx context.Context, key string, o objectStat
 
 	// An autoscaler, a new node or a drain is neither a failure nor proof of health.
 	s := c.Detail.Objects[key].Soak
-	if isOnlyScaling(s, o.live) || keepsReadyPods(s, o.live, pods) || isAnalyzing(s, o.live) {
+	if isOnlyScaling(s, o.live) || keepsReadyPods(s, o.live, pods) {
 		return unknownHealth(o.problem)
 	}
 	return rollout.Result{Problem: o.problem}
-}
-
-// isAnalyzing reports whether a progressing object tests the pods of another object, as a Flagger Canary does. It has
-// no pods to lose, and can notice a change of their configuration as late as during the soak.
-func isAnalyzing(s history.SoakedObject, live kube.Object) bool {
-	return s.ReadyPods == nil && readiness.IsTemplateUser(live)
 }
 
 // keepsReadyPods reports whether the pods that were ready, still exist and are still needed can all be ready. pods is

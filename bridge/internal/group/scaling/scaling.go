@@ -98,21 +98,16 @@ func allowsZero(scaledObject kube.Object) bool {
 	return spec.IntField("minReplicaCount") == 0
 }
 
-// isScaledByTemplateUser reports whether a resource that runs the object's pod template also sets its replicas, as a
-// Flagger Canary does.
+// isScaledByTemplateUser reports whether a resource that runs the object's pod template also sets its replicas, as an
+// Argo Rollout with workloadRef.scaleDown does.
 func (in *Inspector) isScaledByTemplateUser(live kube.Object) (bool, member.Result) {
 	isScaled := false
-	for _, kind := range readiness.TemplateUserKinds() {
-		a := in.listIfAvailable(kind, live.Ref().Namespace, func(user kube.Object) {
-			if readiness.ScalesTemplateSource(user, live) {
-				isScaled = true
-			}
-		})
-		if isScaled || !a.OK() {
-			return isScaled, a
+	a := in.listIfAvailable(readiness.TemplateUserKind, live.Ref().Namespace, func(user kube.Object) {
+		if readiness.ScalesTemplateSource(user, live) {
+			isScaled = true
 		}
-	}
-	return false, member.Success(in.Member)
+	})
+	return isScaled, a
 }
 
 // listIfAvailable lists a custom kind, which most clusters lack and most accounts are not permitted to list.
