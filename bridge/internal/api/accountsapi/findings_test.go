@@ -29,7 +29,7 @@ func TestAccountFindings_DependOnlyOnCode(t *testing.T) {
 		"TLSFailed":            "check that certificate-authority-data",
 		"InvalidConfiguration": "fix the error in the agent configuration",
 		"NoEligibleAgent":      "connect an agent",
-		"DeclarationRejected":  "correct the name",
+		"DeclarationRejected":  "resolve the rejection, correct the name",
 		"FromNewerAgent":       "search the agent's log",
 	} {
 		findings := accountFindings(&adminv1.Account{State: "failed", ProblemCode: code,
