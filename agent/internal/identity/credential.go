@@ -195,6 +195,32 @@ func encodeKey(key crypto.Signer) ([]byte, error) {
 // from now, so they are correct even if the local clock is wrong.
 func (c *Credential) SetCertificate(ctx context.Context, now time.Time, token string, chain [][]byte, lifetime,
 	renewAfter time.Duration) error {
+	return c.setCertificate(ctx, now, token, chain, lifetime, renewAfter, c.save)
+}
+
+// SetFallbackCertificate is like SetCertificate, for the previous identity that the bridge has renewed because it
+// rejected token. It keeps another stored key, because the token may be bound to the key of a newer pod.
+func (c *Credential) SetFallbackCertificate(ctx context.Context, now time.Time, token string, chain [][]byte, lifetime,
+	renewAfter time.Duration) error {
+	return c.setCertificate(ctx, now, token, chain, lifetime, renewAfter, c.saveUnlessOtherKey)
+}
+
+func (c *Credential) save(ctx context.Context, data []byte) error { return c.store.Save(ctx, data) }
+
+func (c *Credential) saveUnlessOtherKey(ctx context.Context, data []byte) error {
+	stored, err := c.store.SaveIfAbsent(ctx, data)
+	if err != nil {
+		return err
+	}
+	_, mismatch := certfile.Parse(data, stored, nil)
+	if isOwnKey := mismatch == nil; isOwnKey {
+		return c.store.Save(ctx, data)
+	}
+	return nil
+}
+
+func (c *Credential) setCertificate(ctx context.Context, now time.Time, token string, chain [][]byte, lifetime,
+	renewAfter time.Duration, save func(context.Context, []byte) error) error {
 	if len(chain) == 0 || lifetime <= 0 {
 		return errors.New("the bridge did not issue a certificate")
 	}
@@ -218,7 +244,7 @@ func (c *Credential) SetCertificate(ctx context.Context, now time.Time, token st
 	if err != nil {
 		return err
 	}
-	if err := c.store.Save(ctx, pemData); err != nil {
+	if err := save(ctx, pemData); err != nil {
 		return fmt.Errorf("%s: %w", c.store, err)
 	}
 	return nil

@@ -236,3 +236,34 @@ func TestCredential_AdoptsKeyOfEnrolledReplica(t *testing.T) {
 		t.Errorf("the second replica kept a key that cannot enroll: %v", err)
 	}
 }
+
+func TestCredential_FallbackKeepsKeyOfNewerPod(t *testing.T) {
+	ctx := t.Context()
+	store := identity.FileStore(filepath.Join(t.TempDir(), "identity.pem"))
+	createCertificate := func(c *identity.Credential) [][]byte {
+		request, _, err := c.CreateCSR(ctx)
+		must.NoError(t, err)
+		return signCSR(t, request)
+	}
+	expectStored := func(chain [][]byte) {
+		t.Helper()
+		restarted := identity.NewCredential(store, "restarted")
+		must.NoError(t, restarted.Load(ctx))
+		if stored, _ := restarted.Certificate(time.Now()); !bytes.Equal(stored.Certificate[0], chain[0]) {
+			t.Error("a restarted pod has another certificate")
+		}
+	}
+	older := identity.NewCredential(store, "older")
+	must.NoError(t, older.SetCertificate(ctx, time.Now(), "flt_one", createCertificate(older), time.Hour, time.Hour))
+
+	renewed := createCertificate(older)
+	must.NoError(t, older.SetFallbackCertificate(ctx, time.Now(), "flt_bad", renewed, time.Hour, time.Hour))
+	expectStored(renewed)
+
+	must.NoError(t, os.Remove(string(store)))
+	newer := identity.NewCredential(store, "newer")
+	joined := createCertificate(newer)
+	must.NoError(t, newer.SetCertificate(ctx, time.Now(), "flt_two", joined, time.Hour, time.Hour))
+	must.NoError(t, older.SetFallbackCertificate(ctx, time.Now(), "flt_two", renewed, time.Hour, time.Hour))
+	expectStored(joined)
+}

@@ -200,14 +200,15 @@ func (s *Session) enroll(ctx context.Context, address string) error {
 		}
 		return err
 	}
+	setCertificate := s.cfg.Credential.SetCertificate
 	if reason := response.GetTokenRejection(); reason != "" {
+		setCertificate = s.cfg.Credential.SetFallbackCertificate
 		s.cfg.Log.Error("the bridge rejected the enrollment token; keeping the previous identity", "reason", reason)
 	}
 	s.warnOnClockSkew(start, response.GetNowMs())
 	lifetime, renewAfter := time.Duration(response.GetLifetimeMs())*time.Millisecond,
 		time.Duration(response.GetRenewAfterMs())*time.Millisecond
-	if err := s.cfg.Credential.SetCertificate(ctx, time.Now(), token, response.GetCertificates(), lifetime,
-		renewAfter); err != nil {
+	if err := setCertificate(ctx, time.Now(), token, response.GetCertificates(), lifetime, renewAfter); err != nil {
 		return err
 	}
 	s.identityMonitor.renewalError.Store(nil)
