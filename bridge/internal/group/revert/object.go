@@ -75,7 +75,7 @@ func isResponseLost(result member.Result) bool {
 	return result.Err == nil && result.Outcome.GetState() != linkv1.Outcome_STATE_DONE
 }
 
-// awaitTransientError waits briefly if a write had an error that may pass by itself, and reports whether it has waited.
+// awaitTransientError waits briefly if a write had an error that may be transient, and reports whether it has waited.
 // The rollback waits for an unavailable member in another way (waiting.go).
 func (r *memberReverter) awaitTransientError(ctx context.Context, result member.Result) bool {
 	if r.DryRun || !result.IsTransient() || result.IsTemporary() {

@@ -148,7 +148,7 @@ func (l *LaterChanges) addLastWrite(id MemberObject, c Change) {
 	}
 }
 
-// addReplacement records a newer change that has replaced the target's change for good.
+// addReplacement records a newer change that has permanently replaced the target's change.
 func (l *LaterChanges) addReplacement(id MemberObject, e *Event, c Change) {
 	if !l.isNewer(c.Source) || !c.IsInEffect() {
 		return
