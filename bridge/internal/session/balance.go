@@ -141,18 +141,20 @@ func (f roundsWithoutAgentsByBridge) isEligible(name string, sessions int) bool 
 	return sessions > 0 || f[name] < maxRoundsWithoutAgents
 }
 
-func (s *Service) runBalancer(ctx context.Context) {
-	b := &balancer{service: s, drainedAt: map[string]time.Time{}, drainBackoff: balanceInterval,
+func newBalancer(s *Service) *balancer {
+	return &balancer{service: s, drainedAt: map[string]time.Time{}, drainBackoff: balanceInterval,
 		roundsWithoutAgents: roundsWithoutAgentsByBridge{}}
+}
+
+func (s *Service) runBalancer(ctx context.Context) {
+	b := newBalancer(s)
 	for now := range wake.Every(ctx, balanceInterval) {
 		s.refreshCapacity(now)
-		if !s.cfg.Directory.CannotPublish() { // Otherwise, no other bridge could find a moved agent.
-			b.rebalance(now)
-		}
+		b.rebalance(ctx, now)
 	}
 }
 
-func (b *balancer) rebalance(now time.Time) {
+func (b *balancer) rebalance(ctx context.Context, now time.Time) {
 	local := b.service.activeSessions()
 	if b.checkDrainedAgents(local, now) {
 		for _, name := range b.roundsWithoutAgents.recordRound(b.service.peerSessionCounts()) {
@@ -171,6 +173,9 @@ func (b *balancer) rebalance(now time.Time) {
 	n := b.countSessionsToMove(now, len(local), b.service.listPeers())
 	if n == 0 {
 		return
+	}
+	if err := b.service.cfg.Directory.CheckWritable(ctx); err != nil {
+		return // No other bridge could find a moved agent.
 	}
 	// Drain the oldest sessions first, so that recently moved agents are not moved again.
 	slices.SortFunc(local, func(x, y *session) int { return x.startedAt.Compare(y.startedAt) })

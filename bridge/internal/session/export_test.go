@@ -1,6 +1,9 @@
 package session
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // RefreshCapacity does not wait for the next balancing round.
 func (s *Service) RefreshCapacity(now time.Time) { s.refreshCapacity(now) }
@@ -26,3 +29,6 @@ func (s *Service) AgeCapacityProblem(age time.Duration) {
 	defer s.mu.Unlock()
 	s.capacityProblemSince = s.capacityProblemSince.Add(-age)
 }
+
+// Rebalance runs the first round of a new balancer.
+func (s *Service) Rebalance(ctx context.Context) { newBalancer(s).rebalance(ctx, time.Now()) }

@@ -222,12 +222,12 @@ func TestDirectory_CannotPublishUntilHeartbeatSucceeds(t *testing.T) {
 	dir := New(Options{Store: d.Open(t), BridgeName: "here", Log: slog.New(slog.DiscardHandler)})
 
 	d.Exec(t, "ALTER TABLE fairlead_bridge RENAME TO other")
-	if err := dir.heartbeat(t.Context()); err == nil || !dir.CannotPublish() {
+	if err := dir.CheckWritable(t.Context()); err == nil || !dir.CannotPublish() {
 		t.Errorf("got %v and %t after a failed heartbeat", err, dir.CannotPublish())
 	}
 
 	d.Exec(t, "ALTER TABLE other RENAME TO fairlead_bridge")
-	if err := dir.heartbeat(t.Context()); err != nil || dir.CannotPublish() {
+	if err := dir.CheckWritable(t.Context()); err != nil || dir.CannotPublish() {
 		t.Errorf("got %v and %t after the repair", err, dir.CannotPublish())
 	}
 }

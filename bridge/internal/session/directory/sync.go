@@ -110,6 +110,11 @@ func (d *Directory) heartbeat(ctx context.Context) error {
 	return err
 }
 
+// CheckWritable writes a heartbeat now, because the last one can predate an outage by several seconds.
+func (d *Directory) CheckWritable(ctx context.Context) error {
+	return d.runWithTimeout(ctx, heartbeatInterval, "bridges", d.heartbeat)
+}
+
 // CannotPublish reports whether the last heartbeat failed. Other bridges then do not learn of this bridge's new
 // sessions, and probably cannot publish theirs either.
 func (d *Directory) CannotPublish() bool { return d.hasHeartbeatFailed.Load() }
