@@ -159,6 +159,11 @@ func TestAgentJoin_RejectsInvalidFlagsWithoutCreatingToken(t *testing.T) {
 	} {
 		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 "+flags, cmdutil.ExitUsage, want)
 	}
+	for _, text := range []string{"rbac: {namespaces: []}", "rbac:\n  namespaces:\n", "rbac: {<<: {namespaces: ~}}"} {
+		must.NoError(t, os.WriteFile(values, []byte(text), 0o600))
+		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 --values "+values, cmdutil.ExitUsage,
+			"rbac.namespaces is empty")
+	}
 	expectOutput(t, "token list", 0, "No tokens found")
 }
 

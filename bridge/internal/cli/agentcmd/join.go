@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/identity/join"
 	"github.com/fairlead/fairlead/internal/humantime"
+	"github.com/fairlead/fairlead/internal/safeyaml"
 	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/internal/textfile"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -167,7 +168,30 @@ func readValues(files []string) (join.Values, error) {
 	if err != nil {
 		return join.Values{}, cmdutil.UsageErrorf("--values: %v", err)
 	}
-	return join.ParseValues(files[0], content)
+	values, err := join.ParseValues(files[0], content)
+	if err != nil {
+		return join.Values{}, err
+	}
+	if len(values.RBAC.Namespaces) > 0 {
+		return values, nil
+	}
+	return values, rejectNamespacesKey(files[0], content)
+}
+
+// rejectNamespacesKey returns an error if a values file that lists no namespaces has the key rbac.namespaces. The empty
+// value can come from a failed template, and would grant access to the whole cluster.
+func rejectNamespacesKey(file string, content []byte) error {
+	var keys struct {
+		RBAC map[string]any `yaml:"rbac"`
+	}
+	if err := safeyaml.Unmarshal(content, &keys); err != nil {
+		return cmdutil.UsageErrorf("--values: %s: %v", file, err)
+	}
+	if _, isSet := keys.RBAC["namespaces"]; isSet {
+		return cmdutil.UsageErrorf("--values: %s: rbac.namespaces is empty; list the namespaces, or remove the key "+
+			"to grant access to the whole cluster", file)
+	}
+	return nil
 }
 
 func isRegularFile(w io.Writer) bool {
