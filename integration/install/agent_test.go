@@ -269,9 +269,12 @@ func TestChart_MatchesKustomizations(t *testing.T) {
 // requires a read-only root file system.
 func TestChart_PodsMeetRestrictedStandard(t *testing.T) {
 	for name, text := range chartCases {
-		for _, o := range renderObjects(t, func() ([]byte, error) {
-			return HelmTemplate(chartDirectory, "prod", "fairlead", chartValues(t, text))
-		}) {
+		rendered := renderChart(t, loadChart(t), text)
+		manifests := rendered.Manifest
+		for _, hook := range rendered.Hooks {
+			manifests += "\n---\n" + hook.Manifest
+		}
+		for _, o := range renderObjects(t, func() ([]byte, error) { return []byte(manifests), nil }) {
 			var template corev1.PodTemplateSpec
 			switch o.GetKind() {
 			case "Deployment":

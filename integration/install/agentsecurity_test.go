@@ -5,9 +5,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"helm.sh/helm/v3/pkg/action"
 	"helm.sh/helm/v3/pkg/chart"
-	"helm.sh/helm/v3/pkg/chartutil"
 	"helm.sh/helm/v3/pkg/release"
 	corev1 "k8s.io/api/core/v1"
 
@@ -17,11 +15,7 @@ import (
 // renderChart renders a chart for a cluster that serves additional APIs.
 func renderChart(t *testing.T, c *chart.Chart, text string, apis ...string) *release.Release {
 	t.Helper()
-	install := action.NewInstall(&action.Configuration{})
-	install.DryRun, install.ClientOnly, install.APIVersions = true, true, apis
-	install.ReleaseName, install.Namespace = "fairlead-agent", "fairlead"
-	install.KubeVersion = &chartutil.KubeVersion{Version: "v1.34.2", Major: "1", Minor: "34"}
-	rendered, err := install.Run(c, chartValues(t, text))
+	rendered, err := renderForCluster(t, fakeAPIServer(t), c, text, apis...)
 	must.NoError(t, err)
 	return rendered
 }

@@ -102,7 +102,9 @@ func TestReleased_ChartValues(t *testing.T) {
 	if err := yaml.Unmarshal(content, &values); err != nil {
 		t.Fatal(err)
 	}
-	released.Check(t, "chart-values", leafValues("", values))
+	// This value has no default, so that the chart can tell an empty list from an omitted one.
+	const namespaces = "rbac.namespaces []interface {}"
+	released.Check(t, "chart-values", append(leafValues("", values), namespaces))
 }
 
 func TestReleased_Routes(t *testing.T) {

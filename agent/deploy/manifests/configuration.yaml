@@ -4,6 +4,7 @@ kind: ConfigMap
 metadata:
   name: fairlead-agent
   namespace: fairlead
+  annotations: {strategy.spinnaker.io/versioned: "false"}
 data:
   fairlead-agent.yml: |
     clouddriver:
@@ -23,6 +24,7 @@ kind: Secret
 metadata:
   name: fairlead-agent-token
   namespace: fairlead
+  annotations: {strategy.spinnaker.io/versioned: "false"}
 type: Opaque
 stringData:
   token: TOKEN

@@ -4,19 +4,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: prod-fairlead-agent
-  namespace: fairlead
+  namespace: "fairlead"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: fairlead-agent
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/instance: "prod"
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: metrics, protocol: TCP}]
@@ -26,14 +26,14 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: prod-fairlead-agent
-  namespace: fairlead
+  namespace: "fairlead"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 spec:
   minAvailable: 1
   # Agents are ready only while connected. Allow node drains even when no bridge is reachable.
@@ -41,21 +41,21 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: fairlead-agent
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/instance: "prod"
 ---
 # Source: fairlead-agent/templates/serviceaccount.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: spinnaker-agent
-  namespace: fairlead
+  namespace: "fairlead"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
   annotations:
     a: b
 ---
@@ -64,14 +64,17 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: prod-fairlead-agent
-  namespace: fairlead
+  namespace: "fairlead"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
+  annotations:
+    # If Spinnaker deploys the agent, it must not rename the ConfigMap, which the running agent reloads.
+    strategy.spinnaker.io/versioned: "false"
 data:
   fairlead-agent.yml: |
     clouddriver:
@@ -112,11 +115,11 @@ metadata:
   name: fairlead-prod-fairlead-agent
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 rules:
   # Resources that Clouddriver displays.
   - apiGroups: [""]
@@ -171,11 +174,11 @@ metadata:
   name: fairlead-prod-fairlead-agent-view
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -183,36 +186,36 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: spinnaker-agent
-    namespace: fairlead
+    namespace: "fairlead"
 ---
 # Source: fairlead-agent/templates/deployment.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: prod-fairlead-agent
-  namespace: fairlead
+  namespace: "fairlead"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 spec:
   replicas: 3
   selector:
     matchLabels:
       app.kubernetes.io/name: fairlead-agent
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/instance: "prod"
   template:
     metadata:
       labels:
         app.kubernetes.io/name: fairlead-agent
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/version: "0.0.0-dev"
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/part-of: fairlead
-        helm.sh/chart: fairlead-agent-0.0.0-dev
+        helm.sh/chart: "fairlead-agent-0.0.0-dev"
         team: delivery
       annotations:
         # Restart the pods when the token or a non-reloadable setting changes.
@@ -304,20 +307,20 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: prod-fairlead-agent
-  namespace: fairlead
+  namespace: "fairlead"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
     release: prometheus
 spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: fairlead-agent
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/instance: "prod"
   podMetricsEndpoints:
     - port: metrics
       path: /metrics
@@ -325,97 +328,3 @@ spec:
       relabelings:
         # The agent name that bridges and dashboards use.
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: agent}
----
-# Removes the accounts and their cached resources from Clouddriver before the release is deleted.
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: prod-fairlead-agent-leave
-  namespace: fairlead
-  labels:
-    app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.0.0-dev"
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
-  annotations:
-    helm.sh/hook: pre-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-spec:
-  backoffLimit: 2
-  activeDeadlineSeconds: 300
-  template:
-    metadata:
-      labels:
-        app.kubernetes.io/name: fairlead-agent-leave
-        app.kubernetes.io/instance: prod
-        team: delivery
-    spec:
-      restartPolicy: Never
-      serviceAccountName: spinnaker-agent
-      # The Job contacts the API server only to access the stored agent certificate.
-      automountServiceAccountToken: false
-      securityContext:
-        fsGroup: 65532
-        runAsGroup: 65532
-        runAsNonRoot: true
-        runAsUser: 65532
-        seccompProfile:
-          type: RuntimeDefault
-      imagePullSecrets:
-        - name: registry
-      containers:
-        - name: leave
-          image: "ghcr.io/fairlead/fairlead-agent@sha256:00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
-          imagePullPolicy: IfNotPresent
-          args: [leave, --config, /opt/fairlead/config/fairlead-agent.yml]
-          env:
-            - name: POD_NAMESPACE
-              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-            - {name: HTTP_PROXY, value: "http://p:3128"}
-            - {name: HTTPS_PROXY, value: "http://p:3128"}
-            # Kubernetes substitutes the in-cluster API server address, which must bypass the proxy.
-            - {name: NO_PROXY, value: "$(KUBERNETES_SERVICE_HOST),10.0.0.0/8"}
-            - name: GOMAXPROCS
-              value: "2"
-          securityContext:
-            allowPrivilegeEscalation: false
-            capabilities:
-              drop:
-              - ALL
-            readOnlyRootFilesystem: true
-          resources:
-            limits:
-              memory: 512Mi
-            requests:
-              cpu: 50m
-              memory: 128Mi
-          volumeMounts:
-            - {name: config, mountPath: /opt/fairlead/config, readOnly: true}
-            - {name: tmp, mountPath: /tmp}
-            - {name: ca, mountPath: /etc/fairlead/ca, readOnly: true}
-            - {name: client, mountPath: /etc/fairlead/client, readOnly: true}
-            - {name: kubeconfigs, mountPath: /kubeconfigfiles, readOnly: true}
-      volumes:
-        - name: config
-          configMap: {name: prod-fairlead-agent}
-        - name: tmp
-          emptyDir: {sizeLimit: 64Mi}
-        - name: ca
-          secret: {secretName: bridge-ca, defaultMode: 0440}
-        - name: client
-          secret: {secretName: agent-tls, defaultMode: 0440}
-        - name: kubeconfigs
-          projected:
-            defaultMode: 0440
-            sources:
-              - secret:
-                  name: us
-                  # A missing Secret affects only its own account.
-                  optional: true
-                  items: [{key: "config", path: "prod-us"}]
-      nodeSelector:
-        pool: system
-      tolerations:
-        - operator: Exists

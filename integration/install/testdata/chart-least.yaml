@@ -4,28 +4,31 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: prod-fairlead-agent
-  namespace: fairlead
+  namespace: "fairlead"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 ---
 # Source: fairlead-agent/templates/configmap.yaml
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: prod-fairlead-agent
-  namespace: fairlead
+  namespace: "fairlead"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
+  annotations:
+    # If Spinnaker deploys the agent, it must not rename the ConfigMap, which the running agent reloads.
+    strategy.spinnaker.io/versioned: "false"
 data:
   fairlead-agent.yml: |
     clouddriver:
@@ -54,11 +57,11 @@ metadata:
   name: fairlead-prod-fairlead-agent
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 rules:
   # Resources that Clouddriver displays.
   - apiGroups: [""]
@@ -138,11 +141,11 @@ metadata:
   name: fairlead-prod-fairlead-agent-deploy
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -150,36 +153,36 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: prod-fairlead-agent
-    namespace: fairlead
+    namespace: "fairlead"
 ---
 # Source: fairlead-agent/templates/deployment.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: prod-fairlead-agent
-  namespace: fairlead
+  namespace: "fairlead"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 spec:
   replicas: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: fairlead-agent
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/instance: "prod"
   template:
     metadata:
       labels:
         app.kubernetes.io/name: fairlead-agent
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/version: "0.0.0-dev"
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/part-of: fairlead
-        helm.sh/chart: fairlead-agent-0.0.0-dev
+        helm.sh/chart: "fairlead-agent-0.0.0-dev"
       annotations:
         # Restart the pods when the token or a non-reloadable setting changes.
         checksum/config: 4b32131f35b88700dc63f41436fc51329314b3ec450dcbffe8b698030cbb4f2e
@@ -215,74 +218,6 @@ spec:
             periodSeconds: 20
             timeoutSeconds: 5
             failureThreshold: 6
-          securityContext:
-            allowPrivilegeEscalation: false
-            capabilities:
-              drop:
-              - ALL
-            readOnlyRootFilesystem: true
-          resources:
-            limits:
-              memory: 512Mi
-            requests:
-              cpu: 50m
-              memory: 128Mi
-          volumeMounts:
-            - {name: config, mountPath: /opt/fairlead/config, readOnly: true}
-            - {name: tmp, mountPath: /tmp}
-            - {name: token, mountPath: /etc/fairlead/token, readOnly: true}
-      volumes:
-        - name: config
-          configMap: {name: prod-fairlead-agent}
-        - name: tmp
-          emptyDir: {sizeLimit: 64Mi}
-        - name: token
-          secret: {secretName: my-token, defaultMode: 0440}
----
-# Removes the accounts and their cached resources from Clouddriver before the release is deleted.
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: prod-fairlead-agent-leave
-  namespace: fairlead
-  labels:
-    app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.0.0-dev"
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
-  annotations:
-    helm.sh/hook: pre-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-spec:
-  backoffLimit: 2
-  activeDeadlineSeconds: 300
-  template:
-    metadata:
-      labels:
-        app.kubernetes.io/name: fairlead-agent-leave
-        app.kubernetes.io/instance: prod
-    spec:
-      restartPolicy: Never
-      serviceAccountName: prod-fairlead-agent
-      # The Job contacts the API server only to access the stored agent certificate.
-      automountServiceAccountToken: false
-      securityContext:
-        fsGroup: 65532
-        runAsGroup: 65532
-        runAsNonRoot: true
-        runAsUser: 65532
-        seccompProfile:
-          type: RuntimeDefault
-      containers:
-        - name: leave
-          image: "ghcr.io/fairlead/fairlead-agent:0.0.0-dev"
-          imagePullPolicy: IfNotPresent
-          args: [leave, --config, /opt/fairlead/config/fairlead-agent.yml]
-          env:
-            - name: POD_NAMESPACE
-              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:

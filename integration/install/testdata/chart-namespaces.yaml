@@ -4,28 +4,31 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: prod-fairlead-agent
-  namespace: fairlead
+  namespace: "fairlead"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 ---
 # Source: fairlead-agent/templates/secret.yaml
 apiVersion: v1
 kind: Secret
 metadata:
   name: prod-fairlead-agent-token
-  namespace: fairlead
+  namespace: "fairlead"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
+  annotations:
+    # If Spinnaker deploys the agent, it must not rename the Secret, which the agent can access only by name.
+    strategy.spinnaker.io/versioned: "false"
 type: Opaque
 stringData:
   token: "flt_secret"
@@ -35,14 +38,17 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: prod-fairlead-agent
-  namespace: fairlead
+  namespace: "fairlead"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
+  annotations:
+    # If Spinnaker deploys the agent, it must not rename the ConfigMap, which the running agent reloads.
+    strategy.spinnaker.io/versioned: "false"
 data:
   fairlead-agent.yml: |
     clouddriver:
@@ -73,14 +79,14 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: prod-fairlead-agent.fairlead
-  namespace: shop
+  namespace: "shop"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 rules:
   # Resources that Clouddriver displays.
   - apiGroups: [""]
@@ -147,14 +153,14 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: prod-fairlead-agent.fairlead
-  namespace: pay
+  namespace: "pay"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 rules:
   # Resources that Clouddriver displays.
   - apiGroups: [""]
@@ -222,14 +228,14 @@ kind: RoleBinding
 metadata:
   # roleRef is immutable, so each level has a separate binding.
   name: prod-fairlead-agent.fairlead-deploy
-  namespace: shop
+  namespace: "shop"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -237,7 +243,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: prod-fairlead-agent
-    namespace: fairlead
+    namespace: "fairlead"
 ---
 # Source: fairlead-agent/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -245,14 +251,14 @@ kind: RoleBinding
 metadata:
   # roleRef is immutable, so each level has a separate binding.
   name: prod-fairlead-agent.fairlead-deploy
-  namespace: pay
+  namespace: "pay"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -260,36 +266,36 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: prod-fairlead-agent
-    namespace: fairlead
+    namespace: "fairlead"
 ---
 # Source: fairlead-agent/templates/deployment.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: prod-fairlead-agent
-  namespace: fairlead
+  namespace: "fairlead"
   labels:
     app.kubernetes.io/name: fairlead-agent
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.0.0-dev
+    helm.sh/chart: "fairlead-agent-0.0.0-dev"
 spec:
   replicas: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: fairlead-agent
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/instance: "prod"
   template:
     metadata:
       labels:
         app.kubernetes.io/name: fairlead-agent
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/version: "0.0.0-dev"
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/part-of: fairlead
-        helm.sh/chart: fairlead-agent-0.0.0-dev
+        helm.sh/chart: "fairlead-agent-0.0.0-dev"
       annotations:
         # Restart the pods when the token or a non-reloadable setting changes.
         checksum/config: f2b7ac7dc37149d157c8ebfe7d764f73b811c86455494299a90cbd1597ff2989

@@ -110,6 +110,8 @@ data:
     logging: {format: json}
 kind: ConfigMap
 metadata:
+  annotations:
+    strategy.spinnaker.io/versioned: "false"
   name: fairlead-agent
   namespace: fairlead
 ---
@@ -118,6 +120,8 @@ data:
   token: VE9LRU4K
 kind: Secret
 metadata:
+  annotations:
+    strategy.spinnaker.io/versioned: "false"
   name: fairlead-agent-token-588cbgcfhk
   namespace: fairlead
 type: Opaque

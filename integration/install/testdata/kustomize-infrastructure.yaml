@@ -118,6 +118,8 @@ data:
     logging: {format: json}
 kind: ConfigMap
 metadata:
+  annotations:
+    strategy.spinnaker.io/versioned: "false"
   name: fairlead-agent
   namespace: fairlead
 ---
@@ -126,6 +128,8 @@ data:
   token: VE9LRU4K
 kind: Secret
 metadata:
+  annotations:
+    strategy.spinnaker.io/versioned: "false"
   name: fairlead-agent-token-588cbgcfhk
   namespace: fairlead
 type: Opaque
@@ -138,6 +142,8 @@ data:
     eWFtbC4K
 kind: Secret
 metadata:
+  annotations:
+    strategy.spinnaker.io/versioned: "false"
   name: fairlead-agent-kubeconfigs
   namespace: fairlead
 type: Opaque

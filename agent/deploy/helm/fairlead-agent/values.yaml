@@ -64,7 +64,8 @@ rbac:
   level: deploy
   # Limit access to these namespaces, using Roles instead of a ClusterRole. Each account with serviceAccount: true must
   # set onlyNamespacedResources: true and list only these namespaces in its namespaces setting.
-  namespaces: []
+  # For access to the whole cluster, omit the key instead of leaving it empty.
+  # namespaces: [shop, checkout]
   # Additional RBAC rules, for example for custom resources.
   extraRules: []
   # Allow the agent to impersonate any user or group, for config.kubernetes.impersonate.
@@ -74,7 +75,7 @@ rbac:
 serviceAccount: {create: true, name: "", annotations: {}}
 
 # Remove the accounts and their cached resources from Clouddriver on `helm uninstall`.
-# If false, the accounts remain in Clouddriver as disconnected.
+# If false, or with `helm template` or Argo CD, the accounts remain in Clouddriver as disconnected.
 uninstall: {removeAccounts: true}
 
 image:

@@ -27,6 +27,7 @@
 {{- if has (dig "server" "host" "" (.Values.config | default dict)) (list "localhost" "127.0.0.1" "::1") -}}
 {{- fail "config.server.host must not be set, because the kubelet sends health probes to the pod IP" -}}
 {{- end -}}
+{{- include "fairlead-agent.checkNamespaces" . -}}
 {{- $names := dict -}}
 {{- range .Values.accounts -}}
 {{- if hasKey $names .name -}}{{- fail (printf "accounts: duplicate account %q" .name) -}}{{- end -}}
@@ -44,14 +45,23 @@
 {{- end -}}
 {{- end }}
 
+{{/* Not empty if Helm renders the chart for a cluster. In `helm template`, lookup returns nothing, not even a list. */}}
+{{- define "fairlead-agent.hasCluster" -}}
+{{- if lookup "v1" "ConfigMap" .Release.Namespace (include "fairlead-agent.fullname" .) -}}
+true
+{{- else if lookup "v1" "ConfigMap" .Release.Namespace "" -}}
+true
+{{- end -}}
+{{- end }}
+
 {{/* The default of kubernetes.cacheFields: reduced for a new agent, and otherwise the installed value. Without a cluster,
-as in `helm template`, every release looks new, but lookup returns no list. Agents of 0.4 and earlier reject the key. */}}
+every release looks new, so there is no default. Agents of 0.4 and earlier reject the key. */}}
 {{- define "fairlead-agent.defaultCacheFields" -}}
 {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "fairlead-agent.fullname" .) -}}
 {{- if $installed -}}
 {{- dig "data" "fairlead-agent.yml" "" $installed | fromYaml | dig "kubernetes" "cacheFields" "" -}}
 {{- else if and .Release.IsInstall (not (regexMatch `^v?0\.[1-4]\.` (toString .Values.image.tag))) -}}
-{{- if lookup "v1" "ConfigMap" .Release.Namespace "" }}reduced{{ end -}}
+{{- if include "fairlead-agent.hasCluster" . }}reduced{{ end -}}
 {{- end -}}
 {{- end }}
 

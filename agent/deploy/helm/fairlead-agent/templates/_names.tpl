@@ -13,17 +13,29 @@
 {{- end -}}
 {{- end }}
 
+{{/* The prefix of cluster-scoped names, which no release in another namespace shares. After a namespace with a hyphen,
+another hyphen would be ambiguous: team-a and b, or team and a-b. */}}
+{{- define "fairlead-agent.clusterName" -}}
+{{- $separator := contains "-" .Release.Namespace | ternary "." "-" -}}
+{{- print .Release.Namespace $separator (include "fairlead-agent.fullname" .) -}}
+{{- end }}
+
 {{- define "fairlead-agent.selector" -}}
 app.kubernetes.io/name: {{ include "fairlead-agent.name" . }}
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* A version as a label value. Flux appends "+DIGEST" to the chart's version. */}}
+{{- define "fairlead-agent.labelValue" -}}
+{{- . | replace "+" "_" | trunc 63 | trimAll "-._" | quote -}}
 {{- end }}
 
 {{- define "fairlead-agent.labels" -}}
 {{ include "fairlead-agent.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/version: {{ include "fairlead-agent.labelValue" .Chart.AppVersion }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 app.kubernetes.io/part-of: fairlead
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | trunc 63 | trimAll "-." }}
+helm.sh/chart: {{ include "fairlead-agent.labelValue" (printf "%s-%s" .Chart.Name .Chart.Version) }}
 {{- end }}
 
 {{- define "fairlead-agent.serviceAccount" -}}

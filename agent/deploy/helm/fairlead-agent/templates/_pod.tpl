@@ -95,7 +95,7 @@ true
       - serviceAccountToken:
           path: token
           audience: {{ .Values.serviceAccountToken.audience | quote }}
-          expirationSeconds: {{ .Values.serviceAccountToken.expirationSeconds }}
+          expirationSeconds: {{ int64 .Values.serviceAccountToken.expirationSeconds }}
 {{- end }}
 {{- if or .Values.kubeconfigSecret .Values.kubeconfigs }}
 - name: kubeconfigs

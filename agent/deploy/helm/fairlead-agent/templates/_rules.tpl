@@ -84,5 +84,5 @@
 subjects:
   - kind: ServiceAccount
     name: {{ include "fairlead-agent.serviceAccount" . }}
-    namespace: {{ .Release.Namespace }}
+    namespace: {{ .Release.Namespace | quote }}
 {{- end }}

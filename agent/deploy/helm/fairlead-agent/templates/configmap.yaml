@@ -3,8 +3,11 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "fairlead-agent.fullname" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "fairlead-agent.labels" . | nindent 4 }}
+  annotations:
+    # If Spinnaker deploys the agent, it must not rename the ConfigMap, which the running agent reloads.
+    strategy.spinnaker.io/versioned: "false"
 data:
   fairlead-agent.yml: |
     {{- include "fairlead-agent.config" (set . "cacheFields" (include "fairlead-agent.defaultCacheFields" .)) | nindent 4 }}

@@ -2,7 +2,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ include "fairlead-agent.fullname" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "fairlead-agent.labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}

@@ -1,10 +1,11 @@
-{{- if .Values.uninstall.removeAccounts }}
+{{- /* A tool that applies the output of `helm template` would run the Job immediately. */ -}}
+{{- if and .Values.uninstall.removeAccounts (include "fairlead-agent.hasCluster" .) }}
 # Removes the accounts and their cached resources from Clouddriver before the release is deleted.
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ include "fairlead-agent.fullname" . }}-leave
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "fairlead-agent.labels" . | nindent 4 }}
   annotations:
     helm.sh/hook: pre-delete
@@ -16,7 +17,7 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: {{ include "fairlead-agent.name" . }}-leave
-        app.kubernetes.io/instance: {{ .Release.Name }}
+        app.kubernetes.io/instance: {{ .Release.Name | quote }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{- end }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}

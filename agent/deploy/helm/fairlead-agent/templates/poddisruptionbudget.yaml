@@ -3,7 +3,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "fairlead-agent.fullname" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "fairlead-agent.labels" . | nindent 4 }}
 spec:
   {{- with .Values.podDisruptionBudget }}

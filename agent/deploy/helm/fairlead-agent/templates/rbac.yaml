@@ -1,5 +1,6 @@
 {{- if .Values.rbac.create }}
 {{- $name := include "fairlead-agent.fullname" . }}
+{{- $clusterName := include "fairlead-agent.clusterName" . }}
 {{- $labels := include "fairlead-agent.labels" . }}
 {{- $level := include "fairlead-agent.level" . }}
 {{- $admin := eq $level "admin" }}
@@ -14,7 +15,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}
-  namespace: {{ $namespace }}
+  namespace: {{ $namespace | quote }}
   labels: {{- $labels | nindent 4 }}
 rules: {{- include "fairlead-agent.rules" (dict "level" $level "cluster" false "extra" $.Values.rbac.extraRules) | nindent 2 }}
 {{- end }}
@@ -24,7 +25,7 @@ kind: RoleBinding
 metadata:
   # roleRef is immutable, so each level has a separate binding.
   name: {{ $name }}-{{ default "extra" $level }}
-  namespace: {{ $namespace }}
+  namespace: {{ $namespace | quote }}
   labels: {{- $labels | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -38,7 +39,7 @@ roleRef:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ .Release.Namespace }}-{{ $name }}
+  name: {{ $clusterName }}
   labels: {{- $labels | nindent 4 }}
 rules: {{- include "fairlead-agent.rules" (dict "level" $level "cluster" true "extra" .Values.rbac.extraRules) | nindent 2 }}
 {{- end }}
@@ -46,13 +47,16 @@ rules: {{- include "fairlead-agent.rules" (dict "level" $level "cluster" true "e
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
+  {{- with include "fairlead-agent.namespacesWarning" . }}
+  # {{ . }}
+  {{- end }}
   # roleRef is immutable, so each level has a separate binding.
-  name: {{ .Release.Namespace }}-{{ $name }}-{{ default "extra" $level }}
+  name: {{ $clusterName }}-{{ default "extra" $level }}
   labels: {{- $labels | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: {{ $admin | ternary "cluster-admin" (printf "%s-%s" .Release.Namespace $name) }}
+  name: {{ $admin | ternary "cluster-admin" $clusterName }}
 {{- include "fairlead-agent.subject" . }}
 {{- end }}
 {{- if .Values.rbac.impersonate }}
@@ -60,7 +64,7 @@ roleRef:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ .Release.Namespace }}-{{ include "fairlead-agent.fullname" . }}-impersonate
+  name: {{ $clusterName }}-impersonate
   labels: {{- include "fairlead-agent.labels" . | nindent 4 }}
 rules:
   - {apiGroups: [""], resources: [users, groups], verbs: [impersonate]}
@@ -69,12 +73,12 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: {{ .Release.Namespace }}-{{ include "fairlead-agent.fullname" . }}-impersonate
+  name: {{ $clusterName }}-impersonate
   labels: {{- include "fairlead-agent.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: {{ .Release.Namespace }}-{{ include "fairlead-agent.fullname" . }}-impersonate
+  name: {{ $clusterName }}-impersonate
 {{- include "fairlead-agent.subject" . }}
 {{- end }}
 {{- with .Values.token.certificateSecret }}
@@ -84,7 +88,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ include "fairlead-agent.fullname" $ }}-certificate
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "fairlead-agent.labels" $ | nindent 4 }}
 rules:
   - {apiGroups: [""], resources: [secrets], resourceNames: [{{ . | quote }}], verbs: [get, update]}
@@ -96,7 +100,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ include "fairlead-agent.fullname" $ }}-certificate
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "fairlead-agent.labels" $ | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io

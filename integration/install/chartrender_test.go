@@ -1,0 +1,241 @@
+package install
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"helm.sh/helm/v3/pkg/action"
+	"helm.sh/helm/v3/pkg/chart"
+	"helm.sh/helm/v3/pkg/chartutil"
+	"helm.sh/helm/v3/pkg/release"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+	"k8s.io/cli-runtime/pkg/genericclioptions"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+// fakeAPIServer answers the chart's lookups for a cluster that has only the resources at the given paths.
+func fakeAPIServer(t *testing.T, existing ...string) genericclioptions.RESTClientGetter {
+	const resourceList = `{"kind": "APIResourceList", "resources": [{"name": %q, "kind": %q, "namespaced": %t}]}`
+	responses := map[string]string{
+		"/api/v1": fmt.Sprintf(resourceList, "configmaps", "ConfigMap", true),
+		"/apis/rbac.authorization.k8s.io/v1": fmt.Sprintf(resourceList, "clusterrolebindings",
+			"ClusterRoleBinding", false),
+		"/api/v1/namespaces/fairlead/configmaps": `{"apiVersion": "v1", "kind": "ConfigMapList", "items": []}`,
+	}
+	for _, path := range existing {
+		responses[path] = `{"apiVersion": "v1", "kind": "Existing"}`
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		response, isKnown := responses[r.URL.Path]
+		if !isKnown {
+			http.NotFound(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, response)
+	}))
+	t.Cleanup(server.Close)
+
+	flags := genericclioptions.NewConfigFlags(false)
+	flags.APIServer, flags.KubeConfig = &server.URL, new("/dev/null")
+	return flags
+}
+
+// renderForCluster renders a chart as "helm install" does, for a cluster that serves additional APIs.
+func renderForCluster(t *testing.T, cluster genericclioptions.RESTClientGetter, c *chart.Chart, values string,
+	apis ...string) (*release.Release, error) {
+	t.Helper()
+	install := action.NewInstall(&action.Configuration{RESTClientGetter: cluster})
+	install.DryRunOption, install.ClientOnly, install.APIVersions = "server", true, apis
+	install.ReleaseName, install.Namespace = "fairlead-agent", "fairlead"
+	install.KubeVersion = &chartutil.KubeVersion{Version: "v1.34.2", Major: "1", Minor: "34"}
+	return install.Run(c, chartValues(t, values))
+}
+
+// templateObjects returns the resources that "helm template" prints.
+func templateObjects(t *testing.T, name, namespace, values string) []*object {
+	t.Helper()
+	return renderObjects(t, func() ([]byte, error) {
+		return HelmTemplate(chartDirectory, name, namespace, chartValues(t, values))
+	})
+}
+
+// Flux appends "+DIGEST" to the version of a chart from an OCIRepository.
+func TestChart_HasValidLabelsForEveryVersion(t *testing.T) {
+	for _, version := range []string{"9.1.0+0123456789ab", "9.1.0-dev.20260102150405-g0123456789ab+0123456789ab",
+		"9.1.0-" + strings.Repeat("a", 41) + "+0123456789ab"} {
+		c := loadChart(t)
+		c.Metadata.Version, c.Metadata.AppVersion = version, version
+		all, err := ParseObjects([]byte(renderChart(t, c, "").Manifest))
+		must.NoError(t, err)
+		for _, o := range all {
+			for _, problem := range metavalidation.ValidateLabels(o.GetLabels(), field.NewPath(o.GetKind())) {
+				t.Errorf("version %s: %v", version, problem)
+			}
+		}
+	}
+}
+
+// A tool that applies rendered manifests would run a hook immediately.
+func TestChart_TemplateIsRepeatableAndHasNoHooks(t *testing.T) {
+	for name, values := range chartCases {
+		all := templateObjects(t, "prod", "fairlead", values)
+		if diff := cmp.Diff(all, templateObjects(t, "prod", "fairlead", values)); diff != "" {
+			t.Errorf("%s: a second rendering differs: %s", name, diff)
+		}
+		for _, o := range all {
+			if hook := o.GetAnnotations()[release.HookAnnotation]; hook != "" {
+				t.Errorf("%s: %s %s is a %s hook", name, o.GetKind(), o.GetName(), hook)
+			}
+		}
+	}
+}
+
+func TestChart_QuotesNamesThatAreNotStringsInYAML(t *testing.T) {
+	const values = `
+token: {value: t, certificateSecret: "1"}
+accounts: [{name: a, serviceAccount: true, onlyNamespacedResources: true, namespaces: ["null"]}]
+rbac: {namespaces: ["null"]}
+replicas: 2
+networkPolicy: {enabled: true}
+podMonitor: {enabled: true}`
+	for _, o := range templateObjects(t, "1234", "no", values) {
+		if namespace := o.GetNamespace(); namespace != "no" && namespace != "null" {
+			t.Errorf("%s %s is in the namespace %q", o.GetKind(), o.GetName(), namespace)
+		}
+		if _, _, err := unstructured.NestedStringMap(o.Object, "metadata", "labels"); err != nil {
+			t.Errorf("%s: %v", o.GetKind(), err)
+		}
+		if o.GetKind() == "RoleBinding" {
+			findObject[rbacv1.RoleBinding](t, []*object{o}, o.GetKind(), o.GetName())
+		}
+	}
+}
+
+// Helm rejects a resource of another release, but kubectl, Argo CD and Spinnaker overwrite it, and later delete it.
+func TestChart_ReleasesShareNoResources(t *testing.T) {
+	for _, values := range []string{"rbac: {impersonate: true}", "rbac: {level: admin}", chartCases["namespaces"]} {
+		owners := map[string]string{}
+		for _, owner := range []string{"team/prod-eu", "team-prod/eu", "team/eu", "team-a/b-c", "team-a-b/c"} {
+			namespace, name, _ := strings.Cut(owner, "/")
+			for _, o := range templateObjects(t, name, namespace, values) {
+				key := o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName()
+				if other, isTaken := owners[key]; isTaken {
+					t.Errorf("releases %s and %s both have %s", other, owner, key)
+				}
+				owners[key] = owner
+			}
+		}
+	}
+}
+
+// Without a namespace, the command would remove the release of that name in the current namespace.
+func TestChart_NotesNameTheNamespaceInEveryCommand(t *testing.T) {
+	commands := 0
+	for line := range strings.Lines(renderChart(t, loadChart(t), "").Info.Notes) {
+		if !strings.HasPrefix(line, "  ") {
+			continue
+		}
+		commands++
+		if !strings.Contains(line, " -n fairlead") {
+			t.Errorf("no namespace in: %s", line)
+		}
+	}
+	if commands != 3 {
+		t.Errorf("the notes have %d commands, want 3", commands)
+	}
+}
+
+func TestChart_ProtectsOnlyTheIdentitySecretFromPruning(t *testing.T) {
+	protections := map[string]string{
+		"helm.sh/resource-policy":            "keep",
+		"argocd.argoproj.io/sync-options":    "Prune=false",
+		"argocd.argoproj.io/compare-options": "IgnoreExtraneous",
+		"kustomize.toolkit.fluxcd.io/prune":  "disabled",
+	}
+	for values, holdsIdentity := range map[string]bool{
+		"token: {value: t, certificateSecret: prod-fairlead-agent-token}": true,
+		"token: {value: t, certificateSecret: other}":                     false,
+		"token: {value: t}": false,
+	} {
+		all := templateObjects(t, "prod", "fairlead", values)
+		secret := all[slices.IndexFunc(all, func(o *object) bool { return o.GetKind() == "Secret" })]
+		for key, value := range protections {
+			if got := secret.GetAnnotations()[key]; (got == value) != holdsIdentity {
+				t.Errorf("%s: the annotation %s is %q", values, key, got)
+			}
+		}
+	}
+}
+
+// Spinnaker's Deploy stage renames other ConfigMaps and Secrets to NAME-v000. The agent would then neither find the
+// Secret for its key, nor see the removal of an account.
+func TestManifests_AreNotVersionedBySpinnaker(t *testing.T) {
+	sources := map[string][]*object{
+		"chart": templateObjects(t, "prod", "fairlead", "token: {value: t}"),
+		"manifests": renderObjects(t, func() ([]byte, error) {
+			return []byte(readFile(t, filepath.Join(agentDeployDir, "manifests/configuration.yaml"))), nil
+		}),
+	}
+	for _, directory := range kustomizations {
+		sources[directory] = renderObjects(t, func() ([]byte, error) {
+			return Kustomize(filepath.Join(agentDeployDir, directory))
+		})
+	}
+	for source, all := range sources {
+		for _, o := range all {
+			isVersionedKind := o.GetKind() == "ConfigMap" || o.GetKind() == "Secret"
+			if isVersionedKind && o.GetAnnotations()["strategy.spinnaker.io/versioned"] != "false" {
+				t.Errorf("%s: Spinnaker would version %s %s", source, o.GetKind(), o.GetName())
+			}
+		}
+	}
+}
+
+func TestChart_EmptyNamespacesNeverSilentlyGrantTheCluster(t *testing.T) {
+	const (
+		limited = "accounts: [{name: a, serviceAccount: true, onlyNamespacedResources: true, namespaces: []}]\n"
+		remote  = "accounts: [{name: a}]\nkubeconfigSecret: k\n"
+		rules   = `extraRules: [{apiGroups: [""], resources: [secrets], verbs: [get]}]`
+		binding = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/fairlead-fairlead-agent-deploy"
+	)
+	for name, test := range map[string]struct {
+		values   string
+		existing []string
+		want     string
+	}{
+		"omitted":                   {values: limited, want: "accepted"},
+		"null":                      {values: "rbac: {namespaces: null}", want: "rejected"},
+		"limited account":           {values: limited + "rbac: {namespaces: []}", want: "rejected"},
+		"only extra rules":          {values: remote + "rbac: {namespaces: [], " + rules + "}", want: "rejected"},
+		"no permissions":            {values: remote + "rbac: {namespaces: []}", want: "accepted"},
+		"own roles":                 {values: limited + "rbac: {namespaces: [], create: false}", want: "accepted"},
+		"copied default of 0.5.0":   {values: "rbac: {namespaces: []}", want: "warned"},
+		"already for whole cluster": {limited + "rbac: {namespaces: []}", []string{binding}, "warned"},
+	} {
+		rendered, err := renderForCluster(t, fakeAPIServer(t, test.existing...), loadChart(t), test.values)
+		got := "accepted"
+		const warning = "WARNING: rbac.namespaces is empty"
+		switch {
+		case err != nil && strings.Contains(err.Error(), "namespaces"):
+			got = "rejected"
+		case err != nil:
+			t.Fatalf("%s: %v", name, err)
+		case strings.Contains(rendered.Info.Notes, warning) && strings.Contains(rendered.Manifest, warning):
+			got = "warned"
+		}
+		if got != test.want {
+			t.Errorf("%s: the values are %s, want %s (%v)", name, got, test.want, err)
+		}
+	}
+}
