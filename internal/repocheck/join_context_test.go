@@ -15,9 +15,11 @@ var (
 	exportedJoinPattern     = regexp.MustCompile(`agent join .*--export`)
 	kubectlApplyPattern     = regexp.MustCompile("kubectl [^|`\n]*(apply|create) [^|`\n]*-[fk] [^|`\n]*")
 	helmInstallPattern      = regexp.MustCompile("helm [^`\n]*\\binstall [^`\n]*fairlead-agent[^`\n]*")
+	helmUninstallPattern    = regexp.MustCompile("helm uninstall (--|RELEASE|fairlead-agent)[^`\n]*")
 )
 
-// findJoinsWithoutContext returns the commands in text that install an agent in the current context.
+// findJoinsWithoutContext returns the commands in text that install an agent in the current context, or
+// uninstall the one that is there.
 func findJoinsWithoutContext(text string) (found []string) {
 	text = lineContinuationPattern.ReplaceAllString(text, "$1 ")
 	for paragraph := range strings.SplitSeq(text, "\n\n") {
@@ -29,7 +31,8 @@ func findJoinsWithoutContext(text string) (found []string) {
 			}
 		}
 	}
-	for _, command := range helmInstallPattern.FindAllString(text, -1) {
+	helmCommands := append(helmInstallPattern.FindAllString(text, -1), helmUninstallPattern.FindAllString(text, -1)...)
+	for _, command := range helmCommands {
 		if !strings.Contains(command, "--kube-context") {
 			found = append(found, command)
 		}
@@ -44,6 +47,7 @@ func TestFindJoinsWithoutContext(t *testing.T) {
 		"fairlead agent join --export >a.yml\nkubectl -n a apply -f a.yml":     1,
 		"kubectl apply -f agent.yaml":                                          1,
 		"helm upgrade --install a charts/fairlead-agent":                       1,
+		"helm uninstall fairlead-agent -n fairlead":                            1,
 		"helm install a charts/fairlead-agent \\\n --kube-context a":           0,
 		"fairlead agent join --export | kubectl --context a apply -f -":        0,
 		"kubectl apply -k fairlead-install\nfairlead agent join --export":      0,
