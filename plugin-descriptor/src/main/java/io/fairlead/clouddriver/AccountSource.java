@@ -38,6 +38,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
   private final AccountWatcher accounts;
   private final Class<?> managedAccount;
   private final Supplier<List<?>> configuredSource;
+  private final UnusableKubeconfig kubeconfig;
   // The fields below are guarded by this.
   private final Map<String, CachedDefinition> cache = new HashMap<>();
   private final Set<String> loggedWarnings = new HashSet<>();
@@ -48,6 +49,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
     this.accounts = accounts;
     this.managedAccount = managedAccount;
     this.configuredSource = configuredSource;
+    this.kubeconfig = new UnusableKubeconfig(accounts.settings.stateDir);
   }
 
   @Override
@@ -95,10 +97,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
     return all;
   }
 
-  /**
-   * Omits all agent accounts from now on. They have no kubeconfig, so a Clouddriver that bypasses the plugin could
-   * deploy their manifests to its own cluster.
-   */
+  /** Omits all agent accounts from now on, because they cannot work in a Clouddriver that bypasses the plugin. */
   synchronized void withholdAgentAccounts() {
     withheld = true;
   }
@@ -108,9 +107,11 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
     return new HashMap<>(errors);
   }
 
-  /** Converts a definition to Clouddriver's account type. */
+  /** Converts a definition to Clouddriver's account type, with credentials that reach no cluster. */
   CredentialsDefinition parse(Object definition) {
-    return (CredentialsDefinition) LENIENT_MAPPER.convertValue(definition, managedAccount);
+    UnusableKubeconfig.requireSupport(managedAccount);
+    JsonNode restricted = kubeconfig.applyTo(LENIENT_MAPPER.valueToTree(definition));
+    return (CredentialsDefinition) LENIENT_MAPPER.convertValue(restricted, managedAccount);
   }
 
   /** Returns the cached instance if the definition is unchanged, or the last valid one if it cannot be parsed. */

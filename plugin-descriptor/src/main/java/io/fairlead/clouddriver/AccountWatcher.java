@@ -38,7 +38,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
 
   final BuiltInAccounts builtIn = new BuiltInAccounts();
   private final BridgeClient bridge;
-  private final Settings settings;
+  final Settings settings;
   private final boolean compact;
   private final Supplier<Map<String, String>> statusHeaders;
   private final Supplier<Map<String, ?>> statusRequest;

@@ -144,8 +144,9 @@ final class AgentJobExecutor implements JobExecutor {
       return JobResult.<T>builder().result(JobResult.Result.SUCCESS).output(emptyOutput(consumer))
           .error("No resources found").killed(false).build();
     }
-    String account = request.getTokenizedCommand().get(0).substring(SCHEME.length());
-    List<String> arguments = request.getTokenizedCommand().subList(1, request.getTokenizedCommand().size());
+    List<String> command = request.getTokenizedCommand();
+    String account = command.get(0).substring(SCHEME.length());
+    List<String> arguments = UnusableKubeconfig.removeFlags(command.subList(1, command.size()));
     OperationRun planned = OperationRun.currentFor(account);
     if (planned != null) {
       return runInOperation(planned, arguments, request, consumer);

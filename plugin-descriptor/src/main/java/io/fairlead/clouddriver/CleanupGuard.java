@@ -14,10 +14,9 @@ import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Collection;
-import java.util.List;
+import java.util.LinkedHashSet;
 import java.util.Map;
+import java.util.Set;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.springframework.util.ClassUtils;
@@ -38,7 +37,7 @@ final class CleanupGuard implements Provider {
   private static final Duration LIST_TIMEOUT = Duration.ofSeconds(20);
 
   private final BridgeClient bridge;
-  private final ThreadLocal<List<Agent>> placeholders = ThreadLocal.withInitial(List::of);
+  private final ThreadLocal<Set<Agent>> placeholders = ThreadLocal.withInitial(Set::of);
 
   CleanupGuard(BridgeClient bridge) {
     this.bridge = bridge;
@@ -50,15 +49,16 @@ final class CleanupGuard implements Provider {
     return Clouddriver.PROVIDER_NAME;
   }
 
+  /** Returns a Set, so that the compiled method also implements an interface that has narrowed its return type. */
   @Override
-  public Collection<Agent> getAgents() {
+  public Set<Agent> getAgents() {
     return placeholders.get();
   }
 
-  private static List<Agent> createPlaceholders(JsonNode list) {
-    List<Agent> agents = new ArrayList<>();
+  private static Set<Agent> createPlaceholders(JsonNode list) {
+    Set<Agent> agents = new LinkedHashSet<>();
     for (JsonNode account : list.path("accounts")) {
-      List<AgentDataType> types = new ArrayList<>();
+      Set<AgentDataType> types = new LinkedHashSet<>();
       account.path("types").forEach(t -> types.add(AgentDataType.Authority.AUTHORITATIVE.forType(t.asText())));
       account.path("cachingAgents").forEach(name -> agents.add(new PlaceholderAgent(name.asText(), types)));
     }
@@ -120,9 +120,9 @@ final class CleanupGuard implements Provider {
 
   private static final class PlaceholderAgent implements CachingAgent {
     private final String name;
-    private final Collection<AgentDataType> types;
+    private final Set<AgentDataType> types;
 
-    PlaceholderAgent(String name, Collection<AgentDataType> types) {
+    PlaceholderAgent(String name, Set<AgentDataType> types) {
       this.name = name;
       this.types = types;
     }
@@ -138,7 +138,7 @@ final class CleanupGuard implements Provider {
     }
 
     @Override
-    public Collection<AgentDataType> getProvidedDataTypes() {
+    public Set<AgentDataType> getProvidedDataTypes() {
       return types;
     }
 

@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver;
 
 import com.netflix.spinnaker.cats.cache.CacheData;
+import com.netflix.spinnaker.cats.provider.ProviderCache;
 import com.netflix.spinnaker.cats.provider.ProviderRegistry;
 import com.netflix.spinnaker.clouddriver.data.task.Task;
 import com.netflix.spinnaker.credentials.Credentials;
@@ -59,8 +60,8 @@ import org.springframework.util.ReflectionUtils;
  *          others       Jackson's ObjectMapper, slf4j with its MDC, jOOQ's DSLContext and execute listeners, OkHttp,
  *                       Caffeine
  * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its
- *                       ManagedAccount (created by Jackson; getPermissions, getRequiredGroupMembership, setName),
- *                       KubernetesNamedAccountCredentials (created with
+ *                       ManagedAccount (created by Jackson; getPermissions, getRequiredGroupMembership, setName, its
+ *                       fields kubeconfigFile and context), KubernetesNamedAccountCredentials (created with
  *                       KubernetesCredentials.Factory up to 1.27), SqlUnknownAgentCleanupAgent (run),
  *                       AccountDefinitionRepository (create, save, update, delete, listByType, getByName),
  *                       AccountDefinitionSource, OperationsController (its fields orchestrationProcessor and
@@ -89,7 +90,7 @@ import org.springframework.util.ReflectionUtils;
  *                       SqlTaskRepository (its fields jooq and poolName), RedisTaskRepository (its field
  *                       redisClientDelegate), DualTaskRepository (its field primary)
  *          cats         SqlProviderCache (its field backingStore), SqlCache (its fields jooq and sqlNames), SqlNames
- *                       (resourceTableName, relTableName)
+ *                       (resourceTableName, relTableName), the methods in {@link CollectionCalls}
  *          Fiat         FiatStatus (isEnabled, isLegacyFallbackEnabled),
  *                       FiatPermissionEvaluator (getPermission, hasPermission, getUsername, its
  *                       fields permissionsCache and authorizationFailure), UserPermission.View (isAdmin,
@@ -485,8 +486,11 @@ final class Clouddriver implements CacheProbe.Source {
    */
   @Override
   public boolean hasCacheRow(String type, String id) {
-    return !beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME)
-        .existingIdentifiers(type, new ArrayList<>(List.of(id))).isEmpty();
+    return !CollectionCalls.existingIdentifiers(providerCache(), type, new ArrayList<>(List.of(id))).isEmpty();
+  }
+
+  private ProviderCache providerCache() {
+    return beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME);
   }
 
   boolean hasCache() {
@@ -497,7 +501,7 @@ final class Clouddriver implements CacheProbe.Source {
   public Map<String, Object> readMarkers(String type, List<String> tableTypes) {
     checkTables(tableTypes);
     Map<String, Object> markers = new HashMap<>();
-    for (CacheData row : beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME).getAll(type)) {
+    for (CacheData row : CollectionCalls.getAll(providerCache(), type)) {
       Object sequence = row.getAttributes().get("sequence");
       if (row.getId() != null && sequence instanceof Number) { // The bridge would reject the whole report otherwise.
         markers.put(row.getId(), ((Number) sequence).longValue());
@@ -523,7 +527,7 @@ final class Clouddriver implements CacheProbe.Source {
 
   /** Returns the database of the SQL cache. */
   CacheDatabase cacheDatabase() {
-    Object cache = readField(beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME), "backingStore");
+    Object cache = readField(providerCache(), "backingStore");
     Object names = readField(cache, "sqlNames");
     Method rowTable = ClassUtils.getMethod(names.getClass(), "resourceTableName", String.class);
     Method linkTable = ClassUtils.getMethod(names.getClass(), "relTableName", String.class);
@@ -545,8 +549,7 @@ final class Clouddriver implements CacheProbe.Source {
 
   /** Returns the application of a cached Kubernetes resource, or null if the resource is not cached. */
   String cachedApplication(String type, String id) {
-    CacheData row = QueryScope.withDeadline(
-        () -> beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME).get(type, id));
+    CacheData row = QueryScope.withDeadline(() -> providerCache().get(type, id));
     Object moniker = row == null ? null : row.getAttributes().get("moniker");
     return moniker == null ? null : BridgeClient.JSON.valueToTree(moniker).path("app").textValue();
   }

@@ -139,7 +139,7 @@ final class ManifestValidation {
 
     @Override
     public Collection<OperationEvent> getEvents() {
-      return delegate.getEvents();
+      return CollectionCalls.getEvents(delegate);
     }
   }
 }

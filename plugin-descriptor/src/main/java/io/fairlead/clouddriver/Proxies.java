@@ -3,6 +3,10 @@ package io.fairlead.clouddriver;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.LinkedHashSet;
+import java.util.Set;
 import org.springframework.util.ClassUtils;
 
 /** Creates dynamic proxies for Clouddriver interfaces whose methods differ between releases. */
@@ -29,10 +33,20 @@ final class Proxies {
   private static Object create(ClassLoader loader, Class<?>[] interfaces, Handler handler) {
     return Proxy.newProxyInstance(loader, interfaces, (proxy, method, arguments) -> {
       try {
-        return handler.handle(method, arguments);
+        return toReturnType(method, handler.handle(method, arguments));
       } catch (InvocationTargetException e) {
         throw e.getCause();
       }
     });
+  }
+
+  /** Converts a handler's collection for a release in which the method returns a Set or a List. */
+  private static Object toReturnType(Method method, Object result) {
+    Class<?> type = method.getReturnType();
+    if (!(result instanceof Collection) || type.isInstance(result)) {
+      return result;
+    }
+    Collection<?> items = (Collection<?>) result;
+    return type == Set.class ? new LinkedHashSet<>(items) : new ArrayList<>(items);
   }
 }

@@ -109,7 +109,8 @@ final class ReadInterceptor implements AutoCloseable {
       Field field = cacheUtils.getClass().getDeclaredField("cache");
       field.setAccessible(true);
       Cache cache = CheckedCache.wrap(field.get(cacheUtils), isKubernetesAccount);
-      reads = new FastReads(database.get(), agentAccounts, clockMillis, cache::filterIdentifiers);
+      reads = new FastReads(database.get(), agentAccounts, clockMillis,
+          (type, glob) -> CollectionCalls.filterIdentifiers(cache, type, glob));
       if (hasPostProcessors) {
         reads.stopSharingServerGroups();
       }

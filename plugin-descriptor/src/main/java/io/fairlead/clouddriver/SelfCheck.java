@@ -27,8 +27,7 @@ final class SelfCheck {
   private static final String EXECUTABLE = AgentJobExecutor.SCHEME + "fairlead/self-check";
   /** The temporary account has the fields that the bridge sets for every account. */
   static final Map<String, Object> ACCOUNT_DEFINITION = Map.of("name", "fairlead-self-check",
-      "kubectlExecutable", EXECUTABLE, "serviceAccount", true, "cacheThreads", 0, "checkPermissionsOnStartup", false,
-      "metrics", false);
+      "kubectlExecutable", EXECUTABLE, "cacheThreads", 0, "checkPermissionsOnStartup", false, "metrics", false);
   private static final Logger log = LoggerFactory.getLogger(SelfCheck.class);
 
   /** The number of the check's commands that have reached an executor, on any thread. */

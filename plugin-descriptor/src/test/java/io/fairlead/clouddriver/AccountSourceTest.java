@@ -17,6 +17,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
@@ -32,6 +33,9 @@ class AccountSourceTest {
   public static class FakeAccount implements CredentialsDefinition {
     public String name;
     public String kubectlExecutable;
+    public String kubeconfigFile;
+    public String context;
+    public boolean serviceAccount;
 
     FakeAccount() {}
 
@@ -165,6 +169,60 @@ class AccountSourceTest {
     assertNotSame(first.get(1), second.get(1));
   }
 
+  /** Returns a list as all bridges send it, and as earlier plugins have saved it. */
+  private static String listWithServiceAccount(String name) {
+    return FakeBridge.list(true, name).replace("\"future\":1", "\"serviceAccount\":true");
+  }
+
+  private FakeAccount loadFirstAccount(Settings settings) {
+    return (FakeAccount) newSource(startWatcher(settings)).getCredentialsDefinitions().get(0);
+  }
+
+  @Test
+  void replacesServiceAccountWithUnusableKubeconfigAlsoFromSavedList() throws Exception {
+    bridge.accountLists.add(listWithServiceAccount("a"));
+    FakeAccount live = loadFirstAccount(bridge.settings(Duration.ofSeconds(10)));
+    eventually(() -> bridge.statusCalls.get() > 0); // The list is saved.
+    assertTrue(Files.readString(dir.resolve("state/accounts.json")).contains("\"serviceAccount\":true"));
+    assertFalse(live.serviceAccount);
+    Files.writeString(Path.of(live.kubeconfigFile), "damaged");
+
+    FakeAccount saved = loadFirstAccount(bridge.settings());
+    assertFalse(saved.serviceAccount);
+    assertEquals(live.kubeconfigFile, saved.kubeconfigFile);
+    assertTrue(Files.readString(Path.of(saved.kubeconfigFile)).contains("current-context: " + saved.context + "\n"));
+  }
+
+  @Test
+  void usesMissingContextIfStateDirectoryIsNotWritable() throws IOException {
+    Files.createFile(dir.resolve("state"));
+    bridge.accountLists.add(listWithServiceAccount("a"));
+    FakeAccount account = loadFirstAccount(bridge.settings(Duration.ofSeconds(10)));
+    assertFalse(account.serviceAccount);
+    assertEquals("/dev/null", account.kubeconfigFile);
+    assertEquals("fairlead-agent-account", account.context);
+  }
+
+  /** The account type of a release that has renamed kubeconfigFile. */
+  public static class AccountWithoutKubeconfig implements CredentialsDefinition {
+    public String name;
+    public String context;
+
+    @Override
+    public String getName() {
+      return name;
+    }
+  }
+
+  @Test
+  void skipsAccountIfClouddriverIgnoresTheKubeconfig() {
+    bridge.accountLists.add(listWithServiceAccount("a"));
+    AccountSource source = new AccountSource(startWatcher(bridge.settings(Duration.ofSeconds(10))),
+        AccountWithoutKubeconfig.class, List::of);
+    assertEquals("", names(source));
+    assertTrue(source.errors().get("a").contains("kubeconfigFile"), source.errors().toString());
+  }
+
   @Test
   void keepsLastValidDefinition() throws InterruptedException {
     bridge.accountLists.add(FakeBridge.list(true, "a"));
@@ -250,7 +308,8 @@ class AccountSourceTest {
     AccountWatcher after = startWatcher(settings);
     assertEquals("a b", names(newSource(after)));
     try (var files = Files.list(settings.stateDir)) {
-      assertEquals(1, files.count(), "something was left behind");
+      assertEquals(Set.of("accounts.json", "unusable-kubeconfig.yaml"),
+          files.map(path -> path.getFileName().toString()).collect(Collectors.toSet()));
     }
   }
 
@@ -309,7 +368,7 @@ class AccountSourceTest {
     bridge.status = 200;
     cleanup.run();
     assertEquals(List.of("a/Core b/Core"), seen);
-    assertEquals(List.of(), guard.getAgents(), "schedulers would schedule them");
+    assertEquals(Set.of(), guard.getAgents(), "schedulers would schedule them");
     assertTrue(bridge.holdReleased.await(10, TimeUnit.SECONDS), "new accounts are let go");
   }
 }

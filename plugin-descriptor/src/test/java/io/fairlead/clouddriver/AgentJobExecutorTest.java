@@ -136,6 +136,18 @@ class AgentJobExecutorTest {
   }
 
   @Test
+  void removesOnlyTheFlagsOfTheUnusableKubeconfig() {
+    bridge.execute = (request, out) -> FakeBridge.exit(out, "{}");
+    String context = "--context=fairlead-agent-account";
+    executor.runJob(request("agent://a", "-v", "9", "--kubeconfig=/state/unusable-kubeconfig.yaml", context, "apply"));
+    executor.runJob(request("agent://a", context, "--kubeconfig=/dev/null", "apply"));
+    executor.runJob(request("agent://a", "--kubeconfig=/other", "--context=other", "apply"));
+    assertEquals(
+        List.of("[\"-v\",\"9\",\"apply\"]", "[\"apply\"]", "[\"--kubeconfig=/other\",\"--context=other\",\"apply\"]"),
+        bridge.requests.stream().map(request -> request.get("arguments").toString()).collect(Collectors.toList()));
+  }
+
+  @Test
   void resumesCommandAfterBrokenStream() {
     bridge.execute = (request, out) -> {
       if (request.path("resume").asText().isEmpty()) {

@@ -21,6 +21,8 @@ public class KubernetesAccountProperties {
     private String name;
     private String environment;
     private String kubectlExecutable;
+    private String kubeconfigFile;
+    private String context;
     private int cacheThreads = 1;
 
     @Override
@@ -48,6 +50,22 @@ public class KubernetesAccountProperties {
       this.kubectlExecutable = kubectlExecutable;
     }
 
+    public String getKubeconfigFile() {
+      return kubeconfigFile;
+    }
+
+    public void setKubeconfigFile(String kubeconfigFile) {
+      this.kubeconfigFile = kubeconfigFile;
+    }
+
+    public String getContext() {
+      return context;
+    }
+
+    public void setContext(String context) {
+      this.context = context;
+    }
+
     public int getCacheThreads() {
       return cacheThreads;
     }
@@ -57,7 +75,7 @@ public class KubernetesAccountProperties {
     }
 
     private List<Object> fields() {
-      return Arrays.asList(name, environment, kubectlExecutable, cacheThreads);
+      return Arrays.asList(name, environment, kubectlExecutable, kubeconfigFile, context, cacheThreads);
     }
 
     @Override
