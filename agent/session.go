@@ -50,8 +50,9 @@ func newSessionConfig(cfg *config.Config, agentInfo *linkv1.Agent, secretCache *
 			Multiplier:        cfg.Clouddriver.Backoff.Multiplier,
 			Jitter:            cfg.Clouddriver.Backoff.Jitter,
 		},
-		AgentInfo: agentInfo,
-		Log:       log,
+		AgentInfo:       agentInfo,
+		OwnAccountsOnly: cfg.OwnAccountsOnly,
+		Log:             log,
 	}
 	err := sessionCfg.LoadCredentials(cfg, secretCache)
 	return sessionCfg, err

@@ -38,6 +38,7 @@ type configDocument struct {
 			Multiplier *float64
 			Jitter     *float64
 		}
+		DynamicAccountsEnabled *bool `yaml:"dynamicAccountsEnabled"`
 	}
 	Kubernetes struct {
 		NoProxy            bool                    `yaml:"noProxy"`
@@ -66,6 +67,8 @@ type configDocument struct {
 	Logging        loggingDocument
 	TimeoutSeconds int64  `yaml:"timeoutSeconds"`
 	ZoneID         string `yaml:"zoneId"`
+
+	DynamicAccountsEnabled *bool `yaml:"dynamicAccountsEnabled"`
 }
 
 // builder converts validated trees to a Config and collects errors.
@@ -125,6 +128,7 @@ func build(trees []*configTree, opts Options) (c *Config, missing, buildErr erro
 	b.buildClouddriver(&d)
 	b.buildOtherSections(&d)
 	b.config.Zone = b.resolveZone(d.ZoneID, trees)
+	b.config.OwnAccountsOnly = isFalse(d.DynamicAccountsEnabled) || isFalse(d.Clouddriver.DynamicAccountsEnabled)
 	b.buildAccounts(accounts)
 	b.buildMigrationChanges(&d)
 	b.buildSettingsToAdd()
@@ -133,6 +137,9 @@ func build(trees []*configTree, opts Options) (c *Config, missing, buildErr erro
 	}
 	return b.config, b.missingIdentityErr, nil
 }
+
+// isFalse reports whether a key is present and false.
+func isFalse(value *bool) bool { return value != nil && !*value }
 
 // accountNodes returns the nodes under kubernetes.accounts in a validated tree.
 func accountNodes(root *yaml.Node) []*yaml.Node {

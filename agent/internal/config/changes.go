@@ -16,7 +16,6 @@ func armoryBehaviorByKey() map[string]string {
 	const (
 		throttling = "limited concurrent list requests"
 		pings      = "configured keepalive pings"
-		dynamic    = "controlled whether Clouddriver could assign accounts to the agent"
 		retries    = "retried sending results"
 		balancing  = "balanced agents across Clouddriver replicas"
 		applied    = "changed how manifests were applied"
@@ -25,7 +24,6 @@ func armoryBehaviorByKey() map[string]string {
 		"balanceConnection":                                     balancing,
 		"certFile":                                              "specified a trusted certificate",
 		"clouddriver.cacheRetryIntervalSeconds":                 "retried sending cache updates",
-		"clouddriver.dynamicAccountsEnabled":                    dynamic,
 		"clouddriver.keepAliveHeartbeatSeconds":                 pings,
 		"clouddriver.keepAliveOperationSeconds":                 "closed idle connections",
 		"clouddriver.keepAliveTimeOutSeconds":                   "closed connections after a keepalive timeout",
@@ -34,7 +32,6 @@ func armoryBehaviorByKey() map[string]string {
 		"clouddriver.tls.insecureSkipVerify":                    "skipped verification of Clouddriver's certificate",
 		"clouddriverNamespace":                                  balancing,
 		"domainName":                                            balancing,
-		"dynamicAccountsEnabled":                                dynamic,
 		"hub":                                                   "connected to Armory Cloud",
 		"kubernetes.accounts[].maxResumableResourceAgeMs":       "limited the age of resumable watches",
 		"kubernetes.accounts[].oAuthScopes":                     "authenticated to GKE clusters",
@@ -62,10 +59,7 @@ func (b *builder) buildMigrationChanges(d *configDocument) {
 	}
 	before := armoryBehaviorByKey()
 	for _, n := range c.Notes {
-		// Report dynamicAccountsEnabled even if it is false, because in the Armory Scale Agent false prevented account
-		// assignments.
-		isSet := b.nonEmptyIgnoredKeys[n.Key] || strings.HasSuffix(n.Key, "dynamicAccountsEnabled")
-		if behavior, ok := before[n.Key]; ok && isSet {
+		if behavior, ok := before[n.Key]; ok && b.nonEmptyIgnoredKeys[n.Key] {
 			now := strings.TrimPrefix(strings.TrimPrefix(n.Text, "obsolete: "), "ignored: ")
 			add(n.Key, behavior, "no effect: "+now)
 		}

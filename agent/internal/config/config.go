@@ -59,6 +59,8 @@ type Config struct {
 	Timeout time.Duration
 	// Zone groups the replicas of an agent. If it is empty, agents with the same identity are replicas.
 	Zone string
+	// OwnAccountsOnly is true if dynamicAccountsEnabled is false, in either of its places.
+	OwnAccountsOnly bool
 
 	// Notes are log messages about ignored keys and noteworthy settings.
 	Notes []Note

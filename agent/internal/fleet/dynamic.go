@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,6 +29,8 @@ const (
 	// maxConcurrentProbes limits how many API servers are probed concurrently.
 	maxConcurrentProbes = 32
 )
+
+var errDynamicAccountsDisabled = errors.New("the agent configuration has dynamicAccountsEnabled: false")
 
 // desiredAccounts returns the configured accounts followed by the dynamic accounts. The caller must hold f.mu.
 func (f *Fleet) desiredAccounts(cfg *config.Config) []config.Account {
@@ -122,6 +125,10 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 }
 
 func parseAssignment(cfg *config.Config, a *linkv1.Assign) (config.Account, error) {
+	if cfg.OwnAccountsOnly {
+		// Bridges of 0.5.0 and earlier ignore the agent's request to send no assignments.
+		return config.Account{}, errDynamicAccountsDisabled
+	}
 	account, err := config.ParseDynamicAccount(a)
 	if err != nil {
 		return account, err

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -151,5 +152,30 @@ func TestFleet_RejectsOversizedDeclarations(t *testing.T) {
 	}
 	if len(f.dynamicAccounts) != 16 || f.dynamicAccounts["given-7"].Revision != 2 {
 		t.Errorf("%d accounts, revision %d", len(f.dynamicAccounts), f.dynamicAccounts["given-7"].Revision)
+	}
+}
+
+func TestFleet_RejectsAssignmentsIfDynamicAccountsAreDisabled(t *testing.T) {
+	t.Parallel()
+	for name, settings := range map[string]string{
+		"top level":   "dynamicAccountsEnabled: false",
+		"clouddriver": "clouddriver: {dynamicAccountsEnabled: false}",
+		"conflicting": "dynamicAccountsEnabled: true\nclouddriver: {dynamicAccountsEnabled: false}",
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newFixture(t)
+			p.writeFile("armory-agent.yml", settings)
+			f := &Fleet{cfg: p.loadConfig()}
+
+			// An older bridge sends both, regardless of the setting.
+			assign := &linkv1.Assign{Account: "edge-9", Revision: 1, Definition: []byte("null")}
+			if err := f.addDynamicAccount(t.Context(), assign); !errors.Is(err, errDynamicAccountsDisabled) {
+				t.Errorf("got %v for an assignment", err)
+			}
+			_, err := f.CheckHandover(t.Context(), &linkv1.HandoverCheck{Account: "edge-9", Assign: assign})
+			if !errors.Is(err, errDynamicAccountsDisabled) {
+				t.Errorf("got %v for a handover check", err)
+			}
+		})
 	}
 }

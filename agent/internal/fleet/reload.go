@@ -207,6 +207,7 @@ func sectionsRequiringRestart(initial, cfg *config.Config) []string {
 		{"logging.format", initial.Logging.Format, cfg.Logging.Format},
 		{"logging.file", initial.Logging.File, cfg.Logging.File},
 		{"zoneId", initial.Zone, cfg.Zone},
+		{"dynamicAccountsEnabled", initial.OwnAccountsOnly, cfg.OwnAccountsOnly},
 	} {
 		if !reflect.DeepEqual(section.was, section.will) {
 			list = append(list, section.name)

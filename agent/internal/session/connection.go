@@ -85,7 +85,7 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 	c.ctx, c.cancel = context.WithCancel(serveCtx)
 	defer c.cancel()
 	stopDialCancel := context.AfterFunc(dialCtx, c.cancel)
-	stream, err := c.client.Session(creds.appendMetadata(c.ctx), grpc.UseCompressor(compress.Name))
+	stream, err := c.client.Session(s.appendSessionMetadata(c.ctx, creds), grpc.UseCompressor(compress.Name))
 	if err == nil && creds.nonce != nil {
 		proofTimer := time.AfterFunc(challengeTimeout, c.cancel)
 		err = s.answerChallenge(stream, creds)

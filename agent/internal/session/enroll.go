@@ -108,6 +108,14 @@ func (creds connCredentials) appendMetadata(ctx context.Context) context.Context
 	return ctx
 }
 
+// appendSessionMetadata adds the outgoing gRPC metadata of a Session stream to ctx.
+func (s *Session) appendSessionMetadata(ctx context.Context, creds connCredentials) context.Context {
+	if s.cfg.OwnAccountsOnly {
+		ctx = metadata.AppendToOutgoingContext(ctx, "fairlead-dynamic-accounts", "false")
+	}
+	return creds.appendMetadata(ctx)
+}
+
 // ensureCertificate returns the certificate for the agent's enrollment token, enrolling or renewing if necessary. If
 // renewal fails, it returns the current certificate for as long as that is valid.
 func (s *Session) ensureCertificate(ctx context.Context, address string) (*tls.Certificate, error) {

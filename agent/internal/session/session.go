@@ -83,6 +83,8 @@ type Config struct {
 	// ListProblems returns new messages for the problems of the configuration and the accounts. If it is nil, the agent
 	// sends no problem reports.
 	ListProblems func() []*linkv1.Problem
+	// OwnAccountsOnly asks bridges to send no dynamic accounts.
+	OwnAccountsOnly bool
 	// AssignmentHandler handles the dynamic accounts that bridges assign. If it is nil, assignments are ignored.
 	AssignmentHandler AssignmentHandler
 	// CheckHandover runs a bridge's handover check. If it is nil, every check fails.
