@@ -46,12 +46,15 @@ type bindingFixture struct {
 }
 
 func newBindingFixture(t *testing.T, requireApproval bool) *bindingFixture {
+	return newBindingFixtureWith(t, 1, map[string]any{"requireMoveApproval": requireApproval})
+}
+
+// newBindingFixtureWith starts a fixture whose bridges have the given accounts section.
+func newBindingFixtureWith(t *testing.T, bridges int, accounts map[string]any) *bindingFixture {
 	f := &bindingFixture{cliProgram: testenv.Program(t, testenv.CLIProgram)}
 	f.fixture = newFixture(t, testenv.Options{Cluster: testenv.EmbeddedCluster, Clusters: 2, Vault: true,
 		Clouddriver: testenv.NoClouddriver, WithoutKubectl: true, Database: testenv.MariaDBDatabase,
-		ConfigureBridge: func(config map[string]any) {
-			config["accounts"] = map[string]any{"requireMoveApproval": requireApproval}
-		}})
+		Bridges: bridges, ConfigureBridge: func(config map[string]any) { config["accounts"] = accounts }})
 	must.NoError(t, f.Stop(t.Context(), "agent", 1, false))
 	var err error
 	f.db, err = sql.Open("mysql", f.MySQL.DSN)

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/internal/clusterid"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -14,7 +16,7 @@ import (
 // This file binds an account name to its cluster. The binding is stored with the declaration and lasts until the
 // account is removed, by a user or after accounts.removeAfter. A disconnected agent does not free the name. Otherwise
 // an agent that was misconfigured with the name would take over the account, its pipelines and its rows whenever the
-// correct agent restarts. See cluster_move.go for how a name moves to another cluster.
+// correct agent restarts. See cluster_move.go and agent_binding.go for how a name moves to another cluster.
 
 // clusterConflictKey identifies an agent instance and the account that it declared.
 type clusterConflictKey struct{ account, instance string }
@@ -23,23 +25,30 @@ type clusterConflictKey struct{ account, instance string }
 // agents stay rejected until they declare their accounts again.
 const maxClusterConflicts = 10_000
 
-// checkClusterBinding returns the reason to reject a declaration whose name is bound to another cluster, and records
-// the conflict. It returns "" if there is no conflict. existing is nil for a new account.
-func (r *Registry) checkClusterBinding(agent *linkv1.Agent, existing *accountEntry, d *linkv1.Account) string {
+// checkBinding returns the reason to reject a claim whose name is bound to another cluster or agent, and records the
+// conflict. It returns "" if there is no conflict, or if the claim replaces the account at the time now. existing is
+// nil for a new account.
+func (r *Registry) checkBinding(agent *linkv1.Agent, existing *accountEntry, c claim,
+	now time.Time) (reason string, isReplacement bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	key := clusterConflictKey{d.GetName(), agent.GetInstance()}
-	if r.matchesBinding(existing, d) {
+	key := clusterConflictKey{c.name(), agent.GetInstance()}
+	matches := r.matchesBinding(existing, c)
+	if matches || r.isReplaceable(existing, c, now) {
 		delete(r.clusterConflicts, key)
-		return ""
+		return "", !matches
 	}
+
 	if len(r.clusterConflicts) >= maxClusterConflicts {
 		clear(r.clusterConflicts)
 	}
-	r.clusterConflicts[key] = d
+	r.clusterConflicts[key] = &c
+	if replaceAfter := r.policyFor(c.name()).ReplaceAfter; replaceAfter > 0 && !c.isDynamic() {
+		return describeAgentConflict(existing, c, replaceAfter), false
+	}
 	return fmt.Sprintf("name: %s. The existing cluster was declared by agent %s",
-		clusterid.DescribeConflict(key.account, existing.Declaration.GetCluster(), d.GetCluster()),
-		existing.DeclaringAgent)
+		clusterid.DescribeConflict(key.account, existing.Declaration.GetCluster(), c.declaration.GetCluster()),
+		existing.DeclaringAgent), false
 }
 
 // HasClusterConflict reports whether an agent's declaration was rejected because the name is bound to another cluster.
@@ -53,26 +62,31 @@ func (r *Registry) HasClusterConflict(name, instance string) bool {
 func (r *Registry) IsConflictResolved(name, instance string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	d := r.clusterConflicts[clusterConflictKey{name, instance}]
-	if d == nil || r.removalsInProgress[name] {
+	c := r.clusterConflicts[clusterConflictKey{name, instance}]
+	if c == nil || r.removalsInProgress[name] {
 		return false
 	}
-	return r.matchesBinding(r.accounts[name], d)
+	existing := r.accounts[name]
+	return r.matchesBinding(existing, *c) || r.isReplaceable(existing, *c, time.Now())
 }
 
-// MatchesBinding reports whether the cluster of a declaration may use the account's name now.
-func (r *Registry) MatchesBinding(d *linkv1.Account) bool {
+// MatchesBinding reports whether an agent and the cluster of its declaration may use the account's name now.
+func (r *Registry) MatchesBinding(d *linkv1.Account, key identity.AgentKey) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.matchesBinding(r.accounts[d.GetName()], d)
+	return r.matchesBinding(r.accounts[d.GetName()], claim{d, key})
 }
 
-// matchesBinding reports whether d is for the cluster that the name is bound to, or for one that it may move to.
-func (r *Registry) matchesBinding(existing *accountEntry, d *linkv1.Account) bool {
+// matchesBinding reports whether a claim satisfies both the agent binding and the cluster binding.
+func (r *Registry) matchesBinding(existing *accountEntry, c claim) bool {
 	if existing == nil {
 		return true
 	}
-	bound := existing.Declaration
+	return r.matchesAgent(existing, c) && r.matchesCluster(existing.Declaration, c.declaration)
+}
+
+// matchesCluster reports whether d is for the cluster that the name is bound to, or for one that it may move to.
+func (r *Registry) matchesCluster(bound, d *linkv1.Account) bool {
 	if clusterid.IsSame(bound.GetCluster(), d.GetCluster()) || isMoveApproved(bound, d) {
 		return true
 	}

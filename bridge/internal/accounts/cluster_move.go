@@ -46,7 +46,7 @@ func (r *Registry) storeMoveApproval(ctx context.Context, name, cluster string) 
 			d.ApprovedCluster = ""
 			d.MovedFrom = nil
 		}
-		return encodeDeclaration(d, entry.owner)
+		return entry.encodeDeclaration()
 	})
 	if err != nil {
 		return false, err
@@ -77,16 +77,21 @@ func unapprovedOrigin(bound, next *linkv1.Account) []string {
 }
 
 // moveAuditEntry returns the audit entry for replacing existing with next, or nil if the cluster stays the same.
-func (r *Registry) moveAuditEntry(existing, next *accountEntry) *store.AuditEntry {
+// isReplacement is true if Policy.ReplaceAfter has admitted next, which is recorded even for the same cluster.
+func (r *Registry) moveAuditEntry(existing, next *accountEntry, isReplacement bool) *store.AuditEntry {
 	if existing == nil {
 		return nil
 	}
 	from, to := existing.Declaration, next.Declaration
-	if clusterid.IsSame(from.GetCluster(), to.GetCluster()) {
+	if !isReplacement && clusterid.IsSame(from.GetCluster(), to.GetCluster()) {
 		return nil
 	}
-	detail := fmt.Sprintf("approved=%t from=%q to=%q", isMoveApproved(from, to), clusterid.Format(from.GetCluster()),
+	isApproved := isReplacement || isMoveApproved(from, to)
+	detail := fmt.Sprintf("approved=%t from=%q to=%q", isApproved, clusterid.Format(from.GetCluster()),
 		clusterid.Format(to.GetCluster()))
+	if isReplacement {
+		detail += " policy=replaceAfter"
+	}
 	return &store.AuditEntry{
 		Actor:       truncate.Text("agent "+next.DeclaringAgent, 255),
 		Bridge:      truncate.Text(r.opts.BridgeName, 190),

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -73,7 +74,7 @@ func TestClusterMove_RequiresApproval(t *testing.T) {
 	}
 	expectAccepted(t, r, &linkv1.Account{Cluster: a})
 	expectAccepted(t, r, &linkv1.Account{Cluster: b})
-	if r.MatchesBinding(&linkv1.Account{Name: "prod", Cluster: a, FormerCluster: b}) {
+	if r.MatchesBinding(&linkv1.Account{Name: "prod", Cluster: a, FormerCluster: b}, identity.AgentKey{}) {
 		t.Error("the account can return without another approval")
 	}
 	expectMoves(t, d, `approved=true from="ca:a uid:a" to="ca:b uid:b"`)

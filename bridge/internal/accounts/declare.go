@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/accountname"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -26,6 +27,8 @@ type Scope interface {
 	TeamPatterns() []string
 	// ManagerPatterns returns the account patterns of the manager, of either role, that issued the token, or nil.
 	ManagerPatterns() []string
+	// AgentKey distinguishes the agent from others with the same subject.
+	AgentKey() identity.AgentKey
 }
 
 // Declare validates and stores an agent's account declarations. It returns one linkv1.AccountVerdict for each
@@ -81,7 +84,7 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 // applyDeclaration retries storeDeclaration after concurrent changes, and resets the access report after a takeover.
 func (r *Registry) applyDeclaration(ctx context.Context, agent *linkv1.Agent, scope Scope,
 	dynamicAccounts DynamicAccounts, d *linkv1.Account) (reason string, err error) {
-	previous := r.Declaration(d.GetName())
+	previous := r.findEntry(d.GetName())
 	for range maxDeclareAttempts {
 		err = r.writeWithRepair(ctx, d.GetName(), func() (err error) {
 			reason, err = r.storeDeclaration(ctx, agent, scope, dynamicAccounts, d)
@@ -92,13 +95,24 @@ func (r *Registry) applyDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 		}
 	}
 
-	isTakeover := previous.GetDynamic() != 0 && d.GetDynamic() == 0
-	if err != nil || reason != "" || !isTakeover {
+	if err != nil || reason != "" || !isTakeover(previous, claim{d, scope.AgentKey()}) {
 		return reason, err
 	}
-	// The account's own agent has not lost the permissions of the kubeconfig that it replaces.
+	// The new agent has not lost the permissions of the kubeconfig or the agent that it replaces.
 	_, err = r.editFacts(ctx, d.GetName(), func(facts *linkv1.Facts) { facts.Access = nil })
 	return "", err
+}
+
+// isTakeover reports whether an accepted claim has replaced a dynamic account, or the agent that an account was bound
+// to. previous is nil for a new account.
+func isTakeover(previous *accountEntry, c claim) bool {
+	if previous == nil || c.isDynamic() {
+		return false
+	}
+	if previous.Declaration.GetDynamic() != 0 {
+		return true
+	}
+	return previous.agent.Key != "" && previous.agent.Key != c.key.ID
 }
 
 // withAgentZone returns d with the agent's zone, so that groups can select the account by zone while its agent is
@@ -133,14 +147,29 @@ func checkNameAndScope(name string, scope Scope) string {
 func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, scope Scope,
 	dynamicAccounts DynamicAccounts, d *linkv1.Account) (reason string, err error) {
 	name, declaredBy := d.GetName(), agentName(agent)
+	c := claim{d, scope.AgentKey()}
+	if reason := r.checkAgentKey(c); reason != "" {
+		return reason, nil
+	}
+	refreshedAt, err := r.refreshForReplacement(ctx, c)
+	if err != nil {
+		return "", err
+	}
+
 	minRevision := r.minRevision(name)
 	r.mu.Lock()
 	existing, removing := r.accounts[name], r.removalsInProgress[name]
 	r.mu.Unlock()
-	if reason := r.checkClusterBinding(agent, existing, d); reason != "" {
+	reason, isReplacement := r.checkBinding(agent, existing, c, refreshedAt)
+	if reason != "" {
 		return reason, nil
 	}
-	d = r.policyFor(name).applyTo(withAgentZone(agent, withClusterBinding(existing, d)))
+	if isReplacement {
+		d = withClusterBinding(nil, d)
+	} else {
+		d = withClusterBinding(existing, d)
+	}
+	d = r.policyFor(name).applyTo(withAgentZone(agent, d))
 	if reason, err := r.checkTeamDeclaration(scope, dynamicAccounts, d); reason != "" || err != nil {
 		return reason, err
 	}
@@ -148,13 +177,15 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 		return reason, err
 	}
 	owner := withManagerPrefix(r.ownerAfter(existing, scope), scope)
+	binding := r.agentBindingAfter(existing, c)
 	if existing != nil && !removing && existing.DeclaringAgent == declaredBy && proto.Equal(existing.Declaration, d) &&
-		!r.changesManager(existing, owner) {
+		existing.agent == binding && !r.changesManager(existing, owner) {
 		return "", nil
 	}
 	next := &accountEntry{
 		Account:          Account{Declaration: proto.CloneOf(d), DeclaringAgent: declaredBy},
 		owner:            owner,
+		agent:            binding,
 		declarationBytes: proto.Size(d),
 	}
 	previousBytes := 0
@@ -173,7 +204,7 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 		}
 	}
 	// The JSON encoding does not have to be canonical, because the registry compares decoded messages.
-	text, err := encodeDeclaration(d, next.owner)
+	text, err := next.encodeDeclaration()
 	if err != nil {
 		return fmt.Sprintf("cannot store the declaration of account %q: %v", name, err), nil
 	}
@@ -184,13 +215,12 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 			return false
 		}
 		current, _ = decodeRow(row) // A declaration repairs a row that cannot be decoded.
-		return current == nil ||
-			existing != nil && current.owner == existing.owner && proto.Equal(current.Declaration, existing.Declaration)
+		return current == nil || current.hasSameDeclaration(existing)
 	}}
 	if d.GetDynamic() != 0 && dynamicAccounts != nil {
 		checks.Admission = dynamicAccounts.Admission()
 	}
-	checks.AuditEntry = r.moveAuditEntry(existing, next)
+	checks.AuditEntry = r.moveAuditEntry(existing, next, isReplacement)
 	row, err := r.opts.Store.PutAccount(ctx, name, text, declaredBy, checks)
 	if restoreErr != nil {
 		return "", restoreErr

@@ -23,10 +23,21 @@ type accountEntry struct {
 	revision         uint64 // revision of the database row
 	lastWriteSeq     uint64 // value of Registry.writeSeq when this bridge last changed the account
 
+	// agent is the key that Policy.ReplaceAfter has bound the account to.
+	agent agentBinding
+
 	// lostRevision is the revision before a restore reverted the row, or 0. See markRestored.
 	lostRevision uint64
 	// cachedAt is when the entry was stored in memory. Its row was committed before that.
 	cachedAt time.Time
+}
+
+// hasSameDeclaration reports whether two entries agree in all that encodeDeclaration stores. other may be nil.
+func (a *accountEntry) hasSameDeclaration(other *accountEntry) bool {
+	if other == nil {
+		return false
+	}
+	return a.owner == other.owner && a.agent == other.agent && proto.Equal(a.Declaration, other.Declaration)
 }
 
 // hasVisibleChange reports whether Clouddriver would see a difference between a and b. It compares the declarations and
@@ -113,6 +124,10 @@ func decodeRow(row store.Account) (*accountEntry, error) {
 	// Ignore unknown fields, because a newer bridge may have written the row.
 	lenient := protojson.UnmarshalOptions{DiscardUnknown: true}
 	if err := lenient.Unmarshal([]byte(row.DeclarationJSON), a.Declaration); err != nil {
+		return nil, err
+	}
+	var err error
+	if a.agent, err = decodeAgentBinding(row.DeclarationJSON); err != nil {
 		return nil, err
 	}
 	if row.ClusterInfoJSON != "" && row.ClusterInfoJSON != "{}" {

@@ -1,6 +1,7 @@
 package accounts
 
 import (
+	"fmt"
 	"log/slog"
 	"testing"
 	"time"
@@ -33,6 +34,9 @@ func (c *fakeDirectory) LocalSessions(account string) []*store.Agent {
 }
 func (c *fakeDirectory) RemoteSessions(account string) []*store.Agent {
 	return sessionsIfServed(c.remoteAccount, account)
+}
+func (c *fakeDirectory) IsServed(account string) bool {
+	return account == c.localAccount || account == c.remoteAccount
 }
 func (c *fakeDirectory) LastServedAt(account string) time.Time { return c.lastServed[account] }
 func (c *fakeDirectory) PollingSince() time.Time               { return c.pollingSince }
@@ -77,4 +81,74 @@ func TestExpiredAccounts_HonorsRemoveAfter(t *testing.T) {
 	if names := served.expiredAccounts(now.Add(time.Hour)); names != nil {
 		t.Errorf("recently served accounts would be removed: %v", names)
 	}
+}
+
+// newExpiryRegistry returns a registry that has polled for a week, in which only the account "served" is connected.
+func newExpiryRegistry(now time.Time, opts Options, disconnectedFor map[string]time.Duration) *Registry {
+	opts.Directory = &fakeDirectory{localAccount: "served", pollingSince: now.Add(-7 * 24 * time.Hour)}
+	opts.Log = slog.New(slog.DiscardHandler)
+	r := New(opts)
+	r.loaded = true
+	for name, duration := range disconnectedFor {
+		r.accounts[name] = &accountEntry{Account: Account{Declaration: &linkv1.Account{Name: name},
+			LastSeen: now.Add(-duration)}}
+	}
+	return r
+}
+
+func expectExpired(t *testing.T, r *Registry, now time.Time, want ...string) {
+	t.Helper()
+	if diff := cmp.Diff(want, r.expiredAccounts(now)); diff != "" {
+		t.Errorf("expired accounts (-want +got):\n%s", diff)
+	}
+}
+
+func TestExpiredAccounts_PolicyOverridesRemoveAfter(t *testing.T) {
+	now := time.Now()
+	policies := map[string]Policy{
+		"edge":        {RemoveAfter: new(time.Hour)},
+		"permanent":   {RemoveAfter: new(time.Duration(0))},
+		"replaceable": {ReplaceAfter: 72 * time.Hour},
+	}
+	for global, want := range map[time.Duration][]string{0: {"edge"}, 24 * time.Hour: {"edge", "other"}} {
+		opts := Options{DisconnectedRetention: global, PolicyFor: func(name string) Policy { return policies[name] }}
+		r := newExpiryRegistry(now, opts, map[string]time.Duration{"served": 0, "edge": 2 * time.Hour,
+			"other": 30 * time.Hour, "permanent": 40 * time.Hour, "replaceable": 50 * time.Hour})
+		expectExpired(t, r, now, want...)
+	}
+}
+
+func TestExpiredAccounts_KeepsFleetDuringOutage(t *testing.T) {
+	now := time.Now()
+	opts := Options{DisconnectedRetention: time.Hour}
+
+	t.Run("no agent is connected", func(t *testing.T) {
+		r := newExpiryRegistry(now, opts, map[string]time.Duration{"a": 30 * time.Hour, "b": 90 * time.Hour})
+		expectExpired(t, r, now)
+	})
+	t.Run("the only account is no fleet", func(t *testing.T) {
+		expectExpired(t, newExpiryRegistry(now, opts, map[string]time.Duration{"a": 30 * time.Hour}), now, "a")
+	})
+	t.Run("most agents disconnected together", func(t *testing.T) {
+		fleet := map[string]time.Duration{"served": 0}
+		for i := range 3 {
+			fleet[fmt.Sprint("edge-", i)] = 30*time.Hour + time.Duration(i)*time.Minute
+		}
+		r := newExpiryRegistry(now, opts, fleet)
+		expectExpired(t, r, now)
+
+		// The first agent that returns does not expire the others.
+		r.opts.Directory.(*fakeDirectory).remoteAccount = "edge-0"
+		expectExpired(t, r, now.Add(time.Minute))
+		expectExpired(t, r, now.Add(61*time.Minute), "edge-1", "edge-2")
+	})
+}
+
+func TestExpiredAccounts_CountsFromRestore(t *testing.T) {
+	now := time.Now()
+	r := newExpiryRegistry(now, Options{DisconnectedRetention: 24 * time.Hour},
+		map[string]time.Duration{"served": 0, "edge": 90 * time.Hour})
+	r.restoredAt = now.Add(-2 * time.Hour)
+	expectExpired(t, r, now)
+	expectExpired(t, r, now.Add(23*time.Hour), "edge")
 }

@@ -27,8 +27,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // prefixScope allows the names that start with one of its prefixes.
 type prefixScope []string
 
-func (prefixScope) ManagerPatterns() []string { return nil }
-func (prefixScope) TeamPatterns() []string    { return nil }
+func (prefixScope) AgentKey() identity.AgentKey { return identity.AgentKey{} }
+func (prefixScope) ManagerPatterns() []string   { return nil }
+func (prefixScope) TeamPatterns() []string      { return nil }
 
 func (s prefixScope) DenialReason(name string) string {
 	if slices.ContainsFunc(s, func(p string) bool { return strings.HasPrefix(name, p) }) {

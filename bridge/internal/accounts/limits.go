@@ -7,8 +7,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/encoding/protojson"
-
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // This file limits the accounts that agents can declare. The limits are needed because every bridge and every
@@ -96,18 +94,29 @@ func newOverLimitCounter(r prometheus.Registerer) *prometheus.CounterVec {
 // Older bridges ignore it.
 const ownerJSONKey = "@broughtBy"
 
-// encodeDeclaration returns the JSON to store for a declaration and its owner.
-func encodeDeclaration(d *linkv1.Account, owner string) (string, error) {
-	text, err := protojson.Marshal(d)
-	if err != nil || owner == "" {
-		return string(text), err
-	}
-	value, err := json.Marshal(owner)
+// encodeDeclaration returns the JSON to store for an entry's declaration, owner and agent binding.
+func (a *accountEntry) encodeDeclaration() (string, error) {
+	text, err := protojson.Marshal(a.Declaration)
 	if err != nil {
 		return "", err
 	}
-	// Append the owner key to the JSON object. The comma is valid because a declaration always has a name.
-	return strings.TrimSuffix(string(text), "}") + `,"` + ownerJSONKey + `":` + string(value) + "}", nil
+	extras := map[string]any{}
+	if a.owner != "" {
+		extras[ownerJSONKey] = a.owner
+	}
+	if a.agent.Key != "" {
+		extras[agentBindingJSONKey] = a.agent
+	}
+	if len(extras) == 0 {
+		return string(text), nil
+	}
+
+	extraText, err := json.Marshal(extras)
+	if err != nil {
+		return "", err
+	}
+	// Merge the two JSON objects. The comma is valid because a declaration always has a name.
+	return strings.TrimSuffix(string(text), "}") + "," + strings.TrimPrefix(string(extraText), "{"), nil
 }
 
 // decodeOwner returns the identity that first declared the account, or "" if it was not recorded.

@@ -3,6 +3,7 @@ package accounts
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -18,6 +19,11 @@ type Policy struct {
 	Cache *linkv1.CachePolicy
 	// CustomResources are added to those that the agent declares. The agent's entry takes precedence for the same kind.
 	CustomResources []*linkv1.CustomResource
+	// ReplaceAfter binds the account to its agent's key, until the account has been disconnected for this long. Zero
+	// leaves only the cluster binding.
+	ReplaceAfter time.Duration
+	// RemoveAfter overrides Options.DisconnectedRetention, unless it is nil.
+	RemoveAfter *time.Duration
 }
 
 func (r *Registry) policyFor(account string) Policy {
@@ -25,6 +31,12 @@ func (r *Registry) policyFor(account string) Policy {
 		return Policy{}
 	}
 	return r.opts.PolicyFor(account)
+}
+
+// CoversReplaceableAccounts reports whether one of an identity's patterns falls under a policy with ReplaceAfter. The
+// agents of different clusters share such an identity. A wider pattern, such as "*", does not count.
+func (r *Registry) CoversReplaceableAccounts(patterns []string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return r.policyFor(pattern).ReplaceAfter > 0 })
 }
 
 // ApplyPolicy returns a declaration with the settings that the bridge configuration adds to it.

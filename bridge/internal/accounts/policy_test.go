@@ -9,14 +9,16 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/testing/protocmp"
 
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 type allowAllScope struct{}
 
-func (allowAllScope) ManagerPatterns() []string  { return nil }
-func (allowAllScope) TeamPatterns() []string     { return nil }
-func (allowAllScope) DenialReason(string) string { return "" }
+func (allowAllScope) AgentKey() identity.AgentKey { return identity.AgentKey{} }
+func (allowAllScope) ManagerPatterns() []string   { return nil }
+func (allowAllScope) TeamPatterns() []string      { return nil }
+func (allowAllScope) DenialReason(string) string  { return "" }
 
 func (allowAllScope) Subject() string { return "everyone" }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/dirty"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/wake"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // Registry holds all accounts. It is safe for concurrent use.
@@ -69,8 +68,8 @@ type Registry struct {
 	pausedAt map[string]time.Time
 	// waitingForArmory holds the paused accounts that the Armory Scale Agent still serves.
 	waitingForArmory map[string]time.Time
-	// clusterConflicts holds the declarations that were rejected because their name is bound to another cluster.
-	clusterConflicts map[clusterConflictKey]*linkv1.Account
+	// clusterConflicts holds the claims that were rejected because their name is bound to another cluster or agent.
+	clusterConflicts map[clusterConflictKey]*claim
 	// removalsInProgress holds the accounts that this bridge is removing.
 	removalsInProgress map[string]bool
 	// unfinishedRemovals holds the accounts that another bridge had started to remove or release, and had not finished,
@@ -78,6 +77,8 @@ type Registry struct {
 	unfinishedRemovals map[string]bool
 	// tombstones holds the removal time of each removed account whose database row still exists. See purgeTombstones.
 	tombstones map[string]time.Time
+	// restoredAt and outageSeenAt are the last database restore and the last suspected outage. Both delay expiry.
+	restoredAt, outageSeenAt time.Time
 }
 
 // New returns an empty registry. Run loads the accounts.
@@ -99,7 +100,7 @@ func New(opts Options) *Registry {
 		releasedAt:         map[string]time.Time{},
 		pausedAt:           map[string]time.Time{},
 		waitingForArmory:   map[string]time.Time{},
-		clusterConflicts:   map[clusterConflictKey]*linkv1.Account{},
+		clusterConflicts:   map[clusterConflictKey]*claim{},
 	}
 	r.cursor.HasUnloggedColumns = true // A stale last-seen time could expire an account early.
 	index := builtin.Options{Store: opts.Store, GroupNames: opts.GroupNames, IsServedByArmory: r.isServedByArmory,

@@ -93,7 +93,7 @@ func (r *Registry) repairRow(ctx context.Context, name string) error {
 	if !isRestored {
 		return nil
 	}
-	declaration, err := encodeDeclaration(entry.Declaration, entry.owner)
+	declaration, err := entry.encodeDeclaration()
 	if err != nil {
 		return fmt.Errorf("cannot encode account %q: %w", name, err)
 	}

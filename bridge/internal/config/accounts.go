@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+	"k8s.io/utils/ptr"
 
 	"github.com/fairlead/fairlead/internal/accountname"
+	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// AccountPolicy holds the log level, limits and health settings for the matching accounts. CachePolicy controls what is
-// cached.
+// AccountPolicy holds the log level, limits, health and life cycle settings for the matching accounts. CachePolicy
+// controls what is cached.
 type AccountPolicy struct {
 	// Accounts are name patterns, with * as a wildcard.
 	Accounts []string
@@ -21,7 +23,18 @@ type AccountPolicy struct {
 	LogLevel string
 	Limits   AccountLimits
 	Health   AccountHealth
+	// ReplaceAfter is how long an account must be disconnected before another agent may take it. Zero means never.
+	ReplaceAfter time.Duration
+	// RemoveAfter overrides accounts.removeAfter, unless it is nil.
+	RemoveAfter *time.Duration
 }
+
+const (
+	// minReplaceAfter exceeds the time that an agent needs to move to another bridge.
+	minReplaceAfter = 30 * time.Second
+	// minPolicyRemoveAfter is how often a bridge checks for expired accounts.
+	minPolicyRemoveAfter = time.Minute
+)
 
 // AccountLimits limits an agent's requests to an account's API server. Zero selects the agent's default.
 type AccountLimits struct {
@@ -61,10 +74,38 @@ func (list *AccountPolicies) decode(r *decoder, n *yaml.Node, path string) {
 			},
 			"limits": func(fieldPath string, n *yaml.Node) { r.decodeLimits(n, fieldPath, &p.Limits) },
 			"health": func(fieldPath string, n *yaml.Node) { r.decodeAccountHealth(n, fieldPath, &p.Health) },
+			"replaceAfter": func(fieldPath string, n *yaml.Node) {
+				p.ReplaceAfter = ptr.Deref(r.decodeDisconnectedPeriod(n, fieldPath, minReplaceAfter), 0)
+			},
+			"removeAfter": func(fieldPath string, n *yaml.Node) {
+				p.RemoveAfter = r.decodeDisconnectedPeriod(n, fieldPath, minPolicyRemoveAfter)
+			},
 		})
+		if removeAfter := ptr.Deref(p.RemoveAfter, 0); removeAfter > 0 && removeAfter < p.ReplaceAfter {
+			r.addProblem(item, fieldPath+".removeAfter",
+				"invalid value %s: must be at least replaceAfter (%s), because a removal frees the name for any agent",
+				removeAfter, p.ReplaceAfter)
+		}
 		r.validateAccountPatterns(item, fieldPath+".accounts", p.Accounts)
 		return p
 	})
+}
+
+// decodeDisconnectedPeriod returns a duration that is zero or at least minimum. It returns nil if there is none.
+func (r *decoder) decodeDisconnectedPeriod(n *yaml.Node, path string, minimum time.Duration) *time.Duration {
+	if yamltree.IsNull(n) {
+		return nil
+	}
+	var period time.Duration
+	if err := setFromString(&period, n.Value); err != nil {
+		r.addProblem(n, path, "%v", err)
+		return nil
+	}
+	if period != 0 && period < minimum {
+		r.addProblem(n, path, "invalid value %s: must be at least %s; use 0s for never", period, minimum)
+		return nil
+	}
+	return &period
 }
 
 func (r *decoder) decodeLimits(n *yaml.Node, path string, l *AccountLimits) {

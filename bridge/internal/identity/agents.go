@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -90,10 +91,12 @@ func (a *AgentAuthenticator) identifyByCertificate(ctx context.Context, chain []
 	if authority := a.cfg.Authority(); authority != nil {
 		tokenID, err := authority.verifyClientCertificate(leaf, agentURIHost, now)
 		if err == nil {
+			key := keyOfCertificate(leaf, tokenID)
 			id, err := a.cfg.Tokens.AgentIdentity(ctx, tokenID)
 			if err == nil {
-				id.CheckKey, err = a.cfg.Tokens.admitKey(ctx, keyOfCertificate(leaf, tokenID))
+				id.CheckKey, err = a.cfg.Tokens.admitKey(ctx, key)
 			}
+			id.keyHash = hex.EncodeToString(key.Hash)
 			id.Name = "certificate of token " + tokenID
 			return id, err
 		}

@@ -58,6 +58,13 @@ type Identity struct {
 	// It is nil unless the built-in CA issued the agent's certificate.
 	CheckKey func(agentName string) error
 
+	// AuthenticatedAt is when an agent opened its session.
+	AuthenticatedAt time.Time
+	// OwnAccountsOnly is set for an agent that must not receive dynamic accounts.
+	OwnAccountsOnly bool
+
+	// keyHash identifies the public key of a certificate that the built-in CA issued.
+	keyHash string
 	// creatorPatterns is TokenSpec.ManagerPatterns of an agent's token.
 	creatorPatterns []string
 	// matchedRules are the rules that accepted an OIDC token.
@@ -78,6 +85,30 @@ func (i Identity) Subject() string {
 	hash := sha256.Sum256([]byte(strings.Join(i.Qualifiers, "\n")))
 	return i.Name + " " + hex.EncodeToString(hash[:12])
 }
+
+// AgentKey distinguishes an agent from the other agents that enrolled with the same token.
+type AgentKey struct {
+	// ID is the same for replicas that share a stored key, and survives renewals and token rotations. It is empty if the
+	// agent presented only its token.
+	ID string
+	// VerifiedAt is when the agent opened its session.
+	VerifiedAt time.Time
+}
+
+// AgentKey returns the key of an agent. For a custom certificate or a service account, its ID is the subject.
+func (i Identity) AgentKey() AgentKey {
+	if i.TokenID == "" {
+		return AgentKey{ID: i.Subject(), VerifiedAt: i.AuthenticatedAt}
+	}
+	return AgentKey{ID: i.keyHash, VerifiedAt: i.AuthenticatedAt}
+}
+
+// OwnAccountsOnlyReason explains Identity.OwnAccountsOnly, after a subject such as "the agent".
+const OwnAccountsOnlyReason = "accepts no dynamic accounts, because it has dynamicAccountsEnabled: false, " +
+	"or its token is for accounts with accounts.policies[].replaceAfter"
+
+// AcceptsDynamicAccounts reports whether an agent may receive the kubeconfigs of dynamic accounts.
+func (i Identity) AcceptsDynamicAccounts() bool { return !i.OwnAccountsOnly }
 
 // Actor returns the name under which the identity's actions are recorded and shown.
 func (i Identity) Actor() string { return cmp.Or(i.DisplayName, i.Name) }

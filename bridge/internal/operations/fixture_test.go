@@ -41,9 +41,10 @@ type fixture struct {
 
 type allowAll struct{}
 
-func (allowAll) ManagerPatterns() []string  { return nil }
-func (allowAll) TeamPatterns() []string     { return nil }
-func (allowAll) DenialReason(string) string { return "" }
+func (allowAll) AgentKey() identity.AgentKey { return identity.AgentKey{} }
+func (allowAll) ManagerPatterns() []string   { return nil }
+func (allowAll) TeamPatterns() []string      { return nil }
+func (allowAll) DenialReason(string) string  { return "" }
 
 func (allowAll) Subject() string { return "everyone" }
 

@@ -200,10 +200,13 @@ func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
 	return registry.IsReleased(account) != wasReleased || registry.IsConflictResolved(account, sess.agent.GetInstance())
 }
 
-// servesFormerCluster reports whether the session serves an account that has since moved to another cluster. The caller
-// must hold sess.mu.
+// servesFormerCluster reports whether the session serves an account that has since moved to another cluster or agent.
+// The caller must hold sess.mu.
 func (sess *session) servesFormerCluster(d *linkv1.Account) bool {
-	return sess.accounts.get(d.GetName()).isAccepted && !sess.service.cfg.Accounts.MatchesBinding(d)
+	if !sess.accounts.get(d.GetName()).isAccepted {
+		return false
+	}
+	return !sess.service.cfg.Accounts.MatchesBinding(d, sess.identity.AgentKey())
 }
 
 // retryManagerRejections checks the rejected accounts of managers' agents again. Their limits depend on groups and on

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
@@ -83,6 +84,9 @@ func (sess *session) admitHandoverCheck(ctx context.Context, check *linkv1.Hando
 	}
 	if assign.GetAccount() != check.GetAccount() {
 		return fmt.Errorf("the check has the definition of account %q", assign.GetAccount())
+	}
+	if !sess.identity.AcceptsDynamicAccounts() {
+		return errors.New("the agent " + identity.OwnAccountsOnlyReason)
 	}
 	if sess.identity.ActsForTeam() {
 		return errors.New("a team issued the agent's token, so the agent must not receive the account's kubeconfig")

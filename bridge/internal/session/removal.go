@@ -41,6 +41,17 @@ func (a *actionRunner) removeAccounts(ctx context.Context, names []string) ([]*l
 			sess.recordRejection(rejectedRemoval, name, verdict.GetReason())
 			continue
 		}
+		keptReason, err := registry.CheckAgentRemoval(ctx, name, sess.identity.AgentKey())
+		if err != nil {
+			retryErr = err
+			break
+		}
+		if keptReason != "" {
+			verdict.Reason = keptReason
+			verdicts = append(verdicts, verdict)
+			sess.recordRejection(rejectedRemoval, name, keptReason)
+			continue
+		}
 		others, err := a.otherAgentsServing(ctx, name)
 		if errors.Is(err, errAgentNotInDirectory) {
 			retryErr = err

@@ -297,10 +297,12 @@ func (s *Service) openSession(stream agentv1.AgentService_SessionServer) (stream
 	}
 	s.unauthenticatedConns.markAuthenticated(stream.Context())
 
+	id, isShared := s.restrictIdentity(stream.Context(), id)
 	sess, err := newSession(s, stream, id)
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
+	sess.isIdentityShared = isShared
 	if err := s.addSession(sess); err != nil {
 		sess.cancel()
 		if errors.Is(err, errBusy) {
@@ -351,7 +353,7 @@ func (s *Service) registerProcess(sess *session) (previous *session, idConflict 
 		previous = nil
 	}
 	first := s.sessionsByInstanceID[instanceID]
-	if first == nil || first.identity.Subject() == sess.identity.Subject() {
+	if first == nil || first.processOwner() == sess.processOwner() {
 		s.sessionsByInstanceID[instanceID] = sess
 		return previous, false
 	}

@@ -27,6 +27,9 @@ import (
 
 // session is the bridge's side of one agent connection.
 type session struct {
+	// isIdentityShared is true if the agents of different clusters share the identity. It never changes.
+	isIdentityShared bool
+
 	service    *Service
 	id         string
 	secret     string
@@ -256,7 +259,7 @@ func (sess *session) instanceID() string {
 // authenticated identity. With the instance ID alone, another agent could impersonate the process and receive its
 // operations.
 func (sess *session) processID() string {
-	subjectHash := sha256.Sum256([]byte(sess.identity.Subject()))
+	subjectHash := sha256.Sum256([]byte(sess.processOwner()))
 	instanceID := sess.instanceID()
 	if !safeInstanceID.MatchString(instanceID) {
 		sum := sha256.Sum256([]byte(instanceID))

@@ -23,6 +23,8 @@ type Agent struct {
 	ConnectedAt                             int64
 	// IssuerPatterns is Token.IssuerPatterns of the agent's token.
 	IssuerPatterns []string
+	// OwnAccountsOnly is true if the agent must not receive dynamic accounts.
+	OwnAccountsOnly bool
 	// DisconnectRequested is true if a user has requested that the session be closed, so that the agent reconnects.
 	DisconnectRequested bool
 	// DescriptionJSON is the agent's self-description (fairlead.link.v1.Agent as JSON). It is empty if the agent's
@@ -78,8 +80,7 @@ func (s *Store) queryAgents(ctx context.Context, condition string, args []any) (
 		}
 		if a.HasAgentRow {
 			bySession[a.SessionID] = &a
-			a.AccountPatterns, a.IssuerPatterns, _, err = decodePatterns(patterns)
-			return err
+			return a.decodePatterns(patterns)
 		}
 
 		if bySession[a.SessionID] == nil {
@@ -202,7 +203,7 @@ func (s *Store) putAgents(ctx context.Context, tx *sql.Tx, agents []Agent) error
 	for part := range slices.Chunk(agents, maxStatementRows) {
 		var args []any
 		for _, a := range part {
-			patterns, err := encodePatterns(a.AccountPatterns, a.IssuerPatterns, nil)
+			patterns, err := a.encodePatterns()
 			if err != nil {
 				return err
 			}

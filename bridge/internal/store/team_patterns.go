@@ -2,6 +2,7 @@ package store
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 )
 
@@ -39,4 +40,25 @@ func decodePatterns(column string) (accounts, team, manager []string, err error)
 		}
 	}
 	return accounts, team, manager, err
+}
+
+// ownAccountsOnlyMarker stores Agent.OwnAccountsOnly. To older bridges, it is a pattern that matches no account.
+const ownAccountsOnlyMarker = "limit/own-accounts"
+
+// encodePatterns returns the patterns column of an agent.
+func (a *Agent) encodePatterns() ([]byte, error) {
+	accounts := a.AccountPatterns
+	if a.OwnAccountsOnly {
+		accounts = append(slices.Clone(accounts), ownAccountsOnlyMarker)
+	}
+	return encodePatterns(accounts, a.IssuerPatterns, nil)
+}
+
+// decodePatterns is the inverse of Agent.encodePatterns.
+func (a *Agent) decodePatterns(column string) error {
+	accounts, team, _, err := decodePatterns(column)
+	a.IssuerPatterns = team
+	a.OwnAccountsOnly = slices.Contains(accounts, ownAccountsOnlyMarker)
+	a.AccountPatterns = slices.DeleteFunc(accounts, func(p string) bool { return p == ownAccountsOnlyMarker })
+	return err
 }

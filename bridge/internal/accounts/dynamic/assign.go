@@ -267,6 +267,9 @@ func (s *Service) isDraining(row store.DynamicAccount) bool {
 
 // isAssigned reports whether an account is assigned to the session's agent.
 func (sess *sessionState) isAssigned(row store.DynamicAccount) bool {
+	if !sess.Identity.AcceptsDynamicAccounts() {
+		return false
+	}
 	return State(row.State).isAssigned() && row.Placement == sess.placement &&
 		(row.Zone == "" || row.Zone == sess.Agent.GetZone()) && sess.Identity.Allows(row.Name) &&
 		(isTeamOwned(row) || !sess.Identity.ActsForTeam())

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
@@ -239,6 +240,9 @@ func isEligible(a Account, agent store.Agent) bool {
 
 // isAuthorized reports whether an agent's identity may receive the account's kubeconfig.
 func isAuthorized(a Account, agent store.Agent) bool {
+	if agent.OwnAccountsOnly {
+		return false
+	}
 	return glob.MatchAny(agent.AccountPatterns, a.Name) && (a.IsTeamOwned || len(agent.IssuerPatterns) == 0)
 }
 
@@ -251,9 +255,16 @@ func noAgentReason(a Account, agents []store.Agent) string {
 		}
 	}
 	slices.Sort(zones)
+	isLimited := func(agent store.Agent) bool {
+		isInZone := a.Zone == "" || agent.Zone == a.Zone
+		return agent.OwnAccountsOnly && isInZone && glob.MatchAny(agent.AccountPatterns, a.Name)
+	}
 	switch {
 	case len(agents) == 0:
 		return "no agent is connected"
+	case slices.ContainsFunc(agents, isLimited):
+		return fmt.Sprintf("the agent for account %q %s; connect an agent with another token and configuration",
+			a.Name, identity.OwnAccountsOnlyReason)
 	case len(zones) == 0 && slices.ContainsFunc(agents, func(agent store.Agent) bool {
 		return glob.MatchAny(agent.AccountPatterns, a.Name)
 	}):

@@ -97,6 +97,8 @@ func (p *policySet) forAccount(account string) accounts.Policy {
 	policy := cachePolicyFor(&p.cache, account)
 	policy.Settings = &linkv1.AccountSettings{}
 	if s := p.accounts.Of(account, glob.Match); s != nil {
+		policy.ReplaceAfter = s.ReplaceAfter
+		policy.RemoveAfter = s.RemoveAfter
 		policy.Settings = &linkv1.AccountSettings{
 			LogLevel:         s.LogLevel,
 			RequestRate:      s.Limits.RequestsPerSecond,

@@ -74,9 +74,10 @@ func (s observedStream) RecvMsg(m any) error {
 
 type allowAll struct{}
 
-func (allowAll) ManagerPatterns() []string  { return nil }
-func (allowAll) TeamPatterns() []string     { return nil }
-func (allowAll) DenialReason(string) string { return "" }
+func (allowAll) AgentKey() identity.AgentKey { return identity.AgentKey{} }
+func (allowAll) ManagerPatterns() []string   { return nil }
+func (allowAll) TeamPatterns() []string      { return nil }
+func (allowAll) DenialReason(string) string  { return "" }
 
 func (allowAll) Subject() string { return "everyone" }
 

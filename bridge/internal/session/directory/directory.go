@@ -148,6 +148,8 @@ type Identity interface {
 	AccountPatterns() []string
 	// TeamPatterns returns the account patterns of the team that issued the agent's token, or nil.
 	TeamPatterns() []string
+	// AcceptsDynamicAccounts reports whether the agent may receive dynamic accounts.
+	AcceptsDynamicAccounts() bool
 }
 
 // AddSession records an agent's session on this bridge. closeSession must end the session without blocking, so that the
@@ -170,6 +172,7 @@ func (d *Directory) AddSession(id string, agent *linkv1.Agent, identity Identity
 		Capability:      agent.GetCapability(),
 		AccountPatterns: identity.AccountPatterns(),
 		IssuerPatterns:  identity.TeamPatterns(),
+		OwnAccountsOnly: !identity.AcceptsDynamicAccounts(),
 		ConnectedAt:     time.Now().UnixMilli(),
 		DescriptionJSON: description,
 		HasAgentRow:     true,

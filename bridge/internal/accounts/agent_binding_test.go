@@ -1,0 +1,186 @@
+package accounts_test
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// sharedTokenAgent is one of several agents that enrolled with the same token.
+type sharedTokenAgent struct {
+	prefixScope
+
+	key identity.AgentKey
+}
+
+func (a sharedTokenAgent) AgentKey() identity.AgentKey { return a.key }
+
+// agentWithKey returns an agent whose session has been open for a day.
+func agentWithKey(id string) sharedTokenAgent {
+	return sharedTokenAgent{prefixScope{""}, identity.AgentKey{ID: id, VerifiedAt: time.Now().Add(-24 * time.Hour)}}
+}
+
+// declare declares the account "prod", and returns the reason for a rejection.
+func (a sharedTokenAgent) declare(t *testing.T, r *accounts.Registry, d *linkv1.Account) string {
+	t.Helper()
+	d.Name = "prod"
+	agent := &linkv1.Agent{Name: "host of " + a.key.ID, Instance: a.key.ID}
+	verdicts, err := r.Declare(t.Context(), agent, a, nil, []*linkv1.Account{d})
+	must.NoError(t, err)
+	return verdicts[0].GetReason()
+}
+
+func (a sharedTokenAgent) expectAccepted(t *testing.T, r *accounts.Registry, d *linkv1.Account) {
+	t.Helper()
+	if reason := a.declare(t, r, d); reason != "" {
+		t.Fatalf("agent %s was rejected: %s", a.key.ID, reason)
+	}
+}
+
+// replacementPolicy is a policy for all accounts whose replaceAfter can change.
+type replacementPolicy struct{ replaceAfter atomic.Int64 }
+
+func newReplacementPolicy(replaceAfter time.Duration) *replacementPolicy {
+	p := &replacementPolicy{}
+	p.set(replaceAfter)
+	return p
+}
+
+func (p *replacementPolicy) set(replaceAfter time.Duration) {
+	p.replaceAfter.Store(int64(replaceAfter))
+}
+
+func (p *replacementPolicy) options() accounts.Options {
+	return accounts.Options{RequireMoveApproval: true, PolicyFor: func(string) accounts.Policy {
+		return accounts.Policy{ReplaceAfter: time.Duration(p.replaceAfter.Load())}
+	}}
+}
+
+// expectNoTakeover checks that no claim gives the account "prod" in cluster a to another key.
+func expectNoTakeover(t *testing.T, r *accounts.Registry) {
+	t.Helper()
+	a, b := clusterNamed("a"), clusterNamed("b")
+	for name, d := range map[string]*linkv1.Account{
+		"another cluster":       {Cluster: b},
+		"the same cluster":      {Cluster: a},
+		"no cluster":            {},
+		"a former cluster":      {Cluster: b, FormerCluster: a},
+		"an unverified cluster": {Cluster: b, FormerCluster: a, ClusterUnverified: true},
+		"a dynamic account":     {Cluster: a, Dynamic: 1},
+	} {
+		if agentWithKey("other").declare(t, r, d) == "" {
+			t.Fatalf("another key that claims %s was accepted", name)
+		}
+	}
+}
+
+func TestAgentBinding_RejectsOtherKeysOnEveryBridge(t *testing.T) {
+	t.Parallel()
+	d := storetest.Migrated(t)
+	policy := newReplacementPolicy(time.Hour)
+	r := startRegistryWithOptions(t, d, "b1", policy.options())
+	peer := startRegistryWithOptions(t, d, "b2", policy.options())
+	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	expectNoTakeover(t, peer)
+
+	addSession(r, "s1", "prod")
+	expectNoTakeover(t, r)
+	r.Directory().RemoveSession("s1")
+	expectNoTakeover(t, r)
+	expectNoTakeover(t, startRegistryWithOptions(t, d, "restarted", policy.options()))
+
+	agentWithKey("owner").expectAccepted(t, peer, &linkv1.Account{Cluster: clusterNamed("a")})
+	expectMoves(t, d)
+}
+
+func TestAgentBinding_RejectsAgentWithoutKey(t *testing.T) {
+	t.Parallel()
+	r := startRegistryWithOptions(t, storetest.Migrated(t), "b1", newReplacementPolicy(time.Hour).options())
+	if reason := agentWithKey("").declare(t, r, &linkv1.Account{}); !strings.Contains(reason, "clouddriver.tls.pin") {
+		t.Errorf("got %q, want a rejection with a fix", reason)
+	}
+}
+
+func TestAgentBinding_BindsExistingAccountAndSurvivesApproval(t *testing.T) {
+	t.Parallel()
+	policy := newReplacementPolicy(0)
+	r := startRegistryWithOptions(t, storetest.Migrated(t), "b1", policy.options())
+	agentWithKey("replica").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+
+	policy.set(time.Hour)
+	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	_, err := r.AllowClusterMove(t.Context(), "prod", "uid:c")
+	must.NoError(t, err)
+	expectNoTakeover(t, r)
+	agentWithKey("approved").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("c")})
+}
+
+func TestAgentBinding_ProtectsDynamicAccount(t *testing.T) {
+	t.Parallel()
+	r := startRegistryWithOptions(t, storetest.Migrated(t), "b1", newReplacementPolicy(time.Hour).options())
+	agentWithKey("hub-1").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a"), Dynamic: 1})
+	agentWithKey("hub-2").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a"), Dynamic: 1})
+	if agentWithKey("other").declare(t, r, &linkv1.Account{Cluster: clusterNamed("a")}) == "" {
+		t.Error("an agent took over a dynamic account")
+	}
+}
+
+func TestAgentBinding_ReplacesOnlyDisconnectedAccount(t *testing.T) {
+	t.Parallel()
+	const replaceAfter = 2 * time.Second
+	d := storetest.Migrated(t)
+	policy := newReplacementPolicy(time.Nanosecond)
+	r := startRegistryWithOptions(t, d, "b1", policy.options())
+	peer := startRegistryWithOptions(t, d, "b2", policy.options())
+	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	addSession(r, "s1", "prod")
+	must.Eventually(t, time.Minute, "the session is stored", func() bool {
+		sessions, err := peer.Directory().QuerySessions(t.Context(), "prod")
+		return err == nil && len(sessions) > 0
+	})
+	expectNoTakeover(t, r)
+	expectNoTakeover(t, peer)
+
+	policy.set(replaceAfter)
+	rebuilt := func() *linkv1.Account { return &linkv1.Account{Cluster: clusterNamed("b")} }
+	if reason := agentWithKey("rebuilt").declare(t, peer, rebuilt()); !strings.Contains(reason, "replaceAfter") {
+		t.Errorf("got %q, want a rejection that names the policy", reason)
+	}
+	r.Directory().RemoveSession("s1")
+	must.Eventually(t, time.Minute, "the waiting agent is due", func() bool {
+		must.NoError(t, peer.Directory().Refresh(t.Context()))
+		return peer.IsConflictResolved("prod", "rebuilt")
+	})
+
+	// After an outage, the account's own agent must get the time to reconnect.
+	justConnected := agentWithKey("early")
+	justConnected.key.VerifiedAt = time.Now().Add(time.Minute)
+	if justConnected.declare(t, peer, rebuilt()) == "" {
+		t.Fatal("an agent that has just connected replaced the account")
+	}
+	unverified := &linkv1.Account{Cluster: []string{"ca:b"}, ClusterUnverified: true}
+	if agentWithKey("unverified").declare(t, peer, unverified) == "" {
+		t.Fatal("an agent that has not identified its cluster replaced the account")
+	}
+
+	must.Eventually(t, time.Minute, "the rebuilt cluster is accepted",
+		func() bool { return agentWithKey("rebuilt").declare(t, peer, rebuilt()) == "" })
+	expectMoves(t, d, `approved=true from="ca:a uid:a" to="ca:b uid:b" policy=replaceAfter`)
+	if from := peer.Declaration("prod").GetMovedFrom(); from != nil {
+		t.Errorf("the rebuild is reported as an unapproved move from %v", from)
+	}
+
+	policy.set(time.Hour)
+	must.NoError(t, r.Refresh(t.Context()))
+	if agentWithKey("owner").declare(t, r, &linkv1.Account{Cluster: clusterNamed("a")}) == "" {
+		t.Error("the previous agent took the account back")
+	}
+}
