@@ -89,6 +89,13 @@ func (b *builder) buildSecrets(d *secretsDocument) {
 	b.applyVaultEnvironment(&vault)
 	login := &vault.Login
 	switch method {
+	case secrets.MethodNone:
+		if cmp.Or(v.Role, v.Token, v.TokenFile, v.ServiceAccountToken, v.Username, v.Password, v.PasswordFile, v.RoleID,
+			v.SecretID, v.SecretIDFile) != "" {
+			b.addErrorf("secrets.vault.authMethod is required with a role or credentials; set it to one of %v",
+				secrets.AuthMethods())
+			return
+		}
 	case secrets.MethodKubernetes:
 		login.TokenFile = certfile.Path(v.ServiceAccountToken)
 	case secrets.MethodToken:

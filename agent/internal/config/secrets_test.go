@@ -48,6 +48,9 @@ func TestLoad_ReadsVaultSettings(t *testing.T) {
 		{"{url: 'https://v:8200', authMethod: AppRole, roleId: r, secretIdFile: file:///s, tls: {serverName: vault}}",
 			&secrets.VaultConfig{URL: "https://v:8200", TLS: secrets.VaultTLS{ServerName: "vault"},
 				Login: secrets.LoginConfig{Method: secrets.MethodAppRole, RoleID: "r", SecretFile: "/s"}}},
+		{"{url: 'https://v:8200', authMethod: APPROLE, roleId: r}", &secrets.VaultConfig{URL: "https://v:8200",
+			Login: secrets.LoginConfig{Method: secrets.MethodAppRole, RoleID: "r"}}},
+		{"{url: 'https://proxy:8100'}", &secrets.VaultConfig{URL: "https://proxy:8100"}},
 	} {
 		e := newFixture(t)
 		e.variables["VAULT_TOKEN"] = " of the environment\n"
@@ -64,11 +67,14 @@ func TestLoad_ReadsVaultSettings(t *testing.T) {
 
 func TestLoad_ReportsMissingVaultSettings(t *testing.T) {
 	for text, want := range map[string]string{
-		"{enabled: true}": "secrets.vault.authMethod: invalid value \"\": must be one of [KUBERNETES TOKEN USERPASS APPROLE]",
+		"{enabled: true}":                                                                         "secrets.vault.url: invalid value",
+		"{url: 'https://v', authMethod: x}":                                                       "secrets.vault.authMethod: invalid value \"x\": must be one of [KUBERNETES TOKEN USERPASS APPROLE]",
+		"{url: 'https://v', role: r}":                                                             "secrets.vault.authMethod is required",
+		"{url: 'https://v', token: t}":                                                            "secrets.vault.authMethod is required",
 		"{url: 'https://v', authMethod: KUBERNETES}":                                              "secrets.vault.role is required",
 		"{url: 'https://v', authMethod: TOKEN}":                                                   "VAULT_TOKEN",
 		"{url: 'https://v', authMethod: USERPASS, username: u}":                                   "passwordFile or password",
-		"{url: 'https://v', authMethod: APPROLE, roleId: u}":                                      "secretIdFile or secretId",
+		"{url: 'https://v', authMethod: APPROLE, secretId: s}":                                    "requires roleId",
 		"{url: 'v:8200', authMethod: KUBERNETES, role: r}":                                        "secrets.vault.url: invalid value \"v:8200\": must have the form https://HOST:PORT",
 		"{url: 'https://v', authMethod: KUBERNETES, role: r, tls: {cacertFile: /nonexistent/ca}}": "/nonexistent/ca",
 	} {

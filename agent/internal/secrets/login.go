@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"os"
 	"strings"
@@ -23,9 +24,11 @@ const (
 	MethodKubernetes AuthMethod = "KUBERNETES"
 	MethodUserpass   AuthMethod = "USERPASS"
 	MethodAppRole    AuthMethod = "APPROLE"
+	// MethodNone sends no token, for a proxy that adds its own, such as Vault Proxy with use_auto_auth_token.
+	MethodNone AuthMethod = ""
 )
 
-// AuthMethods returns the supported auth methods.
+// AuthMethods returns the auth methods that log in.
 func AuthMethods() []AuthMethod {
 	return []AuthMethod{MethodKubernetes, MethodToken, MethodUserpass, MethodAppRole}
 }
@@ -59,8 +62,8 @@ func (l LoginConfig) validate() error {
 		return errors.New("secrets.vault: the TOKEN auth method requires tokenFile or the environment variable VAULT_TOKEN")
 	case l.Method == MethodUserpass && (l.Username == "" || l.Secret == "" && l.SecretFile == ""):
 		return errors.New("secrets.vault: the USERPASS auth method requires username and either passwordFile or password")
-	case l.Method == MethodAppRole && (l.RoleID == "" || l.Secret == "" && l.SecretFile == ""):
-		return errors.New("secrets.vault: the APPROLE auth method requires roleId and either secretIdFile or secretId")
+	case l.Method == MethodAppRole && l.RoleID == "":
+		return errors.New("secrets.vault: the APPROLE auth method requires roleId")
 	}
 	return nil
 }
@@ -87,17 +90,30 @@ func (l LoginConfig) authenticate(ctx context.Context, client *api.Client) (*api
 		return postLogin(ctx, client, "auth/"+cmp.Or(l.Mount, "userpass")+"/login/"+url.PathEscape(l.Username),
 			map[string]any{"password": password})
 	case MethodAppRole:
-		id, err := l.readSecret()
-		if err != nil {
-			return nil, err
-		}
-		return postLogin(ctx, client, "auth/"+cmp.Or(l.Mount, "approle")+"/login", map[string]any{"role_id": l.RoleID,
-			"secret_id": id})
+		return l.logInWithAppRole(ctx, client)
 	case MethodToken:
 		return l.lookUpToken(ctx, client)
 	default:
 		return nil, fmt.Errorf("unknown authMethod %q", l.Method)
 	}
+}
+
+// logInWithAppRole sends a secret ID only if one is configured, because a role with bind_secret_id=false needs none.
+func (l LoginConfig) logInWithAppRole(ctx context.Context, client *api.Client) (*api.SecretAuth, error) {
+	secretID, err := l.readSecret()
+	if err != nil {
+		return nil, err
+	}
+	body := map[string]any{"role_id": l.RoleID}
+	if secretID != "" {
+		body["secret_id"] = secretID
+	}
+
+	auth, err := postLogin(ctx, client, "auth/"+cmp.Or(l.Mount, "approle")+"/login", body)
+	if secretID == "" && hasStatus(err, http.StatusBadRequest) {
+		return nil, fmt.Errorf("%w; if the role requires a secret ID, set secrets.vault.secretIdFile", simplifyError(err))
+	}
+	return auth, err
 }
 
 // lookUpToken looks up the TTL of the configured token.

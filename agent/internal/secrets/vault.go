@@ -180,6 +180,10 @@ func (c *vaultClient) read(ctx context.Context, mount, secret, key string) (stri
 		return "", err
 	}
 	data, err := c.readKV(ctx, current, mount, secret)
+	if isForbidden(err) && c.login.Method == MethodNone {
+		return "", fmt.Errorf("%w; the agent sent no token, so set secrets.vault.authMethod, "+
+			"or check the token of the proxy at secrets.vault.url", simplifyError(err))
+	}
 	if isForbidden(err) && c.shouldReplaceToken(ctx, current) {
 		c.invalidateToken(current)
 		if current, err = c.ensureToken(ctx); err != nil {
@@ -239,6 +243,9 @@ func (c *vaultClient) clientWithToken(t vaultToken) (*api.Client, error) {
 
 // ensureToken returns the cached token, or logs in if there is no valid token.
 func (c *vaultClient) ensureToken(ctx context.Context) (vaultToken, error) {
+	if c.login.Method == MethodNone {
+		return vaultToken{}, nil
+	}
 	if t, ok := c.cachedToken(); ok {
 		return t, nil
 	}
@@ -366,9 +373,12 @@ func (c *vaultClient) renewOrLogIn(ctx context.Context) error {
 }
 
 // isForbidden reports whether Vault responded with 403 Forbidden.
-func isForbidden(err error) bool {
+func isForbidden(err error) bool { return hasStatus(err, http.StatusForbidden) }
+
+// hasStatus reports whether err is a response from Vault with the given HTTP status.
+func hasStatus(err error, status int) bool {
 	var response *api.ResponseError
-	return errors.As(err, &response) && response.StatusCode == http.StatusForbidden
+	return errors.As(err, &response) && response.StatusCode == status
 }
 
 // simplifyError formats a Vault error response as a single line. It adds a reason code if Vault is unavailable.

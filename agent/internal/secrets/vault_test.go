@@ -202,6 +202,9 @@ func TestVault_LogsInOnceWithEachMethod(t *testing.T) {
 	s.call("POST", "auth/approle/role/agent", map[string]any{"policies": "agent"})
 	role := s.call("GET", "auth/approle/role/agent/role-id", nil)["data"].(map[string]any)["role_id"].(string)
 	secret := s.call("POST", "auth/approle/role/agent/secret-id", nil)["data"].(map[string]any)["secret_id"].(string)
+	s.call("POST", "auth/approle/role/unbound", map[string]any{"policies": "agent", "bind_secret_id": false,
+		"secret_id_bound_cidrs": "127.0.0.0/8"})
+	unbound := s.call("GET", "auth/approle/role/unbound/role-id", nil)["data"].(map[string]any)["role_id"].(string)
 	clientToken := s.call("POST", "auth/token/create", map[string]any{"policies": []string{"agent"},
 		"ttl": "1h"})["auth"].(map[string]any)["client_token"].(string)
 	file := func(content string) string {
@@ -217,9 +220,10 @@ func TestVault_LogsInOnceWithEachMethod(t *testing.T) {
 		"userpass":        {Method: MethodUserpass, Username: "agent", Secret: "pass of userpass"},
 		"userpass elsewhere": {Method: MethodUserpass, Username: "agent", SecretFile: file("pass of people"),
 			Mount: "people"},
-		"approle":           {Method: MethodAppRole, RoleID: role, Secret: secret},
-		"approle with file": {Method: MethodAppRole, RoleID: role, SecretFile: file(secret)},
-		"kubernetes":        s.setUpKubernetesAuth(),
+		"approle":                   {Method: MethodAppRole, RoleID: role, Secret: secret},
+		"approle with file":         {Method: MethodAppRole, RoleID: role, SecretFile: file(secret)},
+		"approle without secret ID": {Method: MethodAppRole, RoleID: unbound},
+		"kubernetes":                s.setUpKubernetesAuth(),
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := s.loginCount()
@@ -231,6 +235,11 @@ func TestVault_LogsInOnceWithEachMethod(t *testing.T) {
 				t.Errorf("logged in %d times", n)
 			}
 		})
+	}
+	_, err := s.startReader(LoginConfig{Method: MethodAppRole, RoleID: role}, nil).Read(t.Context(),
+		mustParse(t, "encrypted:vault!e:secret!p:x!k:k"))
+	if err == nil || !strings.Contains(err.Error(), "HTTP 400") || !strings.Contains(err.Error(), "secretIdFile") {
+		t.Errorf("got %v for a role that requires a secret ID, want Vault's response and the setting", err)
 	}
 	if _, err := s.startReader(LoginConfig{Method: MethodUserpass, Username: "agent", Secret: "wrong-password"},
 		nil).Read(t.Context(), mustParse(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil ||
@@ -537,5 +546,36 @@ func TestKubernetes_ReadsSecrets(t *testing.T) {
 	if _, err := failing["encrypted:k8s!n:absent!k:other"].Read(t.Context(),
 		mustParse(t, "encrypted:k8s!n:absent!k:x")); !errors.Is(err, ErrNotFound) {
 		t.Error(err)
+	}
+}
+
+func TestVault_ReadsThroughProxyThatAddsToken(t *testing.T) {
+	t.Parallel()
+	s := newVaultFixture(t)
+	s.putSecret("x", "k", "value")
+	token := s.rootToken()
+	// This fake has the rules of Vault Proxy with use_auto_auth_token and require_request_header.
+	proxy := httpproxy.Start(t, httpproxy.Hooks{
+		Request: func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if r.Header.Get("X-Vault-Request") != "true" {
+				w.WriteHeader(http.StatusPreconditionFailed)
+				return
+			}
+			if r.Header.Get("X-Vault-Token") == "" {
+				r.Header.Set("X-Vault-Token", token)
+			}
+			next.ServeHTTP(w, r)
+		},
+	}, s.proxy.URL)
+
+	const reference = "encrypted:vault!e:secret!p:x!k:k"
+	s.assertRead(s.startReader(LoginConfig{}, func(v *VaultConfig) { v.URL = proxy.URL }), reference, "value")
+
+	_, err := s.startReader(LoginConfig{}, nil).Read(t.Context(), mustParse(t, reference))
+	if err == nil || !strings.Contains(err.Error(), "HTTP 403") || !strings.Contains(err.Error(), "authMethod") {
+		t.Errorf("got %v without a proxy, want Vault's response and the setting", err)
+	}
+	if n := s.loginCount(); n != 0 {
+		t.Errorf("sent %d requests about a token", n)
 	}
 }
