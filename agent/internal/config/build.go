@@ -48,6 +48,8 @@ type configDocument struct {
 		ServerSideApply    serverSideApplyDocument `yaml:"serverSideApply"`
 		ExecPlugins        []string                `yaml:"execPlugins"`
 		Impersonate        Impersonation
+
+		DynamicAccountsOnly bool `yaml:"dynamicAccountsOnly"`
 	}
 	Secrets secretsDocument
 	Server  struct {
@@ -118,6 +120,7 @@ func build(trees []*configTree, opts Options) (c *Config, missing, buildErr erro
 			b.errs = append(b.errs, err)
 		}
 	}
+	accounts = b.applyAccountSources(&d, accounts)
 	for _, n := range accounts {
 		if name := yamltree.Lookup(n, "name"); name != nil && accountname.Validate(name.Value.Value) == nil {
 			b.accountNames = append(b.accountNames, name.Value.Value)
@@ -128,7 +131,6 @@ func build(trees []*configTree, opts Options) (c *Config, missing, buildErr erro
 	b.buildClouddriver(&d)
 	b.buildOtherSections(&d)
 	b.config.Zone = b.resolveZone(d.ZoneID, trees)
-	b.config.OwnAccountsOnly = isFalse(d.DynamicAccountsEnabled) || isFalse(d.Clouddriver.DynamicAccountsEnabled)
 	b.buildAccounts(accounts)
 	b.buildMigrationChanges(&d)
 	b.buildSettingsToAdd()
@@ -136,6 +138,23 @@ func build(trees []*configTree, opts Options) (c *Config, missing, buildErr erro
 		return nil, b.missingIdentityErr, errors.Join(b.errs...)
 	}
 	return b.config, b.missingIdentityErr, nil
+}
+
+// applyAccountSources processes the keys that limit the agent to configured or to dynamic accounts. It returns the
+// configured accounts to serve.
+func (b *builder) applyAccountSources(d *configDocument, accounts []*yaml.Node) []*yaml.Node {
+	b.config.OwnAccountsOnly = isFalse(d.DynamicAccountsEnabled) || isFalse(d.Clouddriver.DynamicAccountsEnabled)
+	if !d.Kubernetes.DynamicAccountsOnly {
+		return accounts
+	}
+	if b.config.OwnAccountsOnly {
+		b.addErrorf("kubernetes.dynamicAccountsOnly: true and dynamicAccountsEnabled: false leave no account to serve; " +
+			"remove one of the settings")
+	}
+	if len(accounts) > 0 {
+		b.addWarning(accountsPath, "ignored because kubernetes.dynamicAccountsOnly is true")
+	}
+	return nil
 }
 
 // isFalse reports whether a key is present and false.

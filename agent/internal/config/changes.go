@@ -39,7 +39,6 @@ func armoryBehaviorByKey() map[string]string {
 		"kubernetes.accounts[].skipServerSideApply":             applied,
 		"kubernetes.cacheGroupDelayMs":                          throttling,
 		"kubernetes.cacheGroupSize":                             throttling,
-		"kubernetes.dynamicAccountsOnly":                        "ignored the accounts in the agent configuration",
 		"kubernetes.retries":                                    "retried API server requests",
 		"kubernetes.serverSideApply.clearManagedFields":         applied,
 		"kubernetes.serverSideApply.manifestDefaults":           applied,

@@ -194,8 +194,7 @@ func kubernetesKeys() map[string]keySpec {
 		"oAuth":                   obsoleteMappingKey(reasonClouddriverSetting),
 		"loadNamespacesInAccount": obsoleteKey(typeBool, reasonClouddriverSetting),
 		"verifyAccountHealth":     obsoleteKey(typeBool, reasonClouddriverSetting),
-		"dynamicAccountsOnly": obsoleteKey(typeBool,
-			"an agent with no configured accounts serves only dynamic accounts"),
+		"dynamicAccountsOnly":     supportedKey(typeBool),
 		"serverSideApply": mappingKey(mergeKeys(apply, map[string]keySpec{
 			"kinds": mappingListKey(mergeKeys(apply, map[string]keySpec{"kind": supportedKey(typeString)})),
 		})),

@@ -26,6 +26,8 @@ type CheckResult struct {
 	MissingVariables []string
 	// Warnings describe settings that are valid but probably mistakes.
 	Warnings []string
+	// DisablesDynamicAccounts is the value of accounts.dynamic.disabled.
+	DisablesDynamicAccounts bool
 }
 
 // Check validates a configuration file outside the bridge container. The container's environment variables are not
@@ -42,6 +44,7 @@ func Check(file string, lookupEnv func(string) (string, bool)) CheckResult {
 func CheckContent(file string, content []byte, lookupEnv func(string) (string, bool)) (result CheckResult) {
 	_, err := parseWithEnv(file, content, lookupEnv, func(c *Config) []error {
 		result.Warnings = c.Doubts()
+		result.DisablesDynamicAccounts = c.Accounts.Dynamic.Disabled
 		return slices.DeleteFunc(c.validate(), func(problem error) bool {
 			unset, ok := errors.AsType[missingSettingError](problem)
 			if ok {

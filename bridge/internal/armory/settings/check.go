@@ -24,7 +24,7 @@ const (
 	Moved Status = "moved"
 	// Obsolete means that the setting has no effect and can stay.
 	Obsolete Status = "obsolete"
-	// Unsupported means that the setting enables a feature that Fairlead lacks, so the user must decide what to do.
+	// Unsupported means that the setting requires a feature or limit that Fairlead lacks, so the user must decide.
 	Unsupported Status = "refused"
 	// Unknown means that the Armory Scale Agent has no such setting.
 	Unknown Status = "unknown"
@@ -39,6 +39,19 @@ type Setting struct {
 	Status Status
 	// Advice names the replacement, or explains why the setting is obsolete or what to do instead.
 	Advice string
+
+	disablesDynamicAccounts bool
+}
+
+// RequireEquivalent makes a setting Unsupported if it disables dynamic accounts and the bridge configuration does not.
+// The bridges would otherwise send kubeconfigs to agents, which the Armory plugin was forbidden to do.
+func (s Setting) RequireEquivalent(bridgeDisablesDynamicAccounts bool) Setting {
+	if s.disablesDynamicAccounts && !bridgeDisablesDynamicAccounts {
+		s.Status = Unsupported
+		s.Advice = "has no effect, so dynamic accounts are enabled; " +
+			"set accounts.dynamic.disabled: true in the bridge configuration, and pass that file with --bridge-config"
+	}
+	return s
 }
 
 // Check returns the Armory settings in a profile: first those of the Scale Agent and then those for custom resource
@@ -101,7 +114,8 @@ func classifySetting(path string, line int, value *yaml.Node) Setting {
 			continue
 		}
 		s.Status, s.Advice = known.status, known.advice
-		if s.Status == Unsupported && isDisabledValue(value) {
+		s.disablesDynamicAccounts = normalizePath(path) == normalizePath(dynamicAccountsPath) && !isNotFalse(value)
+		if s.Status == Unsupported && known.isSatisfied(value) {
 			s.Status, s.Advice = Obsolete, "has no effect with this value"
 		}
 		return s

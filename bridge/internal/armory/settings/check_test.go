@@ -71,7 +71,7 @@ kubesvc:
 	}
 	want := []string{"4 cluster obsolete", "5 clusterKubernetes.httpPortName obsolete", "7 cache.cacheKinds moved",
 		"8 cache.opertionWaitMs unknown",
-		"10 grpc.server.security.clientAuth obsolete", "11 dynamicAccounts.enabled obsolete",
+		"10 grpc.server.security.clientAuth obsolete", "11 dynamicAccounts.enabled moved",
 		"11 dynamicAccounts.namePatterns moved", "14 runtime.defaults.customResources moved",
 		"16 runtime.accounts.prod-1.onlySpinnakerManaged moved", "17 disableV2Provider obsolete"}
 	if diff := cmp.Diff(want, lines); diff != "" {
@@ -104,14 +104,17 @@ To see what to do about each of your settings, run:
 
     fairlead config check clouddriver-local.yml
 
-If you use the Spinnaker Operator, pass your SpinnakerService manifest instead.
+If you use the Spinnaker Operator, pass your SpinnakerService manifest instead. The command fails for an unsupported setting,
+and for ` + "`dynamicAccounts.enabled: false` unless `--bridge-config`" + ` names a file with the equivalent.
+The agent honors its own ` + "`dynamicAccountsEnabled` and `kubernetes.dynamicAccountsOnly`" + `; see [its settings](agent-configuration.md).
 
 These settings have an equivalent in [` + "`fairlead-bridge.yml`" + `](bridge-configuration.md):
 
 | Armory setting | Bridge setting |
 |---|---|
 `)
-	others := map[Status][]string{}
+	var unsupported strings.Builder
+	var obsolete []string
 	for _, name := range slices.Sorted(maps.Keys(knownSettings())) {
 		e := knownSettings()[name]
 		if e.includesNested {
@@ -121,11 +124,15 @@ These settings have an equivalent in [` + "`fairlead-bridge.yml`" + `](bridge-co
 			fmt.Fprintf(&page, "| `%s` | %s |\n", name, strings.ReplaceAll(e.advice, "|", "\\|"))
 			continue
 		}
-		others[e.status] = append(others[e.status], "`"+name+"`")
+		if e.status == Unsupported {
+			fmt.Fprintf(&unsupported, "| `%s` | %s |\n", name, e.advice)
+			continue
+		}
+		obsolete = append(obsolete, "`"+name+"`")
 	}
-	fmt.Fprintf(&page, "\nUnsupported: %s.\n\nObsolete, with no replacement needed: %s.\n",
-		strings.Join(others[Unsupported], ", "),
-		strings.Join(others[Obsolete], ", "))
+	page.WriteString("\nThese settings are unsupported, unless their value matches what Fairlead does:\n\n" +
+		"| Armory setting | Fairlead |\n|---|---|\n" + unsupported.String())
+	fmt.Fprintf(&page, "\nObsolete, with no replacement needed: %s.\n", strings.Join(obsolete, ", "))
 	file := filepath.Join("..", "..", "..", "..", "docs", "reference/kubesvc-settings.md")
 	if *update {
 		if err := os.WriteFile(file, []byte(page.String()), 0o644); err != nil {
@@ -163,4 +170,40 @@ func TestCheck_ExplainsInvisibleSyntaxErrors(t *testing.T) {
 func FuzzCheck(f *testing.F) {
 	f.Add([]byte("kubesvc: {cache: {cacheKinds: [a]}}"))
 	f.Fuzz(func(_ *testing.T, profile []byte) { _, _ = Check("clouddriver.yml", profile) })
+}
+
+func TestCheck_NeverCallsRestrictionObsolete(t *testing.T) {
+	for setting, want := range map[string]Status{
+		"dynamicAccounts.enabled: false":                     Moved,
+		"cache.accountCleanupFrequencySeconds: 600":          Moved,
+		"grpc.server.security.ciphers: [TLS_AES_256_GCM]":    Unsupported,
+		"grpc.server.security.ciphers: []":                   Obsolete,
+		"grpc.server.security.protocols: [TLSv1.3]":          Unsupported,
+		"grpc.server.security.protocols: [TLSv1.2, TLSv1.3]": Obsolete,
+		"grpc.server.security.protocols: 'TLSv1.3, TLSv1.2'": Obsolete,
+		"grpc.server.healthServiceEnabled: false":            Unsupported,
+		"grpc.server.healthServiceEnabled: true":             Obsolete,
+		"v2-cache-eviction.disable: true":                    Unsupported,
+		"v2-cache-eviction.disable: false":                   Obsolete,
+		"v2-cache-eviction.millis: 200":                      Obsolete,
+	} {
+		found, err := Check("clouddriver.yml", []byte("kubesvc."+setting))
+		if err != nil || len(found) != 1 || found[0].Status != want {
+			t.Errorf("%s: got %+v and error %v, want %s", setting, found, err, want)
+		}
+	}
+}
+
+func TestRequireEquivalent_RejectsEnabledDynamicAccounts(t *testing.T) {
+	found, err := Check("clouddriver.yml", []byte(
+		"kubesvc.dynamic-accounts.enabled: false\n---\nkubesvc.dynamicAccounts.enabled: true"))
+	if err != nil || len(found) != 2 {
+		t.Fatalf("got %+v and error %v", found, err)
+	}
+	disabled, enabled := found[0], found[1]
+	got := []Status{disabled.RequireEquivalent(false).Status, disabled.RequireEquivalent(true).Status,
+		enabled.RequireEquivalent(false).Status}
+	if diff := cmp.Diff([]Status{Unsupported, Moved, Moved}, got); diff != "" {
+		t.Error(diff)
+	}
 }

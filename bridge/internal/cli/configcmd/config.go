@@ -58,8 +58,9 @@ func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files 
 	add := func(location, level, text string) {
 		response.Findings = append(response.Findings, &adminv1.Finding{Check: location, Level: level, Text: text})
 	}
+	var result config.CheckResult
 	if bridgeFile != "" {
-		result := config.Check(bridgeFile, o.Env.Lookup)
+		result = config.Check(bridgeFile, o.Env.Lookup)
 		problems += len(result.Problems)
 		for _, problem := range result.Problems {
 			add(bridgeFile, "wrong", problem.Error())
@@ -96,6 +97,7 @@ func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files 
 			cleanFiles = append(cleanFiles, file+"\tno Armory Scale Agent plugin settings found")
 		}
 		for _, s := range found {
+			s = s.RequireEquivalent(result.DisablesDynamicAccounts)
 			if s.Status == settings.Unsupported || s.Status == settings.Unknown {
 				problems++
 			}
