@@ -165,7 +165,7 @@ func TestSharedToken_ClusterLifeCycle(t *testing.T) {
 		}
 		return err
 	}))
-	f.awaitOutput(t, "fairlead group list -o json", edgeAccount, false)
+	f.awaitOutput(t, "fairlead group list -o json", "no account matches edge-*", true)
 	f.awaitOutput(t, "fairlead account list", f.Clusters[1].Account, true) // No policy lets this account expire.
 }
 
@@ -177,6 +177,26 @@ func TestDynamicAccountsDisabled_AgentGetsNoKubeconfig(t *testing.T) {
 	running := agent.start(t)
 	f.awaitCluster(t, edgeAccount, 0)
 	f.expectNoDynamicAccount(t, "edge-9", running)
+}
+
+func TestSharedToken_NewPolicyAppliesToConnectedAgent(t *testing.T) {
+	t.Parallel()
+	f := newBindingFixtureWith(t, 1, map[string]any{})
+	token := f.createToken(t, "edge-*")
+	running := f.installAgent(t, token, edgeAccount, 0, 0).start(t)
+	f.awaitCluster(t, edgeAccount, 0)
+	file := filepath.Join(t.TempDir(), "kubeconfig")
+	f.writeKubeconfig(t, file, 1)
+	f.run(t, "fairlead account add edge-9 --zone edge --kubeconfig "+file)
+
+	bridgeFile := filepath.Join(filepath.Dir(f.Bridges[0].AdminTokenFile), "fairlead-bridge.yml")
+	config := readConfig(t, bridgeFile)
+	config["accounts"] = map[string]any{"policies": []any{
+		map[string]any{"accounts": []string{"edge-*"}, "replaceAfter": "1h"}}}
+	must.NoError(t, writeConfig(bridgeFile, config))
+	running.awaitLog(t, "dynamic account unassigned")
+	f.awaitCluster(t, edgeAccount, 0)
+	f.installAgent(t, token, edgeAccount, 0, 0).start(t).awaitLog(t, belongsToAgent)
 }
 
 // expectNoDynamicAccount adds a dynamic account in the zone of the agents, and checks that none of them receives it.
