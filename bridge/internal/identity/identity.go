@@ -88,8 +88,8 @@ func (i Identity) Subject() string {
 
 // AgentKey distinguishes an agent from the other agents that enrolled with the same token.
 type AgentKey struct {
-	// ID is the same for replicas that share a stored key, and survives renewals and token rotations. It is empty if the
-	// agent presented only its token.
+	// ID is the same for replicas that share a stored key, and survives renewals and token rotations. It is empty if
+	// the agent presented only its token.
 	ID string
 	// VerifiedAt is when the agent opened its session.
 	VerifiedAt time.Time
