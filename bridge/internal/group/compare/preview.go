@@ -199,7 +199,8 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 		return c.recordFailure(member.Result{Err: err}, step.MayTouchSecret), ""
 	}
 	expected, a := c.dryRun(op)
-	isReplaced := live != nil && (isSuperseded || kube.HasStrategy(step.Manifest, "recreate"))
+	needsNewObject := isSuperseded || kube.HasStrategy(step.Manifest, "recreate")
+	isReplaced := live != nil && needsNewObject
 	if isReplaced && !a.OK() && !a.IsDisconnected() {
 		// The update may have failed on an immutable field, so validate the manifest as a new object. The API server
 		// checks the name last.

@@ -47,8 +47,9 @@ func (q *Reader) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 	}
 	// Without the journal, a stage could succeed despite a rollback or a failed Job, or fail without a rollback.
 	wait, err := q.Supervisor.FindStageWait(ctx, r.Name, op.GetGet())
+	needsJournal := r.AutoRollback || kube.RefOf(op.GetGet()).HasKind("job")
 	switch {
-	case err != nil && (r.AutoRollback || kube.RefOf(op.GetGet()).HasKind("job")):
+	case err != nil && needsJournal:
 		return member.GroupFailure(r, err), nil, nil
 	case wait != nil && wait.HasFailed():
 		if failed, _ := wait.FindFailedJob(); slices.Contains(members, failed) {

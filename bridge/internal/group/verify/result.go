@@ -67,7 +67,8 @@ func (j *jobRun) assess(ctx context.Context, live kube.Object, causes []*linkv1.
 	pods, _ := j.Client.ListObjects(ctx, j.Action.Member, kube.Ref{Kind: "pod", Namespace: live.Ref().Namespace},
 		cmp.Or(live.PodSelector(), "job-name="+j.step.Ref.Name))
 	message := lastTerminationMessage(pods)
-	isConfidential := j.step.MayTouchSecret || message != "" && confidentialJobPattern.Match(kube.Manifests(j.step.Op))
+	mayQuoteCredentials := message != "" && confidentialJobPattern.Match(kube.Manifests(j.step.Op))
+	isConfidential := j.step.MayTouchSecret || mayQuoteCredentials
 	return rollout.Result{Problem: j.withMessage(problem, cmp.Or(message, status.Summary), isConfidential)}
 }
 
