@@ -64,7 +64,6 @@ func TestGroupFaults(t *testing.T) {
 
 		{"blue_green_with_different_pods", defaultGroup, blueGreenWithDifferentPods},
 		{"blue_green_with_different_versions", defaultGroup, blueGreenWithDifferentVersions},
-		{"undo_with_different_revisions", defaultGroup, undoWithDifferentRevisions},
 		{"source_capacity_per_member", defaultGroup, sourceCapacityPerMember},
 		{"different_config_map_versions", defaultGroup, differentConfigMapVersions},
 
@@ -72,6 +71,15 @@ func TestGroupFaults(t *testing.T) {
 		{"target_in_new_member", defaultGroup, targetInNewMember},
 		{"target_after_partial_release", defaultGroup, targetAfterPartialRelease},
 		{"target_by_size", defaultGroup, targetBySize},
+		{"target_after_stopped_scale", defaultGroup, targetAfterStoppedScale},
+		{"target_after_stopped_delete", defaultGroup, targetAfterStoppedDelete},
+		{"target_after_failed_canary", defaultGroup, targetAfterFailedCanary},
+
+		{"undo_with_different_revisions", defaultGroup, undoWithDifferentRevisions},
+		{"undo_skips_failed_release", defaultGroup, undoSkipsFailedRelease},
+		{"undo_skips_withdrawn_release", defaultGroup, undoSkipsWithdrawnRelease},
+		{"undo_after_missed_release", defaultGroup, undoAfterMissedRelease},
+		{"undo_of_stateful_set", defaultGroup, undoOfStatefulSet},
 
 		{"failed_job_keeps_log", defaultGroup, failedJobKeepsLog},
 		{"failed_job_without_wait", defaultGroup, failedJobWithoutWait},
@@ -408,15 +416,6 @@ func blueGreenWithDifferentVersions(c *testCase) {
 	}
 	c.expectIn(second, append(old, "ReplicaSet web-v001 web:hotfix x3", "Pods web:hotfix ready x3",
 		"ReplicaSet web-v002 web:2 traffic x3", "Pods web:2 ready traffic x3")...)
-}
-
-func undoWithDifferentRevisions(c *testCase) {
-	c.runToSuccess(c.deploy(c.deployment("web:1")),
-		c.deploy(c.deployment("web:hotfix")).on(c.clusters[third].account), c.deploy(c.deployment("web:2")))
-	c.runToSuccess(c.undo())
-	for n, image := range []string{canary: "web:1", second: "web:1", third: "web:hotfix"} {
-		c.expectIn(n, healthyWeb(image)...)
-	}
 }
 
 func sourceCapacityPerMember(c *testCase) {

@@ -1,5 +1,13 @@
 package pipelines
 
+import (
+	"fmt"
+	"slices"
+
+	"github.com/fairlead/fairlead/integration/internal/orca"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
 // releaseTo sets the members of the case's own group, and deploys a ReplicaSet that gets traffic.
 func (c *testCase) releaseTo(image string, clusters ...int) {
 	c.t.Helper()
@@ -28,9 +36,10 @@ func targetAfterMissedRelease(c *testCase) {
 	c.expectVersions(canary, "2", "0", "1")
 	c.expectVersions(second, "2", "0")
 
-	c.runToSuccess(c.onReplicaSet("enableManifest", "second_newest"), c.onReplicaSet("disableManifest", "newest"))
-	c.expectVersions(canary, "1", "0", "2")
-	c.expectVersions(second, "0", "2")
+	e = c.runToFailure(c.onReplicaSet("enableManifest", "second_newest"))
+	c.expectMemberNamed(e, second)
+	c.expectError(e, "(?s)nothing was changed.*web-v000 here, but web-v001 in the group")
+	c.expectVersions(canary, "2", "0", "1")
 
 	c.runToSuccess(c.deployWithTraffic("highlander", c.replicaSet("web:3")))
 	c.expectVersions(canary, "3")
@@ -79,4 +88,75 @@ func targetBySize(c *testCase) {
 	for n, version := range []string{canary: "1", second: "1", third: "0"} {
 		c.expectIn(n, "ReplicaSet web-v00"+version+" web:"+version+" x5", "Pods web:"+version+" ready x5")
 	}
+}
+
+// sizedVersion returns the state of a ReplicaSet without traffic.
+func sizedVersion(version, replicas int) []string {
+	lines := []string{fmt.Sprintf("ReplicaSet web-v%03d web:%d x%d", version, version, replicas)}
+	if replicas > 0 {
+		lines = append(lines, fmt.Sprintf("Pods web:%d ready x%d", version, replicas))
+	}
+	return lines
+}
+
+// deployTwoSizes gives each member web-v000 with 3 replicas, and web-v001 with 2.
+func (c *testCase) deployTwoSizes() {
+	c.t.Helper()
+	c.useOwnGroup(object{})
+	c.runToSuccess(c.deploy(c.replicaSet("web:0").withSpec("replicas", 3)), c.deploy(c.replicaSet("web:1")))
+}
+
+// stopBeforeThird runs a stage that changes the first two members, and aborts it before the third.
+func (c *testCase) stopBeforeThird(stage object) {
+	c.t.Helper()
+	c.useOwnGroup(object{"waves": []object{{"size": 2, "soak": "5m"}}})
+	id := c.start(stage)
+	awaitRollout(c, &orca.Execution{ID: id}, "soaks", func(r *adminv1.Rollout) bool {
+		isSoaking := func(m *adminv1.Rollout_Member) bool { return m.GetState() == "soaking" }
+		return len(r.GetWaves()) > 0 && slices.ContainsFunc(r.GetWaves()[0].GetMembers(), isSoaking)
+	})
+	c.runCLI(0, "group", "abort", c.account)
+	c.awaitStatus(id, orca.Terminal)
+	c.useOwnGroup(object{})
+}
+
+// After the first run, another version is the largest in the members that it has changed.
+func targetAfterStoppedScale(c *testCase) {
+	c.deployTwoSizes()
+	stage := c.onReplicaSet("scaleManifest", "largest").with(object{"replicas": 1})
+	c.stopBeforeThird(stage)
+	c.runToSuccess(stage)
+	c.expect(slices.Concat(sizedVersion(0, 1), sizedVersion(1, 2))...)
+}
+
+// A finalizer keeps the rollout from starting its second wave, until it is aborted.
+func targetAfterStoppedDelete(c *testCase) {
+	c.deployTwoSizes()
+	c.runKubectl(third, "scale", "replicaset/web-v000", "--replicas=1")
+	c.useOwnGroup(object{"waves": []object{{"size": 2}}})
+	c.runKubectl(second, "patch", "replicaset/web-v000", "--type=merge",
+		`--patch={"metadata":{"finalizers":["example.test/wait"]}}`)
+	stage := c.onReplicaSet("deleteManifest", "largest")
+	id := c.start(stage)
+	c.runKubectl(canary, "wait", "--for=delete", "replicaset/web-v000", "--timeout=2m")
+	c.runCLI(0, "group", "abort", c.account)
+	c.runKubectl(second, "patch", "replicaset/web-v000", "--type=merge", `--patch={"metadata":{"finalizers":null}}`)
+	c.awaitStatus(id, orca.Terminal)
+
+	c.runToSuccess(stage)
+	c.expectIn(canary, sizedVersion(1, 2)...)
+	c.expectIn(second, sizedVersion(1, 2)...)
+	c.expectIn(third, sizedVersion(0, 1)...)
+}
+
+// Only the canary has web-v001, so the other members' second newest version is web-v000.
+func targetAfterFailedCanary(c *testCase) {
+	c.useOwnGroup(object{"settle": "10s"})
+	c.runToSuccess(c.deploy(c.replicaSet("web:0")))
+	c.runToFailure(c.deploy(c.replicaSet(unreadyImage)))
+	c.useOwnGroup(object{})
+	c.runToSuccess(c.deploy(c.replicaSet("web:2")), c.onReplicaSet("deleteManifest", "second_newest"))
+	c.expectIn(canary, slices.Concat(sizedVersion(0, 2), sizedVersion(2, 2))...)
+	c.expectIn(second, sizedVersion(2, 2)...)
+	c.expectIn(third, sizedVersion(2, 2)...)
 }

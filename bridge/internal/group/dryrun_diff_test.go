@@ -81,7 +81,8 @@ func TestPreflightDiff_CoversEachOperation(t *testing.T) {
 		}, "configmap/new/a: 3 clusters: created [derived from the manifest; no dry run result]"},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			w.kubectl("*", applyWeb("web:1"), applyWeb("web:2"), applyCommand(workload("Job", "migrate", "job:1")))
+			w.release(t, "web:1", "web:2")
+			w.kubectl("*", applyCommand(workload("Job", "migrate", "job:1")))
 			s := deployStage(c.commands...)
 			w.mustRollOut(t, s)
 			expectText(t, strings.Join(w.storedDiff(t, s).Summary(), "\n"), c.want)

@@ -33,8 +33,8 @@ const newNamespace = "new"
 // fakeCluster simulates a member's API server, controllers and agent. The fixture's mutex guards it.
 type fakeCluster struct {
 	objects map[string]kube.Object
-	// previous has the pod template that an undo restores.
-	previous map[string]any
+	// revisions has the pod templates of each workload, oldest first.
+	revisions map[string][]fakeRevision
 	// statuses has the status fields that a fake controller has written.
 	statuses map[string]kube.Object
 	// behavior, if set, replaces the image of every workload when its status is computed.
@@ -62,8 +62,9 @@ type fakeCluster struct {
 
 func newFakeCluster() *fakeCluster {
 	return &fakeCluster{
-		objects: map[string]kube.Object{}, previous: map[string]any{}, updated: make(chan struct{}), process: "1",
-		ledger: map[string]bool{}, capabilities: []link.Capability{link.Current}, statuses: map[string]kube.Object{},
+		objects: map[string]kube.Object{}, revisions: map[string][]fakeRevision{}, updated: make(chan struct{}),
+		process: "1",
+		ledger:  map[string]bool{}, capabilities: []link.Capability{link.Current}, statuses: map[string]kube.Object{},
 	}
 }
 
@@ -108,7 +109,7 @@ func (c *fakeCluster) run(op *linkv1.Operation) (*linkv1.Outcome, string) {
 	switch o := op.GetOperation().(type) {
 	case *linkv1.Operation_Rehearsal:
 		scratch := newFakeCluster()
-		scratch.objects, scratch.previous = maps.Clone(c.objects), maps.Clone(c.previous)
+		scratch.objects, scratch.revisions = maps.Clone(c.objects), maps.Clone(c.revisions)
 		return scratch.run(o.Rehearsal.GetOperation())
 	case *linkv1.Operation_Get:
 		if live := c.objects[objectKey(o.Get.GetKind(), o.Get.GetNamespace(), o.Get.GetName())]; live != nil {
@@ -120,6 +121,7 @@ func (c *fakeCluster) run(op *linkv1.Operation) (*linkv1.Outcome, string) {
 		for _, key := range c.selectKeys(o.List.GetKinds()[0], o.List.GetNamespace(), o.List.GetLabelSelector()) {
 			items = append(items, c.withStatus(c.objects[key]))
 		}
+		items = append(items, c.listRevisions(o.List.GetKinds()[0], o.List.GetNamespace())...)
 		return doneOutcome(), toJSON(map[string]any{"kind": "List", "items": items})
 	case *linkv1.Operation_Apply, *linkv1.Operation_Create, *linkv1.Operation_Replace:
 		return c.put(op)
@@ -210,18 +212,20 @@ func (c *fakeCluster) put(op *linkv1.Operation) (*linkv1.Outcome, string) {
 }
 
 func (c *fakeCluster) store(key string, o kube.Object) {
-	c.bumpVersion()
-	live, verb, uid := c.objects[key], "create", fmt.Sprint("uid-", c.version)
+	live, verb, uid := c.objects[key], "create", fmt.Sprint("uid-", c.version+1)
 	o.NestedObject("metadata")["creationTimestamp"] = time.Now().UTC().Format(time.RFC3339)
 	if live != nil {
 		o.NestedObject("metadata")["creationTimestamp"] = live.NestedObject("metadata")["creationTimestamp"]
 		verb, uid = "update", live.NestedObject("metadata").StringField("uid")
-		if template := live.NestedObject("spec")["template"]; !reflect.DeepEqual(template, o.NestedObject("spec")["template"]) {
-			c.previous[key] = template
-		}
+	} else {
+		delete(c.revisions, key)
 	}
+	c.addRevision(key, o.NestedObject("spec")["template"])
 	o.NestedObject("metadata")["uid"], c.objects[key] = uid, o
 	c.writes = append(c.writes, verb+" "+key)
+	if toJSON(live) != toJSON(o) {
+		c.bumpVersion()
+	}
 }
 
 func (c *fakeCluster) delete(op *linkv1.Delete) *linkv1.Outcome {
@@ -285,10 +289,12 @@ func (c *fakeCluster) modify(op *linkv1.Operation) *linkv1.Outcome {
 	case op.GetRolloutRestart() != nil:
 		o.NestedObject("spec", "template")["metadata"] = map[string]any{
 			"annotations": map[string]any{"kubectl.kubernetes.io/restartedAt": fmt.Sprint(c.version)}}
-	case op.GetRolloutUndo() != nil && c.previous[key] == nil:
-		return member.FailedOutcome("no rollout history found")
 	case op.GetRolloutUndo() != nil:
-		o.NestedObject("spec")["template"] = c.previous[key]
+		revision, found := c.findRevision(key, op.GetRolloutUndo().GetToRevision())
+		if !found {
+			return member.FailedOutcome("no rollout history found")
+		}
+		o.NestedObject("spec")["template"] = revision.template
 	case patch != nil:
 		if content, err = applyPatch(content, patch); err != nil {
 			return serverError("Invalid", err.Error())

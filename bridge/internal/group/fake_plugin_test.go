@@ -87,6 +87,9 @@ type stage struct {
 	// commands is the plan for all members, unless planFor is set.
 	commands []command
 	planFor  func(member string) ([]command, error)
+	// dynamicTarget, if set, makes the stage run the commands of planForTarget on each member's target.
+	dynamicTarget *clouddriverv1.RolloutRequest_DynamicTarget
+	planForTarget func(manifestName string) []command
 	// onFrame, if set, receives each frame.
 	onFrame func(*clouddriverv1.RolloutResponse)
 
@@ -97,14 +100,16 @@ type stage struct {
 	// planRequests has the members of each request for plans.
 	planRequests []string
 	plans        map[string]stagePlan
+	targets      map[string]*clouddriverv1.RolloutResponse_Target
 }
 
 // errTargetNotFound is a planning error for which the plugin sets Plan.TargetNotFound.
 var errTargetNotFound = errors.New("no such ReplicaSet")
 
 type stagePlan struct {
-	commands []command
-	err      error
+	commands       []command
+	err            error
+	isDisconnected bool
 }
 
 // newStage returns a stage for an operation such as "Deploy" or "UndoRollout".
@@ -127,15 +132,16 @@ func (s *stage) request(plannedWave uint32) *clouddriverv1.RolloutRequest {
 	if s.started.IsZero() {
 		s.started = time.Now()
 	}
-	if s.planFor == nil {
+	if s.planFor == nil && s.dynamicTarget == nil {
 		s.plans[""] = stagePlan{commands: s.commands}
 	}
 	m := &clouddriverv1.RolloutRequest{
 		Id: s.id, Account: s.group, Operation: s.operation, Task: "task-" + s.id, Recorded: s.recorded,
 		AgeMs: uint64(time.Since(s.started).Milliseconds()), PlannedWave: plannedWave, Execution: s.execution,
+		DynamicTarget: s.dynamicTarget,
 	}
 	for _, member := range slices.Sorted(maps.Keys(s.plans)) {
-		p := &clouddriverv1.RolloutRequest_Plan{Member: member}
+		p := &clouddriverv1.RolloutRequest_Plan{Member: member, Disconnected: s.plans[member].isDisconnected}
 		if err := s.plans[member].err; err != nil {
 			p.Error, p.TargetNotFound = err.Error(), errors.Is(err, errTargetNotFound)
 		}
@@ -171,11 +177,26 @@ func (s *stage) call(ctx context.Context, g *Groups) (*clouddriverv1.RolloutResp
 		}
 		wave = last.GetPlan().GetWave()
 		s.planRequests = append(s.planRequests, strings.Join(last.GetPlan().GetMembers(), " "))
+		if last.GetPlan().GetTargets() != nil {
+			s.targets, s.dynamicTarget.Resolution = last.GetPlan().GetTargets(), last.GetPlan().GetResolution()
+		}
 		for _, member := range last.GetPlan().GetMembers() {
-			commands, err := s.planFor(member)
-			s.plans[member] = stagePlan{commands, err}
+			s.plans[member] = s.plan(member)
 		}
 	}
+}
+
+func (s *stage) plan(member string) stagePlan {
+	switch target := s.targets[member]; {
+	case s.dynamicTarget == nil:
+		commands, err := s.planFor(member)
+		return stagePlan{commands: commands, err: err}
+	case target.GetError() != "":
+		return stagePlan{err: errors.New(target.GetError()), isDisconnected: target.GetDisconnected()}
+	case target.GetManifestName() != "":
+		return stagePlan{commands: s.planForTarget(target.GetManifestName())}
+	}
+	return stagePlan{}
 }
 
 func (s *stage) log() string {

@@ -39,73 +39,6 @@ func TestRetry_PatchesEachMemberOnce(t *testing.T) {
 	}
 }
 
-func TestUndo_RollsBackOnlyWhatStoppedRolloutsChanged(t *testing.T) {
-	stopIn := func(t *testing.T, w *fixture, member, image string) {
-		t.Helper()
-		w.setBehavior(member, crashingImage)
-		expectText(t, w.rollOut(t, deployStage(applyWeb(image))), member+": not healthy")
-		w.setBehavior(member, "")
-	}
-	reject := func(execution string) func(*testing.T, *fixture) {
-		return func(t *testing.T, w *fixture) {
-			w.rejectDryRuns("shop-02")
-			expectText(t, w.rollOut(t, deployStage(applyWeb("3")).inPipeline(execution)), "nothing was changed")
-			w.intercept = nil
-		}
-	}
-	for name, c := range map[string]struct {
-		before func(*testing.T, *fixture)
-		want   string
-	}{
-		"complete rollout":    {func(*testing.T, *fixture) {}, "1 1 1"},
-		"one stopped rollout": {func(t *testing.T, w *fixture) { stopIn(t, w, "shop-01", "3") }, "2 2 2"},
-		"two stopped rollouts": {func(t *testing.T, w *fixture) {
-			stopIn(t, w, "shop-01", "3")
-			stopIn(t, w, "shop-00", "4")
-		}, "3 2 2"}, // Each changed member goes back by one revision.
-		"repaired canary": {func(t *testing.T, w *fixture) {
-			stopIn(t, w, "shop-01", "3")
-			w.kubectl("shop-00", undoWeb())
-		}, "2 2 2"},
-		"all changed members repaired": {func(t *testing.T, w *fixture) {
-			stopIn(t, w, "shop-00", "3")
-			w.kubectl("shop-00", applyWeb("fixed"))
-		}, "fixed 2 2"},
-		"scale after a stopped rollout": {func(t *testing.T, w *fixture) {
-			stopIn(t, w, "shop-00", "3")
-			w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=4")))
-		}, "2 2 2"},
-		"stopped undo": {func(t *testing.T, w *fixture) {
-			w.setBehavior("shop-00", crashingImage)
-			expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), "stopped in wave 1")
-			w.setBehavior("shop-00", "")
-		}, "1 1 1"},
-		"second undo": {func(t *testing.T, w *fixture) {
-			stopIn(t, w, "shop-00", "3")
-			w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
-		}, "2 2 2"},
-		"stopped through another group": {func(t *testing.T, w *fixture) {
-			stopIn(t, w, "shop-00", "3")
-			moveToGroup(w, "other")
-		}, "2 2 2"},
-		"stopped through another group, then redeployed": {func(t *testing.T, w *fixture) {
-			stopIn(t, w, "shop-00", "3")
-			moveToGroup(w, "other")
-			w.mustRollOut(t, deployStage(applyWeb("4")))
-		}, "3 2 2"},
-		"rejected deploy in the same pipeline": {reject("release:deploy:1"), "2 2 2"},
-		"rejected deploy in another pipeline":  {reject("other:deploy:1"), "1 1 1"},
-	} {
-		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			w.mustRollOut(t, deployStage(applyWeb("1")))
-			w.mustRollOut(t, deployStage(applyWeb("2")))
-			c.before(t, w)
-			w.mustRollOut(t, newStage("UndoRollout", undoWeb()).inPipeline("release:undo:1"))
-			w.expect(t, webKey, c.want, imageField)
-		})
-	}
-}
-
 // moveToGroup makes all rollouts so far rollouts of another group with the same members.
 func moveToGroup(w *fixture, group string) {
 	w.withLock(func() {
@@ -125,16 +58,5 @@ func TestRetry_PatchesOnceThroughAnotherGroup(t *testing.T) {
 		moveToGroup(w, "other")
 		w.mustRollOut(t, newStage("Patch", appendArg()))
 		w.expect(t, webKey, "[a x] [a x] [a x]", argsField)
-	})
-}
-
-func TestUndo_SupersedesRunningDeploy(t *testing.T) {
-	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deployStage(applyWeb("1")))
-		w.mustRollOut(t, deployStage(applyWeb("2")))
-		ended := w.start(t, deployStage(applyWeb(crashingImage)))
-		expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), "")
-		expectText(t, <-ended, "superseded")
-		w.expect(t, webKey, "2 2 2", imageField)
 	})
 }

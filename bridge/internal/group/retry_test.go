@@ -123,16 +123,6 @@ func TestRetry_RollbackIncludesEarlierAttempts(t *testing.T) {
 	}
 }
 
-func TestRetry_UndoesOnceAfterScale(t *testing.T) {
-	withFixture(t, func(t *testing.T, w *fixture) {
-		w.kubectl("*", applyWeb("1"), applyWeb("2"))
-		w.failStageIn(t, "shop-00", newStage("UndoRollout", undoWeb()))
-		w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=4")))
-		w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
-		w.expect(t, webKey, "1 1 1", imageField)
-	})
-}
-
 // addLegacyRollout stores a rollout that stopped after its first wave, in the format of release 0.2.0.
 func (w *fixture) addLegacyRollout(verb, target string, results ...store.LegacyMemberResult) {
 	w.parts["old"], w.journal["old"] = results, &journalRow{updatedAt: time.Now(), Rollout: store.Rollout{
@@ -142,31 +132,6 @@ func (w *fixture) addLegacyRollout(verb, target string, results ...store.LegacyM
 	time.Sleep(time.Minute)
 }
 
-func TestUndo_AfterRolloutOfOlderRelease(t *testing.T) {
-	applied := []store.LegacyMemberResult{{Account: "shop-00"}}
-	for name, c := range map[string]struct {
-		target          string
-		results         []store.LegacyMemberResult
-		undos           int
-		images, problem string
-	}{
-		"stopped at the canary": {"n/Deployment web", applied, 1, "2 2 2", ""},
-		"second undo":           {"n/Deployment web", applied, 2, "2 2 2", ""},
-		"another namespace":     {"other/Deployment web", applied, 1, "2 1 1", ""},
-		"unknown result":        {"n/Deployment web", nil, 1, "3 2 2", "did not record whether"},
-	} {
-		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			w.kubectl("*", applyWeb("1"), applyWeb("2"))
-			w.kubectl("shop-00", applyWeb("3"))
-			w.addLegacyRollout("apply", c.target, c.results...)
-			for range c.undos {
-				expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), c.problem)
-			}
-			w.expect(t, webKey, c.images, imageField)
-		})
-	}
-}
-
 func TestRetry_RejectsPatchAfterAttemptOfOlderRelease(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.kubectl("*", applyWeb("1"))
@@ -174,18 +139,6 @@ func TestRetry_RejectsPatchAfterAttemptOfOlderRelease(t *testing.T) {
 		w.addLegacyRollout("patch", "n/deployment web", store.LegacyMemberResult{Account: "shop-00"})
 		expectText(t, w.rollOut(t, newStage("Patch", appendArg())), "rollout old may already have applied")
 		w.expect(t, webKey, "[a x] [a] [a]", argsField)
-	})
-}
-
-func TestUndo_RejectsRestartedCanary(t *testing.T) {
-	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deployStage(applyWeb("1")))
-		w.failStageIn(t, "shop-00", deployStage(applyWeb("2")))
-		w.kubectl("shop-00", restartWeb())
-		expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), "nothing was changed", "group rollback")
-		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 1 of 1")
-		w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
-		w.expect(t, webKey, "1 1 1", imageField)
 	})
 }
 

@@ -120,7 +120,7 @@ func TestRollBack_LeavesKeptWorkloadToNewerRollout(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.deployManifests(t, withFinalizer(workload("Deployment", "web", "1")))
 		id := w.newestRollout(t).ID
-		w.deployManifests(t, withFinalizer(workload("Deployment", "web", "1")))
+		w.deployManifests(t, withFinalizer(workload("Deployment", "web", "1")), configMap("a", "1"))
 		status, err := w.groups().Reverter.RollBack(t.Context(), allVisible, "shops",
 			revert.RollbackOptions{RolloutID: id})
 		must.NoError(t, err)

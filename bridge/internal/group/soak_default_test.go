@@ -124,7 +124,7 @@ func TestDefaultSoak_AppliesOnlyToNewPodTemplates(t *testing.T) {
 			inNamespace(`patch deployment web --type merge --patch {"metadata":{"labels":{"a":"b"}}}`)), false},
 	} {
 		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
-			w.kubectl("*", applyWeb("1"), applyWeb("2"))
+			w.release(t, "1", "2")
 			start := time.Now()
 			w.mustRollOut(t, c.stage)
 			want := map[bool]time.Duration{true: time.Minute}[c.soaks]

@@ -265,7 +265,7 @@ func TestSoak_AppliesOnlyToStagesThatLeaveWorkloadsRunning(t *testing.T) {
 		"ConfigMap":     {deployStage(applyCommand(configMap("a", "1"))), false},
 	} {
 		runWithSoak(t, name, func(t *testing.T, w *fixture) {
-			w.kubectl("*", applyWeb("1"), applyWeb("2"))
+			w.release(t, "1", "2")
 			start := time.Now()
 			w.mustRollOut(t, c.stage)
 			if soaked := time.Since(start) >= 40*time.Second; soaked != c.soaks ||

@@ -122,7 +122,7 @@ func TestRollout_SkipsDisconnectedMemberOfChosenWave(t *testing.T) {
 
 func TestUndo_ContinuesWithoutChosenCanary(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.kubectl("*", applyWeb("1"), applyWeb("2"))
+		w.release(t, "1", "2")
 		w.specs[0].Waves, w.specs[0].SkipDisconnected = []groupspec.Wave{chosenWave("shop-02")}, true
 		w.setConnected("shop-02", false)
 		s := newStage("UndoRollout", undoWeb())

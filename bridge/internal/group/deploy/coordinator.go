@@ -3,7 +3,6 @@ package deploy
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -40,6 +39,7 @@ type coordinator struct {
 
 func (d *Deployer) newCoordinator(ctx context.Context, r rolloutRequest) *coordinator {
 	caller := call.CallerOf(ctx)
+	r.undo = parseUndo(r.Set)
 	c := &coordinator{rolloutRequest: &r, Deployer: d, client: d.Pool.Client(r.Spec.Name).WithSharedDecoder(),
 		lease: d.Journal.NewLease(store.Rollout{
 			ID: r.id, Group: r.Spec.Name, Verb: r.verb, Target: r.target, User: caller.Actor(),
@@ -55,7 +55,7 @@ func (c *coordinator) resetPhases(caller call.Caller) {
 	t := &tracker{plans: c.Plans, failedObjectByMember: map[string]string{}, detail: journal.Detail{
 		ClaimedObjects: map[string]string{}, DeletedObjects: map[string]bool{},
 		Members: map[string]*history.MemberDetail{},
-		Values:  c.Values, AutoRollback: c.Spec.AutoRollback, Caller: caller,
+		Values:  c.Values, AutoRollback: c.Spec.AutoRollback, Caller: caller, Selection: c.selection,
 	}}
 	c.tracker, c.verifier = t, newVerifier(c.rolloutRequest, c.Pool.Client(c.Spec.Name), c.Log)
 	c.sequencer = sequencer{rolloutRequest: c.rolloutRequest, tracker: t, journal: c.Journal, row: &c.lease.Row}
@@ -84,6 +84,7 @@ func (c *coordinator) start(ctx context.Context) (executionResult, error) {
 	if err != nil {
 		return executionResult{}, err
 	}
+	hasLivePlans := c.ReplanEachWave // The older rollouts can outdate such plans.
 	m, notes, err := c.prepareMachine(ctx)
 	mustStopOlder := len(older) > 0
 	if mustStopOlder && m != nil {
@@ -93,7 +94,7 @@ func (c *coordinator) start(ctx context.Context) (executionResult, error) {
 	case err != nil:
 		return executionResult{}, err
 	case mustStopOlder:
-		if err := c.sequencer.stopHistoryWriters(ctx); err != nil || c.ReplanEachWave {
+		if err := c.sequencer.stopHistoryWriters(ctx); err != nil || hasLivePlans {
 			return executionResult{replanRequest: &rollout.Replan{Wave: 1, Members: c.Members}}, err
 		}
 		// Discard the preflight, because the older rollouts may have changed more members since.
@@ -111,15 +112,19 @@ func (c *coordinator) start(ctx context.Context) (executionResult, error) {
 // prepareMachine returns the machine of a new rollout, and informational messages for the caller. The machine has the
 // result of every admission check except the dry run. It is nil if the rollout has nothing to do.
 func (c *coordinator) prepareMachine(ctx context.Context) (m *rollout.Machine, notes []string, err error) {
-	lookup := &historyLookup{rolloutRequest: c.rolloutRequest, tracker: c.tracker, candidates: c.Members}
-	if err := lookup.loadHistory(ctx, c.Journal); err != nil {
+	if c.preflight.earlierAttempts, err = c.findEarlierAttempts(ctx, c.Journal); err != nil {
 		return nil, nil, err
 	}
-	c.preflight.earlierAttempts = lookup.earlierAttempts
-	members, notes, err := c.selectMembers(ctx, lookup)
+	candidates := c.Members
+	if c.undo != nil {
+		if candidates, notes, err = c.resolveUndo(ctx); err != nil {
+			return nil, nil, err
+		}
+	}
+	members := c.selectMembers(ctx, candidates)
 	// An undo without members still needs admission, because it stops a deploy that has not changed a member yet.
-	if err != nil || len(members) == 0 && !c.IsUndo() {
-		return nil, notes, err
+	if len(members) == 0 && !c.isUndo() {
+		return nil, notes, nil
 	}
 	problem, err := c.admitRollout(ctx, nil)
 	if err != nil || len(members) == 0 && problem.ReasonCode == "" {
@@ -146,24 +151,8 @@ func (c *coordinator) runToEnd(ctx context.Context, m *rollout.Machine) (executi
 	return c.rollBackIfStopped(ctx, res)
 }
 
-// selectMembers returns the members that take part in the rollout, and informational messages for the caller. It
-// returns no members if there is nothing to do.
-func (c *coordinator) selectMembers(ctx context.Context,
-	lookup *historyLookup) (members []rollout.Member, notes []string, err error) {
-	candidates := lookup.candidates
-	if lookup.undoableChanges != nil {
-		if candidates, err = lookup.membersToUndo(ctx, c.preflight.client); err != nil {
-			return nil, nil, err
-		}
-		note := fmt.Sprintf("only the %d of %d clusters that still have its pod template are rolled back",
-			len(candidates), len(c.Members))
-		if len(candidates) == 0 {
-			note = "nothing was rolled back, because no cluster has a pod template from that rollout. " +
-				"An undo restores only pod templates; to restore replicas or other resources, or to go further back, deploy again"
-		}
-		notes = append(notes, fmt.Sprintf("group %s: a recent rollout of %s did not complete: %s", c.Spec.Name,
-			c.target, note))
-	}
+// selectMembers returns the candidates that take part in the rollout. It returns no members if there is nothing to do.
+func (c *coordinator) selectMembers(ctx context.Context, candidates []string) (members []rollout.Member) {
 	active, idle := 0, 0
 	for _, name := range candidates {
 		p := c.Plans[name]
@@ -176,24 +165,18 @@ func (c *coordinator) selectMembers(ctx context.Context,
 		}
 		account := rollout.Member{Name: name, Phase: rollout.Pending}
 		account.Verification.HasNoJobs = c.isSync && !p.PlanningFailed() && len(p.Verifications) == 0
-		switch r, changes := c.admitMember(ctx, name), lookup.undoableChanges[name]; {
+		switch r := c.admitMember(ctx, name); {
 		case r.Code == rollout.Skip:
 			account.Phase, account.Problem = rollout.Skipped, r.Problem
 		case r.Code != rollout.Success:
 			account.Phase, account.Problem = rollout.Failed, r.Problem
-		case slices.Contains(lookup.restartedMembers, name):
-			account.Phase, account.Problem = rollout.Failed, rollout.Problemf(reasoncode.ConcurrentChange,
-				`%s was restarted, so an undo would revert only the restart; use "fairlead group rollback"`,
-				changes[0].Ref)
-		case len(changes) > 0 && changes[0].IsUncertain:
-			account.Phase, account.Problem = rollout.Failed, rollout.Problemf(reasoncode.OutcomeUnknown,
-				"an older bridge did not record whether its last rollout changed %s; deploy the previous version instead",
-				changes[0].Ref)
 		}
 		members = append(members, account)
 	}
-	if active == 0 && (idle > 0 || len(candidates) == 0 && len(c.Members) > 0) {
-		return nil, notes, nil
+	leavesOutAllMembers := len(candidates) == 0 && len(c.Members) > 0
+	hasOnlyIdleMembers := active == 0 && idle > 0
+	if leavesOutAllMembers || hasOnlyIdleMembers {
+		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.earlierStages.ExcludedMembers)) {
 		c.saver.excludedMembers = append(c.saver.excludedMembers, name)
@@ -201,7 +184,7 @@ func (c *coordinator) selectMembers(ctx context.Context,
 			Name: name, Phase: rollout.Skipped, Problem: c.earlierStages.ExcludedMembers[name],
 		})
 	}
-	return members, notes, nil
+	return members
 }
 
 // resume continues a rollout from the journal, or returns its result if it has ended.
@@ -249,6 +232,11 @@ func (c *coordinator) resume(ctx context.Context, r *journal.Record) (executionR
 	maps.Copy(members, r.Detail.Members)
 	*detail = r.Detail
 	detail.ClaimedObjects, detail.DeletedObjects, detail.Members = claims, deleted, members
+	if c.undo != nil && detail.UndoRevisions != nil {
+		if err := c.setUndoPlans(ctx, detail.UndoRevisions); err != nil {
+			return executionResult{}, err
+		}
+	}
 	if c.plannedWave == 0 {
 		c.Log.Warn("resuming a rollout that was interrupted", "group", c.Spec.Name, "rollout", c.id,
 			"change", r.Row.Verb+" "+r.Row.Target, "wavesStarted", r.State.StartedWaveCount)

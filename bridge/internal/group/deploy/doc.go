@@ -10,6 +10,7 @@
 //     follows.
 //   - A rollout changes no member and stops no other rollout until it has passed the checks of admission.go and the
 //     dry run.
+//   - A relative target (dynamic_target.go, undo.go) is resolved before the first change, and stored in the journal.
 //   - Of two rollouts that change the same object in the same member, the older one ends before the newer one starts.
 //   - Each step changes a member at most once. The ID of a step follows from the rollout and the member, so the agent's
 //     ledger has the result of a step that is sent again. If it does not, the step is repeated only if it is idempotent

@@ -183,6 +183,9 @@ func (s sequencer) findHistoryWriters(ctx context.Context) ([]store.Rollout, err
 	for ref := range s.nonIdempotentTargets() {
 		claims[ref.Key()] = ""
 	}
+	if s.undo != nil {
+		claims[s.undo.workload.Key()] = ""
+	}
 	if len(claims) == 0 {
 		return nil, nil
 	}
@@ -207,7 +210,7 @@ func (s sequencer) stopHistoryWriters(ctx context.Context) error {
 // The result is final only once the rollout is in the journal, where a rollback finds it.
 func (s sequencer) checkEarlierStages(ctx context.Context) (stop rollout.Problem, err error) {
 	pipeline, header := s.row.PipelineExecutionID, store.TruncateExecutionHeader(s.row.ExecutionHeader)
-	if pipeline == "" || s.IsUndo() {
+	if pipeline == "" || s.isUndo() {
 		return stop, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)

@@ -25,6 +25,11 @@ type rolloutRequest struct {
 	// resume the rollout.
 	commandID []byte
 
+	// undo is nil unless the rollout is an undo whose target the bridge resolves.
+	undo *undoRequest
+	// selection is nil unless the rollout has a dynamic target.
+	selection *history.Selection
+
 	// plannedWave is the value for rollout.Config.PlannedWave.
 	plannedWave int
 	// earlierStages summarizes the rollouts of the earlier stages in the same pipeline execution.
@@ -56,3 +61,10 @@ func (r *rolloutRequest) reportProgressLine(line string) {
 }
 
 func (r *rolloutRequest) action() history.Action { return history.ActionOf(r.verb) }
+
+func (r *rolloutRequest) isUndo() bool { return r.undo != nil || r.action() == history.Undo }
+
+// warn adds a warning to the caller's log.
+func (r *rolloutRequest) warn(text string) {
+	r.reportProgressLine("Warning: group " + r.Spec.Name + ": " + text)
+}

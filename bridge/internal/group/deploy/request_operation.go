@@ -73,13 +73,27 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		return fail("%s; nothing was changed", err)
 	}
 	// An undo excludes no members, because it must also roll back the members that failed.
-	if req.action() != history.Undo {
+	if !req.isUndo() {
 		if req.earlierStages, err = d.Journal.LoadPipelineState(ctx, spec.Name, req.id); err != nil {
 			return err
 		}
 	}
 	if err := req.setPlans(ctx, m, members, existing); err != nil {
 		return fail("%s; nothing was changed", err)
+	}
+	if m.GetDynamicTarget() != nil && len(m.GetPlans()) == 0 && existing == nil {
+		stage, err := parseDynamicTarget(req.action(), m.GetDynamicTarget())
+		if err != nil {
+			return fail("%s; nothing was changed", err)
+		}
+		planRequest, err := d.resolveDynamicTarget(ctx, &req, stage, members)
+		if err != nil {
+			return err
+		}
+		if len(req.Members) > 0 { // Otherwise, the rollout reports that the group has no members.
+			send(&clouddriverv1.RolloutResponse{End: &clouddriverv1.RolloutResponse_Plan{Plan: planRequest}})
+			return nil
+		}
 	}
 	if err := req.Substitute(ctx, d.Directory, existing); err != nil {
 		return fail("%s; nothing was changed", err)
@@ -108,6 +122,9 @@ func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 // setPlans parses the commands and plans in the plugin's request, and stores a plan for each member.
 func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutRequest, members []string,
 	existing *journal.Record) error {
+	if err := r.setSelection(m.GetDynamicTarget().GetResolution()); err != nil {
+		return err
+	}
 	commands := make([]*linkv1.Operation, len(m.GetCommands()))
 	for i, command := range m.GetCommands() {
 		op, mutation, err := kubectl.Parse(command.GetArguments(), command.GetStdin())

@@ -126,7 +126,11 @@ func (s *saver) createJournalRow(ctx context.Context, state rollout.State) error
 		return err
 	}
 	s.lease.Row.Age = time.Since(s.requestedAt)
-	if err := s.lease.Create(ctx, s.tracker.claimedObjects()); err != nil {
+	var otherKeys []string
+	if s.selection != nil {
+		otherKeys = append(otherKeys, s.selection.Key)
+	}
+	if err := s.lease.Create(ctx, s.tracker.claimedObjects(), otherKeys...); err != nil {
 		return err
 	}
 	s.inJournal = true

@@ -35,7 +35,7 @@ type wavePlanner struct {
 func (c *coordinator) newMachine(ctx context.Context, members []rollout.Member) *rollout.Machine {
 	all, _ := c.Directory.Accounts.List()
 	assignment, err := registry.AssignWaves(c.Spec, registry.MembersOf(c.Spec, all))
-	planner := wavePlanner{spec: c.Spec, assignment: assignment, isUndo: c.IsUndo(),
+	planner := wavePlanner{spec: c.Spec, assignment: assignment, isUndo: c.isUndo(),
 		runsNewRevision: c.preflight.revisions.runsNewRevision}
 	onlyVerifies := c.HasVerification() && !c.HasStep(func(string, plan.Step) bool { return true })
 	if planner.isUndo || onlyVerifies { // Rolling back an undo would reinstall the version that it removes.

@@ -32,10 +32,11 @@ const (
 
 func newSource(row store.Rollout, report *rollback.Report) *history.Source {
 	start, r := time.UnixMilli(row.StartedAt), Record{Row: row}
+	stage, _ := SplitExecutionHeader(row.ExecutionHeader)
 	return &history.Source{ID: row.ID, Group: row.Group, Description: Describe(row), Action: history.ActionOf(row.Verb),
 		Outcome: rollout.Outcome(row.State), StartedAt: start, EndedAt: start.Add(row.Age - row.HeartbeatAge),
 		Age: row.Age, HasStarted: row.StartedWaveCount > 0, IsInterruptedSync: IsInterruptedSync(row), Rollback: report,
-		Pipeline: row.PipelineExecutionID,
+		Pipeline: row.PipelineExecutionID, Stage: stage,
 		// A rollout without a recent heartbeat can be resumed, unless it has a stop request.
 		MayContinue: r.IsRunning() || row.State == string(rollout.Running) && row.StopReason == ""}
 }
@@ -43,10 +44,10 @@ func newSource(row store.Rollout, report *rollback.Report) *history.Source {
 // Event returns the rollout as an event with the given rollback, which may be nil.
 func (r *Record) Event(report *rollback.Report) *history.Event {
 	e := &history.Event{Source: newSource(r.Row, report), State: r.State, Claims: r.Detail.ClaimedObjects,
-		Details: r.Detail.Members, IsPartialUndo: r.Detail.IsPartialUndo, ChangedAnything: r.ChangedAnything(),
+		Details: r.Detail.Members, Selection: r.Detail.Selection, ChangedAnything: r.ChangedAnything(),
 		ChangesManifests: r.Detail.ObjectsMarkedOutdated,
 		IsRollbackDue:    report == nil && r.Detail.AutoRollback && NeedsRollback(r.Row)}
-	if e.IsLegacy = r.Summary.State == nil; e.IsLegacy {
+	if r.Summary.State == nil { // Release 0.2.0 stored the rollout.
 		e.Claims, e.Details = map[string]string{KeysOf("", r.Row.Target): ""}, nil
 	}
 	return e
@@ -178,6 +179,36 @@ func (j *Journal) LoadTimeline(ctx context.Context, group string, members []stri
 	})
 	slices.SortStableFunc(t.Events, func(a, b *history.Event) int { return b.StartedAt.Compare(a.StartedAt) })
 	return t, err
+}
+
+// FindUnfinished returns the rollout that the caller's stage with a dynamic target finishes, or nil. key is the stage's
+// history.Selection.Key.
+func (j *Journal) FindUnfinished(ctx context.Context, group string, members []string,
+	key string) (*history.Event, error) {
+	execution := call.CallerOf(ctx).Execution
+	rerun := history.Rerun{Members: members, Pipeline: PipelineID(execution)}
+	rerun.Stage, _ = SplitExecutionHeader(store.TruncateExecutionHeader(execution))
+	var last store.Rollout
+	for {
+		rows, rollbacks, err := j.listRollouts(ctx, func(ctx context.Context) ([]store.Rollout, error) {
+			return j.RolloutsOfObjects(ctx, group, []string{key}, last, rolloutPageSize)
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, last = range rows {
+			r, err := j.DecodeRecord(ctx, last)
+			if err != nil {
+				return nil, err
+			}
+			if !rerun.Add(r.Event(rollbacks[last.ID])) {
+				return rerun.Unfinished, nil
+			}
+		}
+		if len(rows) < rolloutPageSize {
+			return rerun.Unfinished, nil
+		}
+	}
 }
 
 // LoadLaterChanges reads the rollouts that are running or have ended within the age of the scope's target. It skips the

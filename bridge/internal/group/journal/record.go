@@ -58,8 +58,11 @@ type Detail struct {
 	NewRevisions map[string]bool `json:"newRevisions,omitempty"`
 	// Values holds the values that the rollout started with. It is nil if the rollout does not substitute.
 	Values *substitution.Snapshot `json:"values,omitempty"`
-	// IsPartialUndo is true if the rollout is an undo that rolls back only the members that an incomplete rollout
-	// changed.
+	// Selection is nil unless the rollout has a dynamic target.
+	Selection *history.Selection `json:"selection,omitempty"`
+	// UndoRevisions has the revision to which an undo returns each member. Release 0.5.0 did not store it.
+	UndoRevisions map[string]int64 `json:"undoRevisions,omitempty"`
+	// IsPartialUndo is true for an undo that leaves out some members. Only bridges of 0.5.0 and earlier read it.
 	IsPartialUndo bool `json:"restricted,omitempty"`
 	// ConflictingMembers is the set of members that a conflicting rollout may have changed since the dry run.
 	ConflictingMembers map[string]bool `json:"overlappedMembers,omitempty"`

@@ -66,11 +66,6 @@ func (s *Set) SetSharedPlan(p *plan.Plan, existing *journal.Record) {
 	}
 }
 
-// IsUndo reports whether the rollout restores an earlier revision.
-func (s *Set) IsUndo() bool {
-	return s.HasStep(func(_ string, step plan.Step) bool { return step.Op.GetRolloutUndo() != nil })
-}
-
 // HasStep reports whether the plan of any member has a step that matches.
 func (s *Set) HasStep(matches func(member string, step plan.Step) bool) bool {
 	return slices.ContainsFunc(s.Members, func(member string) bool {

@@ -171,8 +171,8 @@ func (q *Reader) readMembers(ctx context.Context, client member.Client, r *group
 func (q *Reader) membersForRevisionHistory(ctx context.Context, r *groupspec.Spec, members []string,
 	op *linkv1.RolloutHistory) []string {
 	timeline, err := q.Journal.LoadTimeline(ctx, r.Name, members, kube.RefOf(op))
-	changes := timeline.UndoableChanges(members)
-	changed := slices.DeleteFunc(slices.Clone(members), func(name string) bool { return len(changes[name]) == 0 })
+	releases := timeline.TemplateHistory(r.Name, members)
+	changed := slices.DeleteFunc(slices.Clone(members), func(name string) bool { return !releases.HasWithdrawn(name) })
 	if err != nil || len(changed) == 0 {
 		return members
 	}

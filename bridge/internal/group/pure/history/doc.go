@@ -14,6 +14,8 @@
 //	LaterChanges      What has happened since a rollout, and must its rollback keep?
 //	EarlierFailures   Does a rollback return a member to the change of another failed rollout?
 //	Release           Which changes of a member wrote the desired state, and which did not?
-//	Timeline          Is a change a retry, and what may an undo roll back?
+//	Timeline          Is a JSON patch or a restart a retry?
+//	TemplateHistory   What is the previous release, and which members must an undo return to it?
+//	Rerun             Does a stage with a dynamic target finish an earlier rollout?
 //	Proof             Has the current revision of a workload passed its checks?
 package history

@@ -16,7 +16,9 @@ const Interrupted rollout.Outcome = "interrupted"
 // Source is what is known about an event without its members.
 type Source struct {
 	// Group is empty for an operation through a member's own account.
-	ID, Group, Pipeline string
+	ID, Group string
+	// Pipeline and Stage identify the stage that started the event, if any.
+	Pipeline, Stage string
 	// Description names the event in a message.
 	Description        string
 	Action             Action
@@ -57,10 +59,8 @@ type Event struct {
 	// Details is nil if the event has no fingerprints: it is an operation or a rollout of release 0.2.0, or its
 	// encryption key was retired. Its claims can then be incomplete.
 	Details map[string]*MemberDetail
-	// IsLegacy is true for a rollout of release 0.2.0.
-	IsLegacy bool
-	// IsPartialUndo is true for an undo of only the members that an incomplete rollout changed.
-	IsPartialUndo bool
+	// Selection is nil unless the event had a dynamic target.
+	Selection *Selection
 	// ChangesManifests is true if the event has marked its objects as outdated in the desired state.
 	ChangesManifests bool
 	// ChangedAnything is false for a repeated deploy.

@@ -25,9 +25,8 @@ type Attempt struct {
 	IsRedeployed bool
 }
 
-// FindAttempts returns the earlier attempts of a change by member, and the latest attempt, which is nil unless the
-// change is a retry. planDigests has the digest of each member's plan.
-func (t Timeline) FindAttempts(action Action, planDigests map[string]string) (_ map[string]Attempt, latest *Event) {
+// FindAttempts returns the earlier attempts of a change by member. planDigests has the digest of each member's plan.
+func (t Timeline) FindAttempts(action Action, planDigests map[string]string) map[string]Attempt {
 	attempts := map[string]Attempt{}
 	isDecided := map[string]bool{} // No older event matters in these members.
 	isRedeployed := map[string]bool{}
@@ -59,7 +58,6 @@ func (t Timeline) FindAttempts(action Action, planDigests map[string]string) (_ 
 			}
 
 			isDecided[name] = c.IsWritten
-			latest = cmp.Or(latest, e)
 			maxAge = e.Age + retryDetectionPeriod // This attempt can itself be a retry.
 			if c.countsAsAttempt() {
 				attempts[name] = Attempt{RolloutID: cmp.Or(e.detail(name).EarlierAttemptID, e.ID),
@@ -67,13 +65,13 @@ func (t Timeline) FindAttempts(action Action, planDigests map[string]string) (_ 
 			}
 		}
 	}
-	return attempts, latest
+	return attempts
 }
 
-// startsNewChange reports whether another event's changes separate an action from its earlier attempts. A restart or an
-// undo after another revision is a new change, although its command is the same.
+// startsNewChange reports whether another event's changes separate an action from its earlier attempts. A restart
+// after another revision is a new change, although its command is the same.
 func startsNewChange(action Action, between []Change) bool {
-	if action != Restart && action != Undo {
+	if action != Restart {
 		return false
 	}
 	return slices.ContainsFunc(between, func(c Change) bool {
@@ -106,23 +104,9 @@ func (e *Event) hasSamePlans(planDigests map[string]string) bool {
 		return true // The plans are unknown, so they may be the same.
 	}
 
-	var changed, unchanged []string
-	for _, m := range e.State.Members {
-		_, hasPlan := planDigests[m.Name]
+	return slices.ContainsFunc(e.State.Members, func(m rollout.Member) bool {
+		digest, hasPlan := planDigests[m.Name]
 		hadPlan := m.Wave > 0 && e.Details[m.Name] != nil
-		if !hasPlan || !hadPlan {
-			continue
-		}
-		if m.Changed {
-			changed = append(changed, m.Name)
-		} else {
-			unchanged = append(unchanged, m.Name)
-		}
-	}
-
-	hasSamePlan := func(name string) bool { return planDigests[name] == e.Details[name].PlanDigest }
-	if len(unchanged) > 0 { // Prefer these members, because a member that was already undone gets a different plan.
-		return slices.ContainsFunc(unchanged, hasSamePlan)
-	}
-	return slices.ContainsFunc(changed, hasSamePlan)
+		return hasPlan && hadPlan && digest == e.Details[m.Name].PlanDigest
+	})
 }

@@ -1,90 +1,182 @@
 package history
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/kube"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// This file finds the changes that an undo can roll back.
+// This file resolves the target of an undo once for a group, and finds that target among each member's revisions.
 
-// UndoableChange is a change of a pod template in one member. A change of release 0.2.0 has no fingerprints.
-type UndoableChange struct {
-	TrackedObject
+const deployInstead = "deploy the version that you want"
 
-	// IsUncertain is true if neither the journal nor the live object can show whether the change took effect.
-	IsUncertain bool
+// LiveWorkload is a workload as it was read from one member. It does not exist if the fingerprint is the zero value.
+type LiveWorkload struct {
+	Fingerprint kube.Fingerprint
+	Revisions   []kube.Revision
+	// ReadProblem is set if the member cannot be read.
+	ReadProblem rollout.Problem
 }
 
-// MayHaveTemplate reports whether the change may have produced the pod template with the given hash.
-func (c UndoableChange) MayHaveTemplate(hash string) bool {
-	if c.FingerprintAfter != nil {
-		return hash == c.FingerprintAfter.PodTemplateHash
-	}
-	return c.FingerprintBefore == nil || hash != c.FingerprintBefore.PodTemplateHash
+// UndoStep is the revision to which an undo returns one member, or the reason why it cannot.
+type UndoStep struct {
+	Revision int64
+	Problem  rollout.Problem
 }
 
-// HasVersion reports whether a live object runs a version that the change introduced, even after a restart.
-func (c UndoableChange) HasVersion(live kube.Fingerprint) bool {
-	if c.FingerprintBefore == nil || c.FingerprintAfter == nil {
-		return false
-	}
-	hasPreviousVersion := c.FingerprintBefore.HasSameVersion(live) ||
-		c.FingerprintBefore.PodTemplateHash == live.PodTemplateHash
-	return c.FingerprintAfter.HasSameVersion(live) && !hasPreviousVersion
+// UndoPlan is what an undo does in a group.
+type UndoPlan struct {
+	// Target describes the release to which the members return.
+	Target string
+	// Steps has the members that take part.
+	Steps map[string]UndoStep
+	// Others lists the members that run neither the target nor a release that the undo withdraws.
+	Others []string
 }
 
-// UndoableChanges returns the pod template changes that an undo can roll back, by member. These are the changes made by
-// incomplete rollouts since the member's last successful rollout. It returns nil if there is no incomplete rollout.
-func (t Timeline) UndoableChanges(members []string) map[string][]UndoableChange {
-	byMember := map[string][]UndoableChange{}
-	isAnyIncomplete := false
-	for _, name := range members {
-		changes, hasIncompleteRollout := t.undoableChangesIn(name)
-		if hasIncompleteRollout {
-			isAnyIncomplete = true
-		}
-		if len(changes) > 0 {
-			byMember[name] = append(byMember[name], changes...)
-		}
+// PlanUndo returns the plan for going back a number of releases. Only members with a withdrawn release change.
+func (h *TemplateHistory) PlanUndo(releasesBack int, members map[string]LiveWorkload) UndoPlan {
+	index := len(h.standing) - 1 - max(0, releasesBack-h.stepsTaken)
+	if index < 0 {
+		return refuseAll(members, rollout.Problemf(reasoncode.PreviousStateMissing,
+			"the group's rollouts of the last seven days show no release to return to (set a revision number, or %s)",
+			deployInstead))
 	}
 
-	if !isAnyIncomplete {
-		return nil
-	}
-	return byMember
-}
-
-func (t Timeline) undoableChangesIn(member string) (changes []UndoableChange, hasIncompleteRollout bool) {
-	// undone is what the oldest partial undo so far has found. It identifies a change of release 0.2.0.
-	var undone *kube.Fingerprint
-	for _, e := range t.Events {
-		c, found := e.Change(member, t.Object)
-		if e.IsPartialUndo { // Undoing a partial undo would reapply the change that it rolled back.
-			if c.IsWritten {
-				undone = c.FingerprintBefore
+	target := h.standing[index]
+	withdrawn := slices.Concat(h.withdrawn, h.standing[index+1:])
+	plan := UndoPlan{Target: target.name, Steps: map[string]UndoStep{}}
+	for name, live := range members {
+		received := h.lastReceived[name]
+		hasReceivedWithdrawn := slices.Contains(withdrawn, received)
+		running := h.findRelease(name, &live.Fingerprint)
+		switch {
+		case live.ReadProblem.ReasonCode != "":
+			if hasReceivedWithdrawn || received == nil {
+				plan.Steps[name] = UndoStep{Problem: live.ReadProblem}
 			}
-			continue
-		}
-		if !found || e.Action.createsNoRevision() {
-			continue
-		}
-		// A rollout that was rolled back counts as incomplete. Its template is now the previous revision, to which an
-		// undo must not return.
-		if e.Outcome == rollout.Complete && e.Rollback == nil {
-			break
-		}
-
-		hasIncompleteRollout = true
-		if e.IsLegacy && c.IsWritten {
-			changes = append(changes, UndoableChange{
-				TrackedObject: TrackedObject{Ref: t.Object.Ref, FingerprintAfter: undone},
-				IsUncertain:   c.Member.Phase == rollout.Applying || c.Member.Phase == rollout.Failed})
-		} else if c.mayHaveNewTemplate() {
-			changes = append(changes, UndoableChange{TrackedObject: c.TrackedObject})
-		}
-		if e.succeededWithoutRollback() { // A partial success is undoable, but nothing before it is.
-			break
+		case target.includes(name, &live.Fingerprint):
+			h.verifyAgain(plan, name, live)
+		case slices.Contains(withdrawn, running), hasReceivedWithdrawn && received.includes(name, &live.Fingerprint):
+			plan.Steps[name] = h.returnTo(target, name, live)
+		case running == nil && hasReceivedWithdrawn:
+			plan.Steps[name] = refuse(reasoncode.ConcurrentChange,
+				"the workload was changed outside the group after %s, so it may still have that release (%s)",
+				received.name, deployInstead)
+		default:
+			plan.Others = append(plan.Others, name)
 		}
 	}
-	return changes, hasIncompleteRollout
+	slices.Sort(plan.Others)
+	return plan
+}
+
+// verifyAgain includes a member that already has the target if an earlier undo has not succeeded there. The step
+// changes nothing, but the member's health decides whether the next wave starts.
+func (h *TemplateHistory) verifyAgain(plan UndoPlan, member string, live LiveWorkload) {
+	if !h.isUnverified[member] {
+		return
+	}
+	isCurrent := func(r kube.Revision) bool { return r.PodTemplateHash == live.Fingerprint.PodTemplateHash }
+	if current, found := live.findRevision(isCurrent); found {
+		plan.Steps[member] = UndoStep{Revision: current.Number}
+	}
+}
+
+func (h *TemplateHistory) returnTo(target *templateRelease, member string, live LiveWorkload) UndoStep {
+	if target == h.origin && h.isDisputed[member] {
+		return refuse(reasoncode.MembersDisagree,
+			`the members ran different pod templates before the release (use "fairlead group rollback", or %s)`,
+			deployInstead)
+	}
+	revision, found := live.findRevision(func(r kube.Revision) bool { return target.hasRevision(member, r) })
+	if !found {
+		return refuse(reasoncode.PreviousStateMissing, "no revision has the pod template of %s (%s)", target.name,
+			deployInstead)
+	}
+	return UndoStep{Revision: revision.Number}
+}
+
+// PlanUndoToRevision returns the plan for a revision number. Each cluster numbers its revisions itself, so the number
+// must name the same release in all members that have it. Without substitution, that requires equal templates.
+func (h *TemplateHistory) PlanUndoToRevision(number int64, members map[string]LiveWorkload,
+	isSubstituted bool) UndoPlan {
+	revisions := map[string]kube.Revision{}
+	releases := map[string]*templateRelease{} // A release is nil if it is older than the history.
+	versions := map[string]string{}
+	var target *templateRelease
+	for name, live := range members {
+		if revision, found := live.findRevision(func(r kube.Revision) bool { return r.Number == number }); found {
+			revisions[name] = revision
+			releases[name] = h.find(func(r *templateRelease) bool { return r.hasRevision(name, revision) })
+			versions[name] = revision.VersionHash
+			target = cmp.Or(target, releases[name])
+		}
+	}
+
+	outliers := findOutliers(versions)
+	if isSubstituted {
+		outliers = findOutliers(releases)
+	}
+	if len(outliers) > 0 {
+		plan := UndoPlan{Steps: map[string]UndoStep{}}
+		for _, name := range outliers {
+			plan.Steps[name] = refuse(reasoncode.MembersDisagree,
+				"revision %d is not the same release in all members (go back by a number of revisions, or %s)", number,
+				deployInstead)
+		}
+		return plan
+	}
+	if slices.Contains(h.withdrawn, target) {
+		return refuseAll(members, rollout.Problemf(reasoncode.RolledBack,
+			"revision %d is %s, which has failed or was withdrawn (%s)", number, target.name, deployInstead))
+	}
+	return h.planRevisions(number, revisions, target, members)
+}
+
+// planRevisions returns each member to its revision with the given number, or else to its revision of the target, which
+// may be nil. An undo renumbers a revision, so a member that an earlier attempt has changed lacks the number.
+func (h *TemplateHistory) planRevisions(number int64, revisions map[string]kube.Revision, target *templateRelease,
+	members map[string]LiveWorkload) UndoPlan {
+	plan := UndoPlan{Steps: map[string]UndoStep{}}
+	for name, live := range members {
+		_, hasNumber := revisions[name]
+		switch {
+		case live.ReadProblem.ReasonCode != "":
+			plan.Steps[name] = UndoStep{Problem: live.ReadProblem}
+		case hasNumber:
+			plan.Steps[name] = UndoStep{Revision: number}
+		case target != nil:
+			plan.Steps[name] = h.returnTo(target, name, live)
+		default:
+			plan.Steps[name] = refuse(reasoncode.PreviousStateMissing, "revision %d does not exist (%s)", number,
+				deployInstead)
+		}
+	}
+	return plan
+}
+
+// findRevision returns the matching revision with the highest number.
+func (w LiveWorkload) findRevision(matches func(kube.Revision) bool) (highest kube.Revision, found bool) {
+	for _, r := range w.Revisions {
+		if matches(r) && r.Number > highest.Number {
+			highest = r
+		}
+	}
+	return highest, highest.Number > 0
+}
+
+func refuse(code reasoncode.Code, format string, args ...any) UndoStep {
+	return UndoStep{Problem: rollout.Problemf(code, format, args...)}
+}
+
+func refuseAll(members map[string]LiveWorkload, problem rollout.Problem) UndoPlan {
+	plan := UndoPlan{Steps: map[string]UndoStep{}}
+	for name := range members {
+		plan.Steps[name] = UndoStep{Problem: problem}
+	}
+	return plan
 }

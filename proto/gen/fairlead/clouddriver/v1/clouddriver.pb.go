@@ -1198,7 +1198,9 @@ type RolloutRequest struct {
 	// As in ExecuteRequest.
 	Application string `protobuf:"bytes,12,opt,name=application,proto3" json:"application,omitempty"`
 	// As in ExecuteRequest. If it changes during a rollout, the plugin closes the stream and calls again.
-	Access        *UserAccess `protobuf:"bytes,13,opt,name=access,proto3" json:"access,omitempty"`
+	Access *UserAccess `protobuf:"bytes,13,opt,name=access,proto3" json:"access,omitempty"`
+	// Set in every call if the stage selects a version by criteria.
+	DynamicTarget *RolloutRequest_DynamicTarget `protobuf:"bytes,14,opt,name=dynamic_target,json=dynamicTarget,proto3" json:"dynamic_target,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1320,6 +1322,13 @@ func (x *RolloutRequest) GetApplication() string {
 func (x *RolloutRequest) GetAccess() *UserAccess {
 	if x != nil {
 		return x.Access
+	}
+	return nil
+}
+
+func (x *RolloutRequest) GetDynamicTarget() *RolloutRequest_DynamicTarget {
+	if x != nil {
+		return x.DynamicTarget
 	}
 	return nil
 }
@@ -4759,6 +4768,105 @@ func (x *Health_CacheRow) GetId() string {
 	return ""
 }
 
+// DynamicTarget has the fields of a stage that select a version.
+type RolloutRequest_DynamicTarget struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Such as "second_newest".
+	Criteria string `protobuf:"bytes,1,opt,name=criteria,proto3" json:"criteria,omitempty"`
+	// The version that Orca selected from the merged list of all members, such as "replicaSet web-v001".
+	ManifestName string `protobuf:"bytes,2,opt,name=manifest_name,json=manifestName,proto3" json:"manifest_name,omitempty"`
+	// The namespace.
+	Location string `protobuf:"bytes,3,opt,name=location,proto3" json:"location,omitempty"`
+	// The versions' moniker, such as "replicaSet web" and "shop".
+	Cluster     string `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Application string `protobuf:"bytes,5,opt,name=application,proto3" json:"application,omitempty"`
+	// The replicas of a Scale stage.
+	Replicas string `protobuf:"bytes,6,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	// PlanRequest.resolution, once the plugin has received it.
+	Resolution    string `protobuf:"bytes,7,opt,name=resolution,proto3" json:"resolution,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutRequest_DynamicTarget) Reset() {
+	*x = RolloutRequest_DynamicTarget{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutRequest_DynamicTarget) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutRequest_DynamicTarget) ProtoMessage() {}
+
+func (x *RolloutRequest_DynamicTarget) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutRequest_DynamicTarget.ProtoReflect.Descriptor instead.
+func (*RolloutRequest_DynamicTarget) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 0}
+}
+
+func (x *RolloutRequest_DynamicTarget) GetCriteria() string {
+	if x != nil {
+		return x.Criteria
+	}
+	return ""
+}
+
+func (x *RolloutRequest_DynamicTarget) GetManifestName() string {
+	if x != nil {
+		return x.ManifestName
+	}
+	return ""
+}
+
+func (x *RolloutRequest_DynamicTarget) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *RolloutRequest_DynamicTarget) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *RolloutRequest_DynamicTarget) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
+func (x *RolloutRequest_DynamicTarget) GetReplicas() string {
+	if x != nil {
+		return x.Replicas
+	}
+	return ""
+}
+
+func (x *RolloutRequest_DynamicTarget) GetResolution() string {
+	if x != nil {
+		return x.Resolution
+	}
+	return ""
+}
+
 // Command is a write that Clouddriver would run, as in ExecuteRequest.
 type RolloutRequest_Command struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4770,7 +4878,7 @@ type RolloutRequest_Command struct {
 
 func (x *RolloutRequest_Command) Reset() {
 	*x = RolloutRequest_Command{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4782,7 +4890,7 @@ func (x *RolloutRequest_Command) String() string {
 func (*RolloutRequest_Command) ProtoMessage() {}
 
 func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4795,7 +4903,7 @@ func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutRequest_Command.ProtoReflect.Descriptor instead.
 func (*RolloutRequest_Command) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 1}
 }
 
 func (x *RolloutRequest_Command) GetArguments() []string {
@@ -4830,7 +4938,7 @@ type RolloutRequest_Plan struct {
 
 func (x *RolloutRequest_Plan) Reset() {
 	*x = RolloutRequest_Plan{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4842,7 +4950,7 @@ func (x *RolloutRequest_Plan) String() string {
 func (*RolloutRequest_Plan) ProtoMessage() {}
 
 func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4855,7 +4963,7 @@ func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutRequest_Plan.ProtoReflect.Descriptor instead.
 func (*RolloutRequest_Plan) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 1}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11, 2}
 }
 
 func (x *RolloutRequest_Plan) GetMember() string {
@@ -4898,14 +5006,18 @@ type RolloutResponse_PlanRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Members []string               `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
 	// The wave that is about to start, from 1.
-	Wave          uint32 `protobuf:"varint,2,opt,name=wave,proto3" json:"wave,omitempty"`
+	Wave uint32 `protobuf:"varint,2,opt,name=wave,proto3" json:"wave,omitempty"`
+	// What RolloutRequest.dynamic_target means in each member. Only the response to a request without plans has it.
+	Targets map[string]*RolloutResponse_Target `protobuf:"bytes,3,rep,name=targets,proto3" json:"targets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Opaque to the plugin. It is set together with targets.
+	Resolution    string `protobuf:"bytes,4,opt,name=resolution,proto3" json:"resolution,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RolloutResponse_PlanRequest) Reset() {
 	*x = RolloutResponse_PlanRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4917,7 +5029,7 @@ func (x *RolloutResponse_PlanRequest) String() string {
 func (*RolloutResponse_PlanRequest) ProtoMessage() {}
 
 func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4947,6 +5059,82 @@ func (x *RolloutResponse_PlanRequest) GetWave() uint32 {
 	return 0
 }
 
+func (x *RolloutResponse_PlanRequest) GetTargets() map[string]*RolloutResponse_Target {
+	if x != nil {
+		return x.Targets
+	}
+	return nil
+}
+
+func (x *RolloutResponse_PlanRequest) GetResolution() string {
+	if x != nil {
+		return x.Resolution
+	}
+	return ""
+}
+
+// Target is the version that a stage changes in one member. Without a name or an error, there is nothing to change.
+type RolloutResponse_Target struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	ManifestName string                 `protobuf:"bytes,1,opt,name=manifest_name,json=manifestName,proto3" json:"manifest_name,omitempty"`
+	// The values for the member's Plan.
+	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Disconnected  bool   `protobuf:"varint,3,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutResponse_Target) Reset() {
+	*x = RolloutResponse_Target{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutResponse_Target) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutResponse_Target) ProtoMessage() {}
+
+func (x *RolloutResponse_Target) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutResponse_Target.ProtoReflect.Descriptor instead.
+func (*RolloutResponse_Target) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12, 1}
+}
+
+func (x *RolloutResponse_Target) GetManifestName() string {
+	if x != nil {
+		return x.ManifestName
+	}
+	return ""
+}
+
+func (x *RolloutResponse_Target) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *RolloutResponse_Target) GetDisconnected() bool {
+	if x != nil {
+		return x.Disconnected
+	}
+	return false
+}
+
 type RolloutResponse_Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Why the rollout failed; empty if it succeeded.
@@ -4968,7 +5156,7 @@ type RolloutResponse_Result struct {
 
 func (x *RolloutResponse_Result) Reset() {
 	*x = RolloutResponse_Result{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4980,7 +5168,7 @@ func (x *RolloutResponse_Result) String() string {
 func (*RolloutResponse_Result) ProtoMessage() {}
 
 func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4993,7 +5181,7 @@ func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse_Result.ProtoReflect.Descriptor instead.
 func (*RolloutResponse_Result) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12, 1}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12, 2}
 }
 
 func (x *RolloutResponse_Result) GetError() string {
@@ -5050,7 +5238,7 @@ type RolloutResponse_Section struct {
 
 func (x *RolloutResponse_Section) Reset() {
 	*x = RolloutResponse_Section{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5062,7 +5250,7 @@ func (x *RolloutResponse_Section) String() string {
 func (*RolloutResponse_Section) ProtoMessage() {}
 
 func (x *RolloutResponse_Section) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5075,7 +5263,7 @@ func (x *RolloutResponse_Section) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse_Section.ProtoReflect.Descriptor instead.
 func (*RolloutResponse_Section) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12, 2}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12, 3}
 }
 
 func (x *RolloutResponse_Section) GetTitle() string {
@@ -5104,7 +5292,7 @@ type RolloutResponse_Output struct {
 
 func (x *RolloutResponse_Output) Reset() {
 	*x = RolloutResponse_Output{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5116,7 +5304,7 @@ func (x *RolloutResponse_Output) String() string {
 func (*RolloutResponse_Output) ProtoMessage() {}
 
 func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5129,7 +5317,7 @@ func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse_Output.ProtoReflect.Descriptor instead.
 func (*RolloutResponse_Output) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12, 3}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12, 4}
 }
 
 func (x *RolloutResponse_Output) GetStdout() []byte {
@@ -5170,7 +5358,7 @@ type SyncTasksResponse_Claim struct {
 
 func (x *SyncTasksResponse_Claim) Reset() {
 	*x = SyncTasksResponse_Claim{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5182,7 +5370,7 @@ func (x *SyncTasksResponse_Claim) String() string {
 func (*SyncTasksResponse_Claim) ProtoMessage() {}
 
 func (x *SyncTasksResponse_Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5256,7 +5444,7 @@ type ListOverdueStagesResponse_Stage struct {
 
 func (x *ListOverdueStagesResponse_Stage) Reset() {
 	*x = ListOverdueStagesResponse_Stage{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5268,7 +5456,7 @@ func (x *ListOverdueStagesResponse_Stage) String() string {
 func (*ListOverdueStagesResponse_Stage) ProtoMessage() {}
 
 func (x *ListOverdueStagesResponse_Stage) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5332,7 +5520,7 @@ type InspectionResult_Pod struct {
 
 func (x *InspectionResult_Pod) Reset() {
 	*x = InspectionResult_Pod{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[76]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5344,7 +5532,7 @@ func (x *InspectionResult_Pod) String() string {
 func (*InspectionResult_Pod) ProtoMessage() {}
 
 func (x *InspectionResult_Pod) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[76]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5392,7 +5580,7 @@ type SelfCheck_UnloadedAccount struct {
 
 func (x *SelfCheck_UnloadedAccount) Reset() {
 	*x = SelfCheck_UnloadedAccount{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[78]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5404,7 +5592,7 @@ func (x *SelfCheck_UnloadedAccount) String() string {
 func (*SelfCheck_UnloadedAccount) ProtoMessage() {}
 
 func (x *SelfCheck_UnloadedAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[78]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5525,7 +5713,7 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x06shared\x18\x03 \x01(\bR\x06shared\x12!\n" +
 	"\fneeds_member\x18\x04 \x01(\bR\vneedsMember\x127\n" +
 	"\x06health\x18\x05 \x01(\v2\x1f.fairlead.clouddriver.v1.HealthR\x06health\x12\x16\n" +
-	"\x06denied\x18\x06 \x01(\bR\x06denied\"\xc4\x05\n" +
+	"\x06denied\x18\x06 \x01(\bR\x06denied\"\x89\b\n" +
 	"\x0eRolloutRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x1c\n" +
@@ -5540,7 +5728,18 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	" \x03(\v2,.fairlead.clouddriver.v1.RolloutRequest.PlanR\x05plans\x12!\n" +
 	"\fplanned_wave\x18\v \x01(\rR\vplannedWave\x12 \n" +
 	"\vapplication\x18\f \x01(\tR\vapplication\x12;\n" +
-	"\x06access\x18\r \x01(\v2#.fairlead.clouddriver.v1.UserAccessR\x06access\x1a=\n" +
+	"\x06access\x18\r \x01(\v2#.fairlead.clouddriver.v1.UserAccessR\x06access\x12\\\n" +
+	"\x0edynamic_target\x18\x0e \x01(\v25.fairlead.clouddriver.v1.RolloutRequest.DynamicTargetR\rdynamicTarget\x1a\xe4\x01\n" +
+	"\rDynamicTarget\x12\x1a\n" +
+	"\bcriteria\x18\x01 \x01(\tR\bcriteria\x12#\n" +
+	"\rmanifest_name\x18\x02 \x01(\tR\fmanifestName\x12\x1a\n" +
+	"\blocation\x18\x03 \x01(\tR\blocation\x12\x18\n" +
+	"\acluster\x18\x04 \x01(\tR\acluster\x12 \n" +
+	"\vapplication\x18\x05 \x01(\tR\vapplication\x12\x1a\n" +
+	"\breplicas\x18\x06 \x01(\tR\breplicas\x12\x1e\n" +
+	"\n" +
+	"resolution\x18\a \x01(\tR\n" +
+	"resolution\x1a=\n" +
 	"\aCommand\x12\x1c\n" +
 	"\targuments\x18\x01 \x03(\tR\targuments\x12\x14\n" +
 	"\x05stdin\x18\x02 \x01(\fR\x05stdin\x1a\x9e\x01\n" +
@@ -5549,7 +5748,7 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\bcommands\x18\x02 \x03(\rR\bcommands\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12\"\n" +
 	"\fdisconnected\x18\x04 \x01(\bR\fdisconnected\x12(\n" +
-	"\x10target_not_found\x18\x05 \x01(\bR\x0etargetNotFound\"\xdd\x06\n" +
+	"\x10target_not_found\x18\x05 \x01(\bR\x0etargetNotFound\"\xb1\t\n" +
 	"\x0fRolloutResponse\x12\x10\n" +
 	"\x03log\x18\x01 \x01(\tR\x03log\x12\x1a\n" +
 	"\brecorded\x18\x02 \x01(\bR\brecorded\x12Y\n" +
@@ -5557,10 +5756,21 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"stageQuery\x12\x1c\n" +
 	"\tfinishing\x18\x06 \x01(\bR\tfinishing\x12J\n" +
 	"\x04plan\x18\x03 \x01(\v24.fairlead.clouddriver.v1.RolloutResponse.PlanRequestH\x00R\x04plan\x12I\n" +
-	"\x06result\x18\x04 \x01(\v2/.fairlead.clouddriver.v1.RolloutResponse.ResultH\x00R\x06result\x1a;\n" +
+	"\x06result\x18\x04 \x01(\v2/.fairlead.clouddriver.v1.RolloutResponse.ResultH\x00R\x06result\x1a\xa5\x02\n" +
 	"\vPlanRequest\x12\x18\n" +
 	"\amembers\x18\x01 \x03(\tR\amembers\x12\x12\n" +
-	"\x04wave\x18\x02 \x01(\rR\x04wave\x1a\xc4\x02\n" +
+	"\x04wave\x18\x02 \x01(\rR\x04wave\x12[\n" +
+	"\atargets\x18\x03 \x03(\v2A.fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntryR\atargets\x12\x1e\n" +
+	"\n" +
+	"resolution\x18\x04 \x01(\tR\n" +
+	"resolution\x1ak\n" +
+	"\fTargetsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12E\n" +
+	"\x05value\x18\x02 \x01(\v2/.fairlead.clouddriver.v1.RolloutResponse.TargetR\x05value:\x028\x01\x1ag\n" +
+	"\x06Target\x12#\n" +
+	"\rmanifest_name\x18\x01 \x01(\tR\fmanifestName\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12\"\n" +
+	"\fdisconnected\x18\x03 \x01(\bR\fdisconnected\x1a\xc4\x02\n" +
 	"\x06Result\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\tR\x06member\x12I\n" +
@@ -5910,7 +6120,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
+var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(ProbeAnswer)(0),                        // 0: fairlead.clouddriver.v1.ProbeAnswer
 	(ReadPath)(0),                           // 1: fairlead.clouddriver.v1.ReadPath
@@ -5982,126 +6192,132 @@ var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(*GetStatusResponse)(nil),               // 67: fairlead.clouddriver.v1.GetStatusResponse
 	(*Health_Notice)(nil),                   // 68: fairlead.clouddriver.v1.Health.Notice
 	(*Health_CacheRow)(nil),                 // 69: fairlead.clouddriver.v1.Health.CacheRow
-	(*RolloutRequest_Command)(nil),          // 70: fairlead.clouddriver.v1.RolloutRequest.Command
-	(*RolloutRequest_Plan)(nil),             // 71: fairlead.clouddriver.v1.RolloutRequest.Plan
-	(*RolloutResponse_PlanRequest)(nil),     // 72: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	(*RolloutResponse_Result)(nil),          // 73: fairlead.clouddriver.v1.RolloutResponse.Result
-	(*RolloutResponse_Section)(nil),         // 74: fairlead.clouddriver.v1.RolloutResponse.Section
-	(*RolloutResponse_Output)(nil),          // 75: fairlead.clouddriver.v1.RolloutResponse.Output
-	(*SyncTasksResponse_Claim)(nil),         // 76: fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	(*ListOverdueStagesResponse_Stage)(nil), // 77: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	nil,                                     // 78: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	nil,                                     // 79: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	nil,                                     // 80: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*InspectionResult_Pod)(nil),            // 81: fairlead.clouddriver.v1.InspectionResult.Pod
-	nil,                                     // 82: fairlead.clouddriver.v1.CacheReads.MarkersEntry
-	(*SelfCheck_UnloadedAccount)(nil),       // 83: fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
-	(*structpb.Struct)(nil),                 // 84: google.protobuf.Struct
-	(*GetDeckViewResponse)(nil),             // 85: fairlead.clouddriver.v1.GetDeckViewResponse
+	(*RolloutRequest_DynamicTarget)(nil),    // 70: fairlead.clouddriver.v1.RolloutRequest.DynamicTarget
+	(*RolloutRequest_Command)(nil),          // 71: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),             // 72: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil),     // 73: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Target)(nil),          // 74: fairlead.clouddriver.v1.RolloutResponse.Target
+	(*RolloutResponse_Result)(nil),          // 75: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Section)(nil),         // 76: fairlead.clouddriver.v1.RolloutResponse.Section
+	(*RolloutResponse_Output)(nil),          // 77: fairlead.clouddriver.v1.RolloutResponse.Output
+	nil,                                     // 78: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry
+	(*SyncTasksResponse_Claim)(nil),         // 79: fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	(*ListOverdueStagesResponse_Stage)(nil), // 80: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	nil,                                     // 81: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	nil,                                     // 82: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	nil,                                     // 83: fairlead.clouddriver.v1.Credentials.FilesEntry
+	(*InspectionResult_Pod)(nil),            // 84: fairlead.clouddriver.v1.InspectionResult.Pod
+	nil,                                     // 85: fairlead.clouddriver.v1.CacheReads.MarkersEntry
+	(*SelfCheck_UnloadedAccount)(nil),       // 86: fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
+	(*structpb.Struct)(nil),                 // 87: google.protobuf.Struct
+	(*GetDeckViewResponse)(nil),             // 88: fairlead.clouddriver.v1.GetDeckViewResponse
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
 	13, // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
 	8,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
 	7,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
 	6,  // 3: fairlead.clouddriver.v1.ExecuteRequest.deploy_hint:type_name -> fairlead.clouddriver.v1.DeployHint
-	84, // 4: fairlead.clouddriver.v1.DeployHint.manifests:type_name -> google.protobuf.Struct
+	87, // 4: fairlead.clouddriver.v1.DeployHint.manifests:type_name -> google.protobuf.Struct
 	2,  // 5: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
 	3,  // 6: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
 	68, // 7: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
 	69, // 8: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
 	10, // 9: fairlead.clouddriver.v1.Health.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	84, // 10: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
+	87, // 10: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
 	15, // 11: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
 	9,  // 12: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
-	70, // 13: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
-	71, // 14: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	71, // 13: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	72, // 14: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
 	7,  // 15: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	77, // 16: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	72, // 17: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	73, // 18: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
-	76, // 19: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	77, // 20: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	7,  // 21: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	57, // 22: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	38, // 23: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	78, // 24: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	79, // 25: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	84, // 26: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
-	42, // 27: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	80, // 28: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
-	44, // 29: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
-	46, // 30: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
-	84, // 31: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
-	4,  // 32: fairlead.clouddriver.v1.BuiltInAccount.owner:type_name -> fairlead.clouddriver.v1.BuiltInAccount.Owner
-	84, // 33: fairlead.clouddriver.v1.BuiltInAccount.properties:type_name -> google.protobuf.Struct
-	52, // 34: fairlead.clouddriver.v1.ClaimInspectionResponse.inspection:type_name -> fairlead.clouddriver.v1.Inspection
-	81, // 35: fairlead.clouddriver.v1.InspectionResult.pod:type_name -> fairlead.clouddriver.v1.InspectionResult.Pod
-	57, // 36: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	84, // 37: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
-	60, // 38: fairlead.clouddriver.v1.ListNamespacesResponse.accounts:type_name -> fairlead.clouddriver.v1.AccountNamespaces
-	66, // 39: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
-	65, // 40: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
-	64, // 41: fairlead.clouddriver.v1.GetStatusRequest.cache_reads:type_name -> fairlead.clouddriver.v1.CacheReads
-	62, // 42: fairlead.clouddriver.v1.GetStatusRequest.task_repository:type_name -> fairlead.clouddriver.v1.ProbeReport
-	62, // 43: fairlead.clouddriver.v1.GetStatusRequest.web_server:type_name -> fairlead.clouddriver.v1.ProbeReport
-	0,  // 44: fairlead.clouddriver.v1.ProbeReport.answer:type_name -> fairlead.clouddriver.v1.ProbeAnswer
-	82, // 45: fairlead.clouddriver.v1.CacheReads.markers:type_name -> fairlead.clouddriver.v1.CacheReads.MarkersEntry
-	1,  // 46: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
-	83, // 47: fairlead.clouddriver.v1.SelfCheck.unloaded_accounts:type_name -> fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
-	63, // 48: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
-	75, // 49: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
-	74, // 50: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
-	10, // 51: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	37, // 52: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
-	5,  // 53: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	16, // 54: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
-	18, // 55: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
-	20, // 56: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
-	22, // 57: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
-	11, // 58: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
-	24, // 59: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
-	26, // 60: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
-	28, // 61: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
-	30, // 62: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:input_type -> fairlead.clouddriver.v1.ClaimRoleSyncRequest
-	32, // 63: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:input_type -> fairlead.clouddriver.v1.ReportRoleSyncRequest
-	34, // 64: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
-	35, // 65: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	55, // 66: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	39, // 67: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	41, // 68: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	45, // 69: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	48, // 70: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:input_type -> fairlead.clouddriver.v1.RenewBuiltInReportRequest
-	50, // 71: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:input_type -> fairlead.clouddriver.v1.ClaimInspectionRequest
-	53, // 72: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:input_type -> fairlead.clouddriver.v1.InspectionResult
-	58, // 73: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:input_type -> fairlead.clouddriver.v1.ListNamespacesRequest
-	61, // 74: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	14, // 75: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	17, // 76: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
-	19, // 77: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
-	21, // 78: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
-	23, // 79: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
-	12, // 80: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
-	25, // 81: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
-	27, // 82: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
-	29, // 83: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
-	31, // 84: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:output_type -> fairlead.clouddriver.v1.ClaimRoleSyncResponse
-	33, // 85: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:output_type -> fairlead.clouddriver.v1.ReportRoleSyncResponse
-	85, // 86: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
-	36, // 87: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	56, // 88: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	40, // 89: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	43, // 90: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	47, // 91: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	49, // 92: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:output_type -> fairlead.clouddriver.v1.RenewBuiltInReportResponse
-	51, // 93: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:output_type -> fairlead.clouddriver.v1.ClaimInspectionResponse
-	54, // 94: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:output_type -> fairlead.clouddriver.v1.ReportInspectionResponse
-	59, // 95: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:output_type -> fairlead.clouddriver.v1.ListNamespacesResponse
-	67, // 96: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	75, // [75:97] is the sub-list for method output_type
-	53, // [53:75] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	70, // 16: fairlead.clouddriver.v1.RolloutRequest.dynamic_target:type_name -> fairlead.clouddriver.v1.RolloutRequest.DynamicTarget
+	80, // 17: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	73, // 18: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	75, // 19: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	79, // 20: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	80, // 21: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	7,  // 22: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	57, // 23: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	38, // 24: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
+	81, // 25: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	82, // 26: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	87, // 27: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	42, // 28: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
+	83, // 29: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	44, // 30: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
+	46, // 31: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
+	87, // 32: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
+	4,  // 33: fairlead.clouddriver.v1.BuiltInAccount.owner:type_name -> fairlead.clouddriver.v1.BuiltInAccount.Owner
+	87, // 34: fairlead.clouddriver.v1.BuiltInAccount.properties:type_name -> google.protobuf.Struct
+	52, // 35: fairlead.clouddriver.v1.ClaimInspectionResponse.inspection:type_name -> fairlead.clouddriver.v1.Inspection
+	84, // 36: fairlead.clouddriver.v1.InspectionResult.pod:type_name -> fairlead.clouddriver.v1.InspectionResult.Pod
+	57, // 37: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	87, // 38: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	60, // 39: fairlead.clouddriver.v1.ListNamespacesResponse.accounts:type_name -> fairlead.clouddriver.v1.AccountNamespaces
+	66, // 40: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
+	65, // 41: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
+	64, // 42: fairlead.clouddriver.v1.GetStatusRequest.cache_reads:type_name -> fairlead.clouddriver.v1.CacheReads
+	62, // 43: fairlead.clouddriver.v1.GetStatusRequest.task_repository:type_name -> fairlead.clouddriver.v1.ProbeReport
+	62, // 44: fairlead.clouddriver.v1.GetStatusRequest.web_server:type_name -> fairlead.clouddriver.v1.ProbeReport
+	0,  // 45: fairlead.clouddriver.v1.ProbeReport.answer:type_name -> fairlead.clouddriver.v1.ProbeAnswer
+	85, // 46: fairlead.clouddriver.v1.CacheReads.markers:type_name -> fairlead.clouddriver.v1.CacheReads.MarkersEntry
+	1,  // 47: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
+	86, // 48: fairlead.clouddriver.v1.SelfCheck.unloaded_accounts:type_name -> fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
+	63, // 49: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
+	78, // 50: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.targets:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry
+	77, // 51: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	76, // 52: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
+	10, // 53: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	74, // 54: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry.value:type_name -> fairlead.clouddriver.v1.RolloutResponse.Target
+	37, // 55: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
+	5,  // 56: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	16, // 57: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	18, // 58: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
+	20, // 59: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
+	22, // 60: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
+	11, // 61: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
+	24, // 62: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	26, // 63: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
+	28, // 64: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
+	30, // 65: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:input_type -> fairlead.clouddriver.v1.ClaimRoleSyncRequest
+	32, // 66: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:input_type -> fairlead.clouddriver.v1.ReportRoleSyncRequest
+	34, // 67: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
+	35, // 68: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	55, // 69: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	39, // 70: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	41, // 71: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	45, // 72: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	48, // 73: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:input_type -> fairlead.clouddriver.v1.RenewBuiltInReportRequest
+	50, // 74: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:input_type -> fairlead.clouddriver.v1.ClaimInspectionRequest
+	53, // 75: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:input_type -> fairlead.clouddriver.v1.InspectionResult
+	58, // 76: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:input_type -> fairlead.clouddriver.v1.ListNamespacesRequest
+	61, // 77: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	14, // 78: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	17, // 79: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	19, // 80: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
+	21, // 81: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
+	23, // 82: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
+	12, // 83: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
+	25, // 84: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	27, // 85: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
+	29, // 86: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
+	31, // 87: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:output_type -> fairlead.clouddriver.v1.ClaimRoleSyncResponse
+	33, // 88: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:output_type -> fairlead.clouddriver.v1.ReportRoleSyncResponse
+	88, // 89: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
+	36, // 90: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	56, // 91: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	40, // 92: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	43, // 93: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	47, // 94: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	49, // 95: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:output_type -> fairlead.clouddriver.v1.RenewBuiltInReportResponse
+	51, // 96: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:output_type -> fairlead.clouddriver.v1.ClaimInspectionResponse
+	54, // 97: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:output_type -> fairlead.clouddriver.v1.ReportInspectionResponse
+	59, // 98: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:output_type -> fairlead.clouddriver.v1.ListNamespacesResponse
+	67, // 99: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	78, // [78:100] is the sub-list for method output_type
+	56, // [56:78] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -6128,7 +6344,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   79,
+			NumMessages:   82,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -45,6 +45,8 @@ final class Checkpoint {
   public List<Read> reads = List.of();
   /** The target of each member. It is resolved only once, because the rollout itself changes the versions. */
   public Map<String, Target> targets = Map.of();
+  /** What the bridge has sent together with the targets. */
+  public String resolution = "";
 
   /** Returns the compressed checkpoint, or no bytes if it exceeds the limit or is not valid JSON. */
   byte[] encode() {

@@ -166,6 +166,9 @@ final class GroupOperation implements AtomicOperation<Object> {
       if (checkpoint != null) {
         plans.addTo(checkpoint);
       }
+      if (dynamicTarget != null) {
+        request.put("dynamicTarget", dynamicTarget.toRequest());
+      }
       JsonNode lastFrame = rollOut();
       if (lastFrame.has("result")) {
         return finish(plans, lastFrame.get("result"));
@@ -173,13 +176,18 @@ final class GroupOperation implements AtomicOperation<Object> {
       List<String> members = new ArrayList<>();
       lastFrame.path("plan").path("members").forEach(member -> members.add(member.asText()));
       if (dynamicTarget != null && checkpoint.plans.isEmpty()) {
-        checkpoint.targets = dynamicTarget.resolve(members, this::read, PlanningPool.SHARED);
-        dynamicTarget.describeDifferences(checkpoint.targets)
-            .forEach(line -> taskLog.add(TaskWarnings.PREFIX + "group " + group + ": " + line));
+        storeTargets(lastFrame.get("plan"));
       }
       plans.plan(members);
       requireReadResponses();
       request.put("plannedWave", lastFrame.path("plan").path("wave").asInt());
+    }
+  }
+
+  private void storeTargets(JsonNode planRequest) {
+    if (!dynamicTarget.store(planRequest)) {
+      taskLog.add(TaskWarnings.PREFIX + "group " + group + ": every member gets the version that the stage shows, "
+          + "because the bridge cannot resolve a dynamic target; upgrade the bridge");
     }
   }
 

@@ -227,22 +227,35 @@ class GroupOperationTest {
   }
 
   @Test
+  void usesOrcasTargetWithAnOlderBridge() {
+    bridge.rollouts.addAll(List.of(frames(PLAN_ALL_MEMBERS), frames("{'result':{'member':'a','outputs':[{}]}}")));
+    newOperation(() -> kubectl("delete replicaSet web-1", ""), deleteSecondNewest()).operate(List.of());
+    String command = "delete replicaSet web-1";
+    assertEquals(Map.of("a", command, "b", command, "c", command), plans(1));
+    assertTrue(taskLog().stream().anyMatch(line -> line.endsWith("upgrade the bridge")));
+  }
+
+  private static Checkpoint deleteSecondNewest() {
+    Checkpoint checkpoint = new Checkpoint();
+    checkpoint.operation = "deleteManifest";
+    checkpoint.input = Map.of("criteria", "second_newest", "manifestName", "replicaSet web-1", "app", "shop",
+        "cluster", "replicaSet web", "location", "n");
+    return checkpoint;
+  }
+
+  @Test
   void keepsEachMembersTargetAfterAResume() throws IOException {
-    bridge.execute = (request, out) -> {
-      FakeBridge.frame(out, "stdout", DynamicTargetTest.list(
-          Map.of("a", "1 2", "b", "0 2", "c", "2").get(request.at("/planning/member").asText())).output);
-      FakeBridge.exit(out, "{}");
-    };
+    String targets = "{'plan':{'members':['a','b','c'],'wave':1,'resolution':'opaque','targets':{"
+        + "'a':{'manifestName':'replicaSet web-1'},'b':{'manifestName':'replicaSet web-0'},'c':{}}}}";
     String result = "{'result':{'member':'b','outputs':[{'stdout':'" + base64("deleted") + "'}]}}";
-    bridge.rollouts.addAll(List.of(frames(PLAN_ALL_MEMBERS), frames(result), frames(PLAN_ALL_MEMBERS), frames(result)));
-    Checkpoint checkpoint = DynamicTargetTest.stage("delete", "second_newest", 1);
+    bridge.rollouts.addAll(List.of(frames(targets), frames(result), frames(PLAN_ALL_MEMBERS), frames(result)));
+    Checkpoint checkpoint = deleteSecondNewest();
     assertEquals("deleted", newOperation(this::deploy, checkpoint).operate(List.of()));
     assertEquals("deleted", newOperation(this::deploy, Checkpoint.decode(checkpoint.encode())).resume("id", 0, true));
     Map<String, String> want = Map.of("a", "delete replicaSet web-1", "b", "delete replicaSet web-0", "c", "");
     assertEquals(List.of(want, want), List.of(plans(1), plans(3)));
-    assertEquals(3, executed().stream().filter(read -> read.endsWith("get replicaSet")).count());
-    String warning = "FAIRLEAD_WARNING Warning: group fleet: the second newest version ";
-    assertTrue(taskLog().containsAll(List.of(warning + "does not exist in c", warning + "is replicaSet web-0 in b")));
+    assertEquals("second_newest", rollouts().get(0).at("/dynamicTarget/criteria").asText());
+    assertEquals("opaque", rollouts().get(3).at("/dynamicTarget/resolution").asText());
     assertThrows(IOException.class, () -> BridgeClient.JSON.readValue(
         new GZIPInputStream(new ByteArrayInputStream(checkpoint.encode())), Checkpoint.class), "as in 0.4.0");
   }

@@ -1,0 +1,189 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/planset"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/kube"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file replaces the caller's plans for an undo. Clouddriver counts back in each member's own revisions, which
+// include failed releases and lack missed ones. history.TemplateHistory resolves one release for the group instead.
+
+// undoRequest is an undo as the caller has planned it.
+type undoRequest struct {
+	workload kube.Ref
+	// plans has the caller's plan for each member.
+	plans map[string]planset.MemberPlan
+	// revision is the number that the caller has set for all members, or 0 if the undo goes back from the latest release.
+	revision int64
+	// isPlannedByMember is true if Clouddriver has turned a number of revisions into a revision of each member.
+	isPlannedByMember bool
+}
+
+// parseUndo returns the undo in a set of plans, or nil if there is none of a workload with revisions.
+func parseUndo(set *planset.Set) *undoRequest {
+	for _, name := range set.Members {
+		p := set.Plans[name]
+		if p.PlanningFailed() || len(p.Steps) != 1 {
+			continue
+		}
+		step := p.Steps[0]
+		if step.Op.GetRolloutUndo() == nil || kube.RevisionKind(step.Ref) == "" {
+			return nil
+		}
+
+		u := &undoRequest{workload: step.Ref, plans: maps.Clone(set.Plans), isPlannedByMember: set.ReplanEachWave}
+		if !u.isPlannedByMember {
+			u.revision = step.Op.GetRolloutUndo().GetToRevision()
+		}
+		return u
+	}
+	return nil
+}
+
+// countReleasesBack returns the stage's number of revisions. A member that has got a new revision since Clouddriver
+// read it yields too high a count, so the lowest count applies.
+func (u *undoRequest) countReleasesBack(members map[string]history.LiveWorkload) int {
+	var counts []int
+	for name, live := range members {
+		p := u.plans[name]
+		if p.PlanningFailed() || len(p.Steps) != 1 || len(live.Revisions) == 0 {
+			continue
+		}
+		planned := p.Steps[0].Op.GetRolloutUndo().GetToRevision()
+		if planned == 0 {
+			continue
+		}
+		newer := slices.DeleteFunc(slices.Clone(live.Revisions), func(r kube.Revision) bool { return r.Number <= planned })
+		counts = append(counts, len(newer))
+	}
+	if len(counts) == 0 {
+		return 1
+	}
+	return max(1, slices.Min(counts))
+}
+
+// resolveUndo sets the plans of a new undo. It returns the members that take part, and messages for the caller.
+func (c *coordinator) resolveUndo(ctx context.Context) (members, notes []string, err error) {
+	timeline, err := c.Journal.LoadTimeline(ctx, c.Spec.Name, c.Members, c.undo.workload)
+	if err != nil {
+		return nil, nil, err
+	}
+	live := c.readWorkloads(ctx)
+	if err := ctx.Err(); err != nil {
+		return nil, nil, err
+	}
+
+	releases := timeline.TemplateHistory(c.Spec.Name, c.Members)
+	var resolved history.UndoPlan
+	if c.undo.revision > 0 {
+		resolved = releases.PlanUndoToRevision(c.undo.revision, live, c.Spec.Substitute)
+	} else {
+		resolved = releases.PlanUndo(c.undo.countReleasesBack(live), live)
+	}
+
+	revisions := map[string]int64{}
+	for _, name := range c.Members {
+		step, takesPart := resolved.Steps[name]
+		if !takesPart {
+			continue
+		}
+		members = append(members, name)
+		if step.Problem.ReasonCode != "" {
+			c.Plans[name] = planset.MemberPlan{Problem: step.Problem}
+		} else {
+			revisions[name] = step.Revision
+		}
+	}
+	c.tracker.detail.UndoRevisions = revisions
+	c.tracker.detail.IsPartialUndo = len(members) < len(c.Members)
+	return members, c.describeUndo(resolved), c.setUndoPlans(ctx, revisions)
+}
+
+// setUndoPlans returns each member to the given revision. No later wave needs new plans.
+func (c *coordinator) setUndoPlans(ctx context.Context, revisions map[string]int64) error {
+	ref := c.undo.workload
+	plans := map[int64]*plan.Plan{}
+	for name, revision := range revisions {
+		if plans[revision] == nil {
+			op := &linkv1.Operation{Operation: &linkv1.Operation_RolloutUndo{RolloutUndo: &linkv1.RolloutUndo{
+				Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name, ToRevision: revision}}}
+			p, err := plan.New([]*linkv1.Operation{op}, c.id, member.CallerOf(ctx))
+			if err != nil {
+				return err
+			}
+			plans[revision] = p
+		}
+		c.Plans[name] = planset.MemberPlan{Plan: plans[revision]}
+	}
+	c.ReplanEachWave = false
+	return nil
+}
+
+func (c *coordinator) readWorkloads(ctx context.Context) map[string]history.LiveWorkload {
+	results := make([]history.LiveWorkload, len(c.Members))
+	member.ForEach(c.Members, func(i int, name string) { results[i] = c.readWorkload(ctx, name) })
+
+	byMember := map[string]history.LiveWorkload{}
+	for i, name := range c.Members {
+		byMember[name] = results[i]
+	}
+	return byMember
+}
+
+func (c *coordinator) readWorkload(ctx context.Context, account string) (live history.LiveWorkload) {
+	if problem := c.undo.plans[account].Problem; problem.ReasonCode == reasoncode.Disconnected {
+		return history.LiveWorkload{ReadProblem: problem} // Clouddriver has already waited for the agent.
+	}
+
+	if r := c.admitMember(ctx, account); r.ReasonCode == reasoncode.OutOfScope {
+		return history.LiveWorkload{ReadProblem: r.Problem}
+	}
+
+	client := c.preflight.client.WithRepeatedReads()
+	workload, result := client.Get(ctx, account, c.undo.workload)
+	if result.OK() && workload != nil {
+		live.Fingerprint = workload.Fingerprint()
+		query := rollback.Query{Kind: kube.RevisionKind(c.undo.workload), LabelSelector: workload.PodSelector()}
+		result = client.VisitObjects(ctx, account, workload.Ref().Namespace, query, func(o kube.Object) {
+			if revision, found := o.RevisionOf(workload); found {
+				live.Revisions = append(live.Revisions, revision)
+			}
+		})
+	}
+	if !result.OK() {
+		return history.LiveWorkload{ReadProblem: result.ToProblem(nil, false)}
+	}
+	return live
+}
+
+// describeUndo explains an undo that leaves out members.
+func (c *coordinator) describeUndo(p history.UndoPlan) (notes []string) {
+	prefix := "group " + c.Spec.Name + ": "
+	switch {
+	case p.Target == "":
+	case len(p.Steps) == 0:
+		notes = append(notes, fmt.Sprintf("%snothing was rolled back, because the latest release of %s has failed or "+
+			"was withdrawn, and no cluster has its pod template. To restore replicas or other resources, or to go "+
+			"further back, deploy again", prefix, c.undo.workload))
+	default:
+		notes = append(notes, fmt.Sprintf("%sreturning %d of %d clusters to the pod template of %s", prefix, len(p.Steps),
+			len(c.Members), p.Target))
+	}
+	if len(p.Others) > 0 {
+		notes = append(notes, fmt.Sprintf(`%s%s: neither the latest nor the previous release runs there, so the undo `+
+			`changes nothing; see "fairlead group drift"`, prefix, rollout.FormatNames(p.Others)))
+	}
+	return notes
+}

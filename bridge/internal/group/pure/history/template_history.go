@@ -1,0 +1,251 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/kube"
+)
+
+// TemplateHistory has the releases of one workload's pod template in a group. It defines "previous" for an undo.
+//
+//   - A release is a deploy, or a patch of the pod template. A restart, a scale and a sync are not releases.
+//   - A release stands if it has succeeded. It is withdrawn if it has failed, was rolled back, or was undone.
+//   - An undo goes one step back from the latest release. A failure or an earlier undo has already taken that step, so
+//     repeating an undo has the same target.
+type TemplateHistory struct {
+	// standing is oldest first. It starts with what the members ran before the oldest known rollout.
+	standing, withdrawn []*templateRelease
+	// stepsTaken counts the releases that were withdrawn since the last successful one. All failures count as one.
+	stepsTaken int
+
+	// hasOrigin is true once the first standing release is known. isDisputed has the members that ran something else
+	// than comparable members at that time, so that their template may be a failed or an outdated release.
+	hasOrigin  bool
+	isDisputed map[string]bool
+	origin     *templateRelease
+
+	// lastReceived is the release that each member has, unless someone has changed the member outside the group.
+	lastReceived map[string]*templateRelease
+	// isUnverified has the members that an undo has changed, but in which that undo has not succeeded.
+	isUnverified map[string]bool
+}
+
+// TemplateHistory returns the releases that concern a group with the given members.
+func (t Timeline) TemplateHistory(group string, members []string) *TemplateHistory {
+	h := newTemplateHistory()
+	for _, e := range slices.Backward(t.Events) {
+		switch {
+		case e.Action.createsNoRevision(), e.isSuccessOfSmallerGroup(group, members):
+		case e.Details == nil:
+			h = newTemplateHistory() // The event's templates are unknown, so nothing before it is reliable.
+		default:
+			h.add(e, e.Changes(t.Object))
+		}
+	}
+	return h
+}
+
+func newTemplateHistory() *TemplateHistory {
+	origin := newTemplateRelease("the release before the group's recorded rollouts")
+	return &TemplateHistory{standing: []*templateRelease{origin}, origin: origin, isDisputed: map[string]bool{},
+		lastReceived: map[string]*templateRelease{}, isUnverified: map[string]bool{}}
+}
+
+// isSuccessOfSmallerGroup reports whether the event is another group's release to only some of the members, such as to
+// the staging clusters. That is no release of this group.
+func (e *Event) isSuccessOfSmallerGroup(group string, members []string) bool {
+	if e.Group == group || e.Action == Sync || !e.isStanding() {
+		return false
+	}
+	e.buildIndex()
+	return slices.ContainsFunc(members, func(name string) bool {
+		_, isMember := e.members[name]
+		return !isMember
+	})
+}
+
+// isStanding reports whether the event has succeeded, and no rollback has reverted any part of it.
+func (s *Source) isStanding() bool {
+	return s.Outcome.Succeeded() && !s.Rollback.MayHaveChangedMembers()
+}
+
+// add adds the next newer event.
+func (h *TemplateHistory) add(e *Event, changes []Change) {
+	if e.Action == Sync {
+		h.addSync(changes)
+		return
+	}
+	if !h.hasOrigin {
+		h.setOrigin(changes)
+	}
+
+	written := slices.DeleteFunc(changes, func(c Change) bool { return !c.IsWritten })
+	h.addRestarts(written)
+	switch {
+	case e.Action == Undo:
+		h.addUndo(e, written)
+	case !e.isStanding(), h.repeatsRolledBackRelease(written):
+		h.addFailure(e, written)
+	case e.Action == Deploy, slices.ContainsFunc(written, Change.changesVersion):
+		h.addSuccess(e, written)
+	}
+}
+
+// changesVersion reports whether a written change may have replaced the pod template, other than by a restart.
+func (c Change) changesVersion() bool {
+	return c.Action != Restart && !isSameTemplate(c.FingerprintBefore, c.FingerprintAfter)
+}
+
+// result returns the fingerprint after the change, or the prediction of its dry run, or nil.
+func (c Change) result() *kube.Fingerprint { return cmp.Or(c.FingerprintAfter, c.ExpectedFingerprint) }
+
+// setOrigin records what the members ran before the oldest known rollout. Members are comparable if that rollout has
+// the same result in them, so their own values make no difference.
+func (h *TemplateHistory) setOrigin(changes []Change) {
+	versionsByResult := map[string]map[string]string{}
+	for _, c := range changes {
+		if c.FingerprintBefore == nil || !c.FingerprintBefore.Exists {
+			continue
+		}
+		h.hasOrigin = true
+		h.origin.add(c.Member.Name, c.FingerprintBefore)
+		h.lastReceived[c.Member.Name] = h.origin
+		if c.result() == nil {
+			continue
+		}
+		result := versionOf(c.result())
+		if versionsByResult[result] == nil {
+			versionsByResult[result] = map[string]string{}
+		}
+		versionsByResult[result][c.Member.Name] = versionOf(c.FingerprintBefore)
+	}
+
+	for _, versions := range versionsByResult {
+		for _, member := range findOutliers(versions) {
+			h.isDisputed[member] = true
+			delete(h.origin.byMember, member)
+		}
+	}
+	h.origin.updateCommon()
+	// A rollout that has created the workload has no predecessor, so no later rollout may provide one.
+	if slices.ContainsFunc(changes, Change.IsInEffect) {
+		h.hasOrigin = true
+	}
+}
+
+// addRestarts attributes the templates that keep a member's version to the release that the member ran.
+func (h *TemplateHistory) addRestarts(written []Change) {
+	for _, c := range written {
+		if r := h.findRelease(c.Member.Name, c.FingerprintBefore); r != nil && !c.changesVersion() {
+			r.add(c.Member.Name, c.FingerprintAfter)
+		}
+	}
+}
+
+// addSync attributes the templates of a sync to the release that it has copied. A template that no release has was
+// rendered from the latest one with the member's own values.
+func (h *TemplateHistory) addSync(changes []Change) {
+	if !h.hasOrigin {
+		return
+	}
+	for _, c := range changes {
+		if !c.IsInEffect() {
+			continue
+		}
+		r := cmp.Or(h.findRelease(c.Member.Name, c.result()), h.latest())
+		r.add(c.Member.Name, c.result())
+		h.lastReceived[c.Member.Name] = r
+	}
+}
+
+func (h *TemplateHistory) addSuccess(e *Event, written []Change) {
+	if !h.latest().isRepeatedBy(written) {
+		h.standing = append(h.standing, newTemplateRelease(e.Description))
+	}
+	h.deliver(h.latest(), written)
+	h.stepsTaken = 0
+	clear(h.isUnverified)
+}
+
+// deliver records that members have received a standing release.
+func (h *TemplateHistory) deliver(r *templateRelease, written []Change) {
+	for _, c := range written {
+		r.add(c.Member.Name, c.result())
+		h.lastReceived[c.Member.Name] = r
+	}
+	r.updateCommon()
+}
+
+func (h *TemplateHistory) addFailure(e *Event, written []Change) {
+	r := newTemplateRelease(e.Description)
+	for _, c := range written {
+		if !c.changesVersion() {
+			continue
+		}
+		r.add(c.Member.Name, c.result())
+		if c.IsRolledBack {
+			r.isRestored[c.Member.Name] = true
+		} else {
+			h.lastReceived[c.Member.Name] = r
+		}
+	}
+	h.withdrawn = append(h.withdrawn, r)
+	h.stepsTaken = max(h.stepsTaken, 1)
+}
+
+// repeatsRolledBackRelease reports whether a deploy found a release in a member in which that release is now rolled
+// back, and left it there. The rollback then came after the deploy, and has withdrawn it too.
+func (h *TemplateHistory) repeatsRolledBackRelease(written []Change) bool {
+	return slices.ContainsFunc(written, func(c Change) bool {
+		member := c.Member.Name
+		if c.changesVersion() || h.lastReceived[member].includes(member, c.FingerprintBefore) {
+			return false
+		}
+		return slices.ContainsFunc(h.withdrawn, func(r *templateRelease) bool {
+			return r.isRestored[member] && r.includes(member, c.FingerprintBefore)
+		})
+	})
+}
+
+// addUndo withdraws the releases that are newer than the target of an undo, even if the undo is incomplete.
+func (h *TemplateHistory) addUndo(e *Event, written []Change) {
+	applied := slices.DeleteFunc(written, func(c Change) bool { return c.IsRolledBack || c.FingerprintAfter == nil })
+	if len(applied) == 0 {
+		return
+	}
+
+	for len(h.standing) > 0 && !h.latest().isRepeatedBy(applied) {
+		h.withdrawn = append(h.withdrawn, h.latest())
+		h.standing = h.standing[:len(h.standing)-1]
+		h.stepsTaken++
+	}
+	if len(h.standing) == 0 { // The target is older than all known releases.
+		h.standing = append(h.standing, newTemplateRelease(e.Description))
+	}
+	h.deliver(h.latest(), applied)
+	for _, c := range applied {
+		h.isUnverified[c.Member.Name] = !c.HasSucceeded()
+	}
+}
+
+// HasWithdrawn reports whether the last release that a member has received is withdrawn.
+func (h *TemplateHistory) HasWithdrawn(member string) bool {
+	return slices.Contains(h.withdrawn, h.lastReceived[member])
+}
+
+func (h *TemplateHistory) latest() *templateRelease { return h.standing[len(h.standing)-1] }
+
+// find returns the newest standing release that matches, or else the newest withdrawn one, or nil.
+func (h *TemplateHistory) find(matches func(*templateRelease) bool) *templateRelease {
+	for _, r := range slices.Backward(slices.Concat(h.withdrawn, h.standing)) {
+		if matches(r) {
+			return r
+		}
+	}
+	return nil
+}
+
+func (h *TemplateHistory) findRelease(member string, f *kube.Fingerprint) *templateRelease {
+	return h.find(func(r *templateRelease) bool { return r.includes(member, f) })
+}

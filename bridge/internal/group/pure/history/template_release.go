@@ -1,0 +1,109 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/kube"
+)
+
+// templateRelease is the pod template that one release gave a workload. With substitution, it differs between members.
+type templateRelease struct {
+	// name describes the release in a message.
+	name string
+	// byMember has the fingerprint after the release, and after each later restart.
+	byMember map[string][]kube.Fingerprint
+	// common is the fingerprint of a member that the release did not reach. It is empty unless the release has
+	// succeeded with the same template in all members.
+	common []kube.Fingerprint
+	// isRestored has the members in which a rollback has reverted the release.
+	isRestored map[string]bool
+}
+
+func newTemplateRelease(name string) *templateRelease {
+	return &templateRelease{name: name, byMember: map[string][]kube.Fingerprint{}, isRestored: map[string]bool{}}
+}
+
+// isSameTemplate reports whether two workloads have the same pod template, apart from restarts.
+func isSameTemplate(a, b *kube.Fingerprint) bool {
+	if a == nil || b == nil || !a.Exists || !b.Exists {
+		return false
+	}
+	return a.PodTemplateHash == b.PodTemplateHash || a.HasSameVersion(*b)
+}
+
+// versionOf returns a hash that is equal for workloads with the same spec, apart from restarts and replicas.
+func versionOf(f *kube.Fingerprint) string { return cmp.Or(f.VersionHash, f.ContentHash) }
+
+func (r *templateRelease) add(member string, f *kube.Fingerprint) {
+	if f != nil && f.Exists {
+		r.byMember[member] = append(r.byMember[member], *f)
+	}
+}
+
+func (r *templateRelease) templatesIn(member string) []kube.Fingerprint {
+	if own := r.byMember[member]; len(own) > 0 {
+		return own
+	}
+	return r.common
+}
+
+// includes reports whether a member's workload has the release's template. r and f may be nil.
+func (r *templateRelease) includes(member string, f *kube.Fingerprint) bool {
+	if r == nil {
+		return false
+	}
+	return slices.ContainsFunc(r.templatesIn(member), func(own kube.Fingerprint) bool { return isSameTemplate(&own, f) })
+}
+
+// hasRevision reports whether a revision in a member has the release's template.
+func (r *templateRelease) hasRevision(member string, revision kube.Revision) bool {
+	return slices.ContainsFunc(r.templatesIn(member), func(own kube.Fingerprint) bool {
+		return own.PodTemplateHash == revision.PodTemplateHash
+	})
+}
+
+// isRepeatedBy reports whether changes gave some member the release's template, and gave no member another one.
+func (r *templateRelease) isRepeatedBy(changes []Change) bool {
+	isRepeated := false
+	for _, c := range changes {
+		isComparable := c.FingerprintAfter != nil && len(r.templatesIn(c.Member.Name)) > 0
+		if !isComparable {
+			continue
+		}
+		if !r.includes(c.Member.Name, c.FingerprintAfter) {
+			return false
+		}
+		isRepeated = true
+	}
+	return isRepeated
+}
+
+// updateCommon sets the template for other members, if all members of the release agree.
+func (r *templateRelease) updateCommon() {
+	var common []kube.Fingerprint
+	for _, own := range r.byMember {
+		if len(common) > 0 && !isSameTemplate(&common[0], &own[0]) {
+			r.common = nil
+			return
+		}
+		if !slices.ContainsFunc(common, func(f kube.Fingerprint) bool { return f.PodTemplateHash == own[0].PodTemplateHash }) {
+			common = append(common, own[0])
+		}
+	}
+	r.common = common
+}
+
+// findOutliers returns the members whose value is not shared by more than half of all members.
+func findOutliers[V comparable](valueByMember map[string]V) (outliers []string) {
+	counts := map[V]int{}
+	for _, value := range valueByMember {
+		counts[value]++
+	}
+	for member, value := range valueByMember {
+		if 2*counts[value] <= len(valueByMember) {
+			outliers = append(outliers, member)
+		}
+	}
+	return outliers
+}
