@@ -12,7 +12,7 @@ deploymentEnvironment:
           seccompProfile: {type: RuntimeDefault}
         resources:
           requests: {cpu: 10m, memory: 16Mi}
-          limits: {memory: 64Mi}
+          limits: {cpu: 100m, memory: 64Mi}
         volumeMounts:
           - name: fairlead-plugin
             mountPath: /opt/plugin/target

@@ -35,7 +35,7 @@ spec:
             capabilities: {drop: [ALL]}
           resources:
             requests: {cpu: 50m, memory: 64Mi}
-            limits: {memory: 256Mi}
+            limits: {cpu: 500m, memory: 256Mi}
           volumeMounts:
             - {name: password, mountPath: /etc/fairlead, readOnly: true}
       volumes:

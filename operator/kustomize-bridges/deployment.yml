@@ -18,6 +18,9 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
             seccompProfile: {type: RuntimeDefault}
+          resources:
+            requests: {cpu: 100m, memory: 128Mi}
+            limits: {cpu: 100m, memory: 128Mi}
           volumeMounts:
             - {name: fairlead-plugin, mountPath: /opt/plugin/target}
       containers:

@@ -15,7 +15,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           resources:
             requests: {cpu: 10m, memory: 16Mi}
-            limits: {memory: 64Mi}
+            limits: {cpu: 100m, memory: 64Mi}
           volumeMounts:
             - {name: fairlead-plugin, mountPath: /opt/plugin/target}
       containers:

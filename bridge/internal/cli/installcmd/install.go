@@ -31,13 +31,16 @@ the method, the namespace, the cache mode, the database, and Clouddriver's layou
 value with its source. Flags take precedence. With --offline, or without a kubeconfig, it reads only
 --base and lists the defaults that it assumed.
 
-With --apply, it then runs "kubectl apply" and waits for Clouddriver. For Halyard, it also backs up
-and updates the files in --base, and runs "hal deploy apply".
+With --apply, it then dry-runs Clouddriver's new pod, runs "kubectl apply", and waits for
+Clouddriver. For Halyard, it also backs up and updates the files in --base, and runs
+"hal deploy apply".
 
 A first install includes a new encryption key. An upgrade keeps the installed key, cache mode,
 database settings, agent address, load balancer, bridge configuration, --bridge-extras, and
---deck-plugin. For an offline upgrade, pass --existing-key and --bridge-config along with the flags
-of the first install.
+--deck-plugin.
+
+The output records its choices in fairlead-install.yml. If --output-dir has that file, the command
+repeats those choices and updates the directory, also with --offline. Flags override them.
 
 Methods:
   kustomize    A sidecar, for spinnaker-kustomize
@@ -67,7 +70,10 @@ Cache modes:
 
   # Write merged copies of Halyard's files, without access to the cluster
   fairlead install --registry registry.example.com/fairlead --base ~/.hal --offline \
-    --output-dir fairlead-install`,
+    --output-dir fairlead-install
+
+  # Update an earlier output in CI, with its recorded choices
+  fairlead install --offline --base spinnaker-kustomize --output-dir fairlead-install`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			ifChanged := func(flag string, value *bool) *bool {
@@ -123,8 +129,10 @@ Cache modes:
 	}
 	flags := c.Flags()
 	flags.SortFlags = false
-	flags.StringVar(&settings.Registry, "registry", "", "registry that has Fairlead's images and chart (required)")
-	flags.StringVar(&settings.OutputDir, "output-dir", "", "new or empty directory to write to (required)")
+	flags.StringVar(&settings.Registry, "registry", "",
+		"registry that has Fairlead's images and chart (required for a new output)")
+	flags.StringVar(&settings.OutputDir, "output-dir", "",
+		"new or empty directory, or an earlier output (required)")
 	flags.StringVar(&settings.BasePath, "base", "",
 		"your kustomization directory, SpinnakerService file, or Halyard directory")
 	flags.StringVar((*string)(&settings.Method), "method", "",

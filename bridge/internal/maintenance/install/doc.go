@@ -10,7 +10,10 @@
 // Invariants:
 //   - Run never modifies the cluster or the base. Apply and RemoveFromHalyard back up the files that they replace.
 //   - Every edit of Fairlead's installed containers is kept (package extras), or named in a warning.
-//   - The output directory is either complete or untouched.
+//   - A new output directory is either complete or untouched. A run that updates an earlier output checks everything
+//     before it moves the first file, and never replaces the key or an edited manifest.
+//   - With the same base, an offline run on an earlier output writes the same files. Everything else that affects them
+//     must therefore be in detect.Record.
 //   - Passwords and keys never appear in errors or in the report. Files that contain them have mode 0600 and are listed
 //     in .gitignore.
 //   - Applying the output cannot replace an existing encryption key. See keySecretTypePrefix in package detect.

@@ -11,7 +11,8 @@ import (
 // Result is a generated output directory.
 type Result struct {
 	*report.Report
-	plan *detect.Plan
+	plan  *detect.Plan
+	files render.FileSet
 }
 
 // Run writes the files for an install or an upgrade to the output directory.
@@ -28,7 +29,10 @@ func Run(ctx context.Context, options detect.Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = writeFiles(files, p.OutputDir, func(staged string) error {
+	if err := addRecord(files, p.Record()); err != nil {
+		return nil, err
+	}
+	err = writeFiles(files, p.OutputDir, p.Recorded, func(staged string) error {
 		if err := verifyOutput(ctx, p, staged); err != nil {
 			return err
 		}
@@ -39,5 +43,5 @@ func Run(ctx context.Context, options detect.Options) (*Result, error) {
 	}
 	warnAboutStagingDirs(p.OutputDir, result)
 	result.Files = files.Names()
-	return &Result{result, &p}, nil
+	return &Result{result, &p, files}, nil
 }

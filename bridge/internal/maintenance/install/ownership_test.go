@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,8 +43,9 @@ func TestInstall_SetsNothingForTheWholePod(t *testing.T) {
 	forEachMethod(t, func(t *testing.T, options detect.Options) {
 		out := run(t, options)
 		podWide := regexp.MustCompile(`(fsGroup|topologySpreadConstraints|affinity|defaultMode):`)
+		notPatches := []string{"fairlead/bridges.yml", "spinnakerservice.yml", render.UninstallFile, detect.RecordFile}
 		for _, name := range out.Files {
-			if name != "fairlead/bridges.yml" && name != "spinnakerservice.yml" && name != render.UninstallFile {
+			if !slices.Contains(notPatches, name) {
 				expectEqual(t, name, podWide.FindString(out.read(name)), "")
 			}
 		}

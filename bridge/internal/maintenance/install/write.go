@@ -19,8 +19,10 @@ import (
 const stagingPrefix = ".fairlead-install-"
 
 // writeFiles writes the files to a staging directory, calls verify on it, and then moves the files to directory. The
-// staging directory has the same parent as directory, so relative paths to the base work from both.
-func writeFiles(files render.FileSet, directory string, verify func(staged string) error) (err error) {
+// staging directory has the same parent as directory, so relative paths to the base work from both. previous is the
+// record of the output that directory already has, or nil.
+func writeFiles(files render.FileSet, directory string, previous *detect.Record,
+	verify func(staged string) error) (err error) {
 	if directory, err = detect.ResolvePath(directory); err != nil {
 		return err
 	}
@@ -51,6 +53,9 @@ func writeFiles(files render.FileSet, directory string, verify func(staged strin
 	}
 	if err := verify(staged); err != nil {
 		return err
+	}
+	if previous != nil {
+		return replaceOutput(files, staged, directory, previous)
 	}
 	if err := moveIntoPlace(staged, directory); err != nil {
 		return writeError(directory, err)

@@ -33,6 +33,8 @@ type AgentAccess struct {
 	// AdvertiseAddress consists of the host and the port.
 	AdvertiseAddress, Host string
 	Port                   int
+	// chosenAddress is the AdvertiseAddress if a repeat cannot derive it from the Service or the bridge configuration.
+	chosenAddress string
 	// NeedsDNSRecord is true if the user requested a load balancer, and must point the host at it.
 	NeedsDNSRecord bool
 	TLSNames       []string
@@ -49,6 +51,8 @@ func (a *AgentAccess) resolve(ctx context.Context, s *sources, bridgeConfig []by
 	if names := s.PreviousBridge.envValue(AgentTLSNamesEnvVar); names != "" {
 		previousNames = strings.Split(strings.ReplaceAll(names, " ", ""), ",")
 	}
+
+	recorded := cmp.Or(s.Recorded, &Record{}).Agents
 
 	address, source := s.AgentAddress, "--agent-address"
 	if address == "" {
@@ -67,12 +71,17 @@ func (a *AgentAccess) resolve(ctx context.Context, s *sources, bridgeConfig []by
 	a.Host, a.Port = host, port
 	a.AdvertiseAddress = net.JoinHostPort(host, strconv.Itoa(port))
 	s.RecordSetting("Agent address", a.AdvertiseAddress, source)
-	// Keep the previous TLS names, because installed agents still verify the bridge's certificate against them.
-	for _, name := range slices.Concat([]string{host}, s.TLSNames, previousNames, internalNames) {
-		if !slices.Contains(a.TLSNames, name) {
-			a.TLSNames = append(a.TLSNames, name)
-		}
+	configured := configuredAdvertiseAddress(bridgeConfig)
+	isDerived := address == configured
+	if configured == "" {
+		isDerived = host == internalNames[0] && port == AgentPort
 	}
+	if !isDerived {
+		a.chosenAddress = a.AdvertiseAddress
+	}
+	// Keep the previous TLS names, because installed agents still verify the bridge's certificate against them.
+	a.TLSNames = appendMissing([]string{host},
+		slices.Concat(s.TLSNames, recorded.TLSNames, previousNames, internalNames)...)
 
 	if err := a.resolveLoadBalancer(ctx, s); err != nil {
 		return err
@@ -89,6 +98,15 @@ func (a *AgentAccess) resolve(ctx context.Context, s *sources, bridgeConfig []by
 			"a load balancer.", a.AdvertiseAddress, AgentPort, a.ServiceName)
 	}
 	return nil
+}
+
+func appendMissing(list []string, items ...string) []string {
+	for _, item := range items {
+		if !slices.Contains(list, item) {
+			list = append(list, item)
+		}
+	}
+	return list
 }
 
 func (a *AgentAccess) resolveAgentService(s *sources) {
@@ -157,6 +175,16 @@ func (a *AgentAccess) resolveLoadBalancer(ctx context.Context, s *sources) error
 				ExternalTrafficPolicy: spec.ExternalTrafficPolicy}
 		}
 	}
+	keptSource := "the installed Service"
+	if s.Recorded != nil {
+		if a.ServiceSpec.Type != "" && s.Recorded.Agents.Service.Type == "" && len(s.LoadBalancerSourceRanges) == 0 {
+			s.RequireReview("Service %s has the type %s, which %s omits. To keep it, write to a new --output-dir.",
+				a.ServiceName, a.ServiceSpec.Type, RecordFile)
+		}
+		a.ServiceSpec, a.Labels, keptSource = s.Recorded.Agents.Service, s.Recorded.Agents.ServiceLabels, RecordFile
+		a.Annotations = map[string]string{}
+		maps.Copy(a.Annotations, s.Recorded.Agents.ServiceAnnotations)
+	}
 	for _, annotation := range s.ServiceAnnotations {
 		key, value, _ := strings.Cut(annotation, "=")
 		a.Annotations[key] = value
@@ -165,7 +193,7 @@ func (a *AgentAccess) resolveLoadBalancer(ctx context.Context, s *sources) error
 		a.ServiceSpec.Type, a.ServiceSpec.LoadBalancerSourceRanges = corev1.ServiceTypeLoadBalancer,
 			s.LoadBalancerSourceRanges
 	} else {
-		source = "the installed Service"
+		source = keptSource
 	}
 	if a.ServiceSpec.Type != corev1.ServiceTypeLoadBalancer {
 		return nil

@@ -42,6 +42,9 @@ func (b *BridgeSettings) resolveFiatURL(s *sources) error {
 	fiat := spinnaker.SpringProperty{Text: s.FiatURL, Origin: "--fiat-url"}
 	if fiat.Text == "" {
 		fiat = spinnaker.SpringProperty{Text: s.PreviousBridge.envValue(FiatURLEnvVar), Origin: PreviousBridgeSource}
+		if s.Recorded != nil {
+			fiat.Text, fiat.Origin, _ = s.keptVariable(FiatURLEnvVar)
+		}
 		if s.clouddriverConfig != nil && fiat.Text != "" {
 			const key = "services.fiat.baseUrl"
 			switch current := s.clouddriverConfig.IgnoringErrors().Get(key); {
@@ -86,6 +89,11 @@ func (b *BridgeSettings) readConfig(s *sources) (err error) {
 		s.RecordSetting(setting, s.BridgeConfigFile, "--bridge-config")
 		return nil
 	}
+	if s.Recorded != nil {
+		s.RecordSetting(setting, OutputConfigFile, "the earlier output")
+		b.Config, err = s.readOutputFile(OutputConfigFile, "--bridge-config")
+		return err
+	}
 	data, err := s.readSecretOrConfigMap(spinnaker.ObjectRef{Kind: spinnaker.ConfigMapKind,
 		Name: spinnaker.BridgeConfigMap})
 	if b.Config = data[BridgeConfigFile]; b.Config != nil {
@@ -102,7 +110,7 @@ func (b *BridgeSettings) readConfig(s *sources) (err error) {
 func (b *BridgeSettings) resolveHealthFailAfter(s *sources, keyExists bool) {
 	const setting = "Fail after"
 	configured := configuredValue(b.Config, "health", "failAfter")
-	installed, source, isUpgrade := s.installedVariable(HealthFailAfterEnvVar)
+	installed, source, isUpgrade := s.keptVariable(HealthFailAfterEnvVar)
 	switch {
 	case s.HealthFailAfter != "":
 		b.HealthFailAfter = s.HealthFailAfter

@@ -73,6 +73,14 @@ func (c *CacheSettings) resolve(s *sources, bridgeConfig []byte) error {
 		c.installedMode = cmp.Or(installed, configuredValue(installedConfig[BridgeConfigFile], "cache", "mode"),
 			config.CacheModeSQL)
 	}
+	keptMode := c.installedMode
+	if s.Recorded != nil {
+		installed, source, isUpgrade = s.keptVariable(CacheModeEnvVar)
+		keptMode = cmp.Or(installed, config.CacheModeSQL)
+		if s.cluster == nil {
+			c.installedMode = cmp.Or(c.installedMode, installed, configured, keptMode)
+		}
+	}
 	switch {
 	case s.CacheMode != "":
 		c.Mode, source = s.CacheMode, "--cache-mode"
@@ -84,7 +92,7 @@ func (c *CacheSettings) resolve(s *sources, bridgeConfig []byte) error {
 	case c.clouddriver == redisCache:
 		c.Mode, source = config.CacheModePolling, "Clouddriver does not use its SQL cache"
 	case isUpgrade:
-		c.Mode = c.installedMode
+		c.Mode = keptMode
 	case c.clouddriver == sqlCache:
 		c.Mode, source = config.CacheModeSQL, "Clouddriver uses its SQL cache"
 	default:

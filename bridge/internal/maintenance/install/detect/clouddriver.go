@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -15,6 +16,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
 )
 
+const pluginsPathSetting = "spinnaker.extensibility.plugins-root-path"
+
 // ClouddriverSettings describes the Clouddriver services that load the plugin.
 type ClouddriverSettings struct {
 	Services []string
@@ -23,7 +26,9 @@ type ClouddriverSettings struct {
 	// CustomPluginsPath is the plugin directory that the user has configured, which Fairlead shares with other plugins.
 	// It is empty if the user has configured none.
 	CustomPluginsPath string
-	HasOtherPlugins   bool
+	// SetsPluginsPath is true if an operator's profile must set PluginsDirectory.
+	SetsPluginsPath bool
+	HasOtherPlugins bool
 	// SettingsOutsideBase are the deployed settings that come from an earlier output.
 	SettingsOutsideBase []halfiles.Setting
 	// DeployedOwner is the SpinnakerService in the cluster. It is nil except in an upgrade with an operator.
@@ -63,7 +68,7 @@ func (c *ClouddriverSettings) resolveServices(s *sources) error {
 func (c *ClouddriverSettings) resolvePlugins(s *sources) error {
 	plugins := spinnaker.SpringProperty{Text: s.PluginsRootPath, Origin: "--plugins-root-path"}
 	if plugins.Text == "" && s.clouddriverConfig != nil {
-		if plugins = s.clouddriverConfig.Get("spinnaker.extensibility.plugins-root-path"); s.clouddriverConfig.Err != nil {
+		if plugins = s.clouddriverConfig.Get(pluginsPathSetting); s.clouddriverConfig.Err != nil {
 			return fmt.Errorf("%w; pass --plugins-root-path", s.clouddriverConfig.Err)
 		}
 	}
@@ -78,8 +83,22 @@ func (c *ClouddriverSettings) resolvePlugins(s *sources) error {
 	} else if s.clouddriverConfig == nil {
 		s.RecordDefault("Plugin directory", c.PluginsDirectory, "--plugins-root-path")
 	}
+	c.SetsPluginsPath = plugins.Text != "" || s.cluster != nil || s.offlineRecord().Clouddriver.SetsPluginsRootPath
+	c.warnAboutMovedPlugins(s)
 	c.HasOtherPlugins = s.clouddriverConfig.EnablesOtherPlugins()
 	return nil
+}
+
+// warnAboutMovedPlugins warns if the recorded plugin directory overrides another one in Clouddriver's configuration.
+func (c *ClouddriverSettings) warnAboutMovedPlugins(s *sources) {
+	if !slices.Contains(s.recordedFlags, "--plugins-root-path") || s.clouddriverConfig == nil {
+		return
+	}
+	configured := s.clouddriverConfig.IgnoringErrors().Get(pluginsPathSetting).Text
+	if configured != "" && path.Join("/", configured) != c.PluginsDirectory {
+		s.Warn("The output keeps the plugin directory %s, which differs from Clouddriver's %s. To change it, pass --plugins-root-path.",
+			c.PluginsDirectory, pluginsPathSetting)
+	}
 }
 
 func (c *ClouddriverSettings) findSettingsOutsideBase(s *sources) error {

@@ -21,7 +21,9 @@ const (
 	// change never modifies the key.
 	DatabaseSecretName = "fairlead-database"
 	passwordSecretKey  = "password"
-	caCertSecretKey    = "ca.crt"
+	// otherPasswordSecretKey alternates with passwordSecretKey when the database user changes.
+	otherPasswordSecretKey = "password-2"
+	caCertSecretKey        = "ca.crt"
 )
 
 // DatabaseSettings describe how bridges connect to their database, which is Clouddriver's in SQL mode.
@@ -33,7 +35,8 @@ type DatabaseSettings struct {
 	// does not use that value.
 	PasswordRef, CACertRef *spinnaker.SecretKeyRef
 	// GeneratedSecretData is the content of the generated database Secret.
-	GeneratedSecretData map[string][]byte
+	GeneratedSecretData       map[string][]byte
+	isPasswordFromClouddriver bool
 }
 
 // addToGeneratedSecret adds a value to the generated database Secret and returns a reference to the value.
@@ -55,7 +58,10 @@ type databaseResolver struct {
 func (d *DatabaseSettings) resolve(s *sources, cache CacheSettings, keyExists bool) error {
 	r := &databaseResolver{sources: s, cache: cache, keyExists: keyExists, database: d}
 	d.GeneratedSecretData = map[string][]byte{}
-	for _, step := range []func() error{r.resolveDSN, r.keepInstalledPassword, r.resolvePassword, r.resolveCA} {
+	for _, step := range []func() error{
+		r.applyRecordedCA, r.resolveDSN, r.applyRecordedPassword, r.keepInstalledPassword, r.resolvePassword,
+		r.keepRecordedPassword, r.resolveCA,
+	} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -116,6 +122,9 @@ func (r *databaseResolver) resolvePassword() (err error) {
 // copyPassword adds a password to the generated Secret. Running bridges reread their password but keep their user, so
 // another user's password gets another key, and the installed key stays until the next run.
 func (r *databaseResolver) copyPassword(password []byte) *spinnaker.SecretKeyRef {
+	if ref, _ := parseSecretKey(r.offlineRecord().Database.Password); ref.Secret == DatabaseSecretName {
+		return r.copyPasswordOffline(ref.Key, password)
+	}
 	installed := r.PreviousBridge.secretKeyForFileVariable(PasswordFileEnvVar)
 	if installed == nil || installed.Secret != DatabaseSecretName {
 		return r.database.addToGeneratedSecret(passwordSecretKey, password)
@@ -123,7 +132,7 @@ func (r *databaseResolver) copyPassword(password []byte) *spinnaker.SecretKeyRef
 	key := installed.Key
 	if r.installedPassword != nil {
 		if key = passwordSecretKey; key == installed.Key {
-			key += "-2"
+			key = otherPasswordSecretKey
 		}
 	}
 	return r.database.addToGeneratedSecret(key, password)
@@ -233,6 +242,7 @@ func (r *databaseResolver) clouddriverPassword() (spinnaker.SpringProperty, erro
 // setDatabasePassword sets the database password. If the password is in a Secret, the generated manifests refer to that
 // Secret. A literal password is copied to the generated database Secret.
 func (r *databaseResolver) setDatabasePassword(setting string, password spinnaker.SpringProperty) (err error) {
+	r.database.isPasswordFromClouddriver = true
 	switch {
 	case password.Secret != nil:
 		r.database.PasswordRef, err = r.referenceExistingSecret(setting, *password.Secret, password.Origin)

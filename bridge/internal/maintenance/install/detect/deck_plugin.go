@@ -33,3 +33,10 @@ func (s *sources) resolveDeckPlugin() (bool, error) {
 	}
 	return record(installed[repository.BundleFile] != nil, ref.String())
 }
+
+func (s *sources) lacksGate() bool {
+	if s.Spinnaker == nil {
+		return s.offlineRecord().LacksGate
+	}
+	return len(s.Spinnaker.ServiceDeployments("gate")) == 0
+}

@@ -50,7 +50,7 @@ func (b *BridgeSettings) resolveExtras(s *sources, services []string) error {
 	}
 	if names := b.Extras.Names(); len(names) > 0 {
 		s.RecordSetting("Bridge extras", strings.Join(names, ", "), source)
-	} else if s.cluster == nil && s.PreviousBridge == nil && !b.HasExtrasFile {
+	} else if s.cluster == nil && s.PreviousBridge == nil && s.Recorded == nil && !b.HasExtrasFile {
 		s.RecordDefault("Bridge extras", "none, replacing any installed ones", "--bridge-extras")
 	}
 	return nil

@@ -40,7 +40,7 @@ func (d firstInstallDefault) resolve(s *sources, config []byte, keyExists bool) 
 		s.RecordSetting(d.title, configured, d.key+" in the bridge configuration")
 		return ""
 	}
-	if installed, source, isUpgrade := s.installedVariable(d.variable); isUpgrade {
+	if installed, source, isUpgrade := s.keptVariable(d.variable); isUpgrade {
 		s.RecordSetting(d.title, cmp.Or(installed, "false"), source)
 		return installed
 	}

@@ -22,10 +22,10 @@ const (
 type IstioSettings struct {
 	// PodAnnotations has the annotations of each pod with a bridge, including the user's own ports. Its key is a
 	// Clouddriver service, or spinnaker.BridgeContainerName for standalone bridges.
-	PodAnnotations map[string]map[string]string
+	PodAnnotations map[string]map[string]string `json:"podAnnotations,omitempty"`
 	// NeedsDestinationRule is true if the cluster has Istio and the agent port is excluded. Without the rule, agents
 	// and gateways in the mesh would still send Istio's TLS to that port.
-	NeedsDestinationRule bool
+	NeedsDestinationRule bool `json:"destinationRule,omitempty"`
 }
 
 func (m *IstioSettings) resolve(ctx context.Context, s *sources, p *Plan) (err error) {
@@ -42,6 +42,7 @@ func (m *IstioSettings) resolve(ctx context.Context, s *sources, p *Plan) (err e
 	for _, service := range services {
 		m.PodAnnotations[service] = map[string]string{}
 		for key, ports := range required {
+			ports = slices.Concat(ports, splitPorts(s.recordedAnnotation(service, key)))
 			if merged := mergePorts(s.podAnnotation(service, key), ports); merged != "" {
 				m.PodAnnotations[service][key] = merged
 			}
@@ -55,6 +56,8 @@ func (m *IstioSettings) resolve(ctx context.Context, s *sources, p *Plan) (err e
 			agentPort, IstioInboundAnnotation)
 	} else if s.cluster != nil {
 		m.NeedsDestinationRule, err = s.cluster.hasIstio(ctx)
+	} else {
+		m.NeedsDestinationRule = s.offlineRecord().Istio.NeedsDestinationRule
 	}
 	return err
 }
@@ -64,7 +67,7 @@ func (m *IstioSettings) resolve(ctx context.Context, s *sources, p *Plan) (err e
 func (s *sources) requiredExclusions(p *Plan, agentPort string) map[string][]string {
 	_, peerPort, _ := net.SplitHostPort(configuredValue(p.Bridge.Config, "peers", "address"))
 	peerPort = cmp.Or(peerPort, "9093")
-	_, _, isUpgrade := s.installedVariable(DSNEnvVar)
+	_, _, isUpgrade := s.keptVariable(DSNEnvVar)
 	if !isUpgrade && s.cluster == nil && p.EncryptionKey.AlreadyExists {
 		isUpgrade = true
 		s.Warn("Cannot read the installed bridge's Istio exclusions offline. If you use Istio, keep its " +
@@ -72,7 +75,8 @@ func (s *sources) requiredExclusions(p *Plan, agentPort string) map[string][]str
 	}
 	required := map[string][]string{IstioInboundAnnotation: {peerPort}, IstioOutboundAnnotation: nil}
 	for key, port := range map[string]string{IstioInboundAnnotation: agentPort, IstioOutboundAnnotation: peerPort} {
-		installed := s.PreviousBridge.podAnnotation(key)
+		installed := cmp.Or(s.recordedAnnotation(p.Clouddriver.Services[0], key),
+			s.recordedAnnotation(spinnaker.BridgeContainerName, key), s.PreviousBridge.podAnnotation(key))
 		// The agent port changes at the end of a migration from Armory.
 		wasExcluded := hasPort(installed, port) ||
 			port == agentPort && hasPort(installed, strconv.Itoa(ArmoryCoexistencePort))
@@ -103,6 +107,13 @@ func (s *sources) podAnnotation(service, key string) (value string) {
 		}
 	}
 	return value
+}
+
+func (s *sources) recordedAnnotation(service, key string) string {
+	if s.Recorded == nil {
+		return ""
+	}
+	return s.Recorded.Istio.PodAnnotations[service][key]
 }
 
 func splitPorts(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }

@@ -63,7 +63,7 @@ func (k *EncryptionKey) resolve(ctx context.Context, s *sources) error {
 		}
 	}
 	switch {
-	case s.cluster != nil:
+	case s.cluster != nil, s.Recorded != nil:
 	case s.UseExistingKey:
 		s.Warn("If this is an upgrade, repeat the flags of the first install. Offline, the command cannot keep the " +
 			"installed agent address, load balancer, or database settings. If the database changes, first copy the " +
@@ -83,12 +83,14 @@ func (k *EncryptionKey) resolve(ctx context.Context, s *sources) error {
 	}
 	k.AlreadyExists = true
 	switch {
-	case s.Base.SecretsAndConfigMaps[spinnaker.ObjectRef{Kind: spinnaker.SecretKind, Name: KeySecretName}] != nil:
+	case s.isKeyInBase():
 		s.RecordSetting(setting, "Secret "+KeySecretName+", unchanged", "--base")
 	case existing:
 		s.RecordSetting(setting, "Secret "+KeySecretName+", unchanged", source)
 		k.NeedsExistingKeyAnnotation = generatedEarlier || !found
-		if _, applied := live.Annotations[corev1.LastAppliedConfigAnnotation]; applied || !found {
+		if s.cluster == nil && s.Recorded != nil && s.Recorded.EncryptionKey.SecretType == "" {
+			k.NeedsExistingKeyAnnotation = s.Recorded.EncryptionKey.AnnotatesService
+		} else if _, applied := live.Annotations[corev1.LastAppliedConfigAnnotation]; applied || !found {
 			s.protectKeyFromPrune()
 		}
 	case generatedEarlier:
@@ -101,6 +103,11 @@ func (k *EncryptionKey) resolve(ctx context.Context, s *sources) error {
 		if _, applied := live.Annotations[corev1.LastAppliedConfigAnnotation]; applied {
 			s.protectKeyFromPrune()
 		}
+	case s.Recorded != nil:
+		key, err := s.readOutputFile(OutputKeyFile, "--existing-key")
+		k.SecretType, k.Data = s.Recorded.EncryptionKey.SecretType, map[string][]byte{KeySecretDataKey: key}
+		s.RecordSetting(setting, "Secret "+KeySecretName+", unchanged", "the earlier output")
+		return err
 	default:
 		*k = generateEncryptionKey()
 		if s.cluster != nil {
@@ -112,6 +119,10 @@ func (k *EncryptionKey) resolve(ctx context.Context, s *sources) error {
 			"the existing key. In that case, run this command again with --existing-key.", KeySecretName)
 	}
 	return nil
+}
+
+func (s *sources) isKeyInBase() bool {
+	return s.Base.SecretsAndConfigMaps[spinnaker.ObjectRef{Kind: spinnaker.SecretKind, Name: KeySecretName}] != nil
 }
 
 func (s *sources) wasInstalledWithExistingKey(ctx context.Context) (bool, error) {

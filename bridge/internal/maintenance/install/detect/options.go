@@ -69,6 +69,29 @@ type Options struct {
 
 // Validate checks the options without reading the base or the cluster.
 func (o *Options) Validate() error {
+	if err := o.validateValues(); err != nil {
+		return err
+	}
+	if o.Registry == "" && !o.updatesOutput() {
+		return report.InvalidOptionf(`--registry is required; specify the registry that "make push" uploaded the images to, ` +
+			"such as registry.example.com/fairlead")
+	}
+	if o.OutputDir == "" {
+		return report.InvalidOptionf("--output-dir is required; specify a new or empty directory")
+	}
+	if o.updatesOutput() {
+		return nil
+	}
+	return CheckOutputDir(o.OutputDir)
+}
+
+// updatesOutput reports whether the output directory has the record of an earlier run.
+func (o *Options) updatesOutput() bool {
+	return o.OutputDir != "" && spinnaker.IsFile(filepath.Join(o.OutputDir, RecordFile))
+}
+
+// validateValues checks the options that are set.
+func (o *Options) validateValues() error {
 	if o.Method != "" && !slices.Contains(spinnaker.MethodNames(), string(o.Method)) {
 		return report.InvalidOptionf("--method: unknown method %q; valid methods are %s", o.Method, strings.Join(spinnaker.MethodNames(), ", "))
 	}
@@ -76,15 +99,8 @@ func (o *Options) Validate() error {
 		return report.InvalidOptionf("--cache-mode: unknown mode %q; use sql, or polling if Clouddriver keeps its cache in Redis",
 			o.CacheMode)
 	}
-	if o.Registry == "" {
-		return report.InvalidOptionf(`--registry is required; specify the registry that "make push" uploaded the images to, ` +
-			"such as registry.example.com/fairlead")
-	}
-	if err := release.ValidateRegistry(o.Registry); err != nil {
+	if err := release.ValidateRegistry(o.Registry); o.Registry != "" && err != nil {
 		return report.InvalidOptionf("--registry: %v", err)
-	}
-	if o.OutputDir == "" {
-		return report.InvalidOptionf("--output-dir is required; specify a new or empty directory")
 	}
 	if o.ClusterSelection.Namespace != "" && len(validation.IsDNS1123Label(o.ClusterSelection.Namespace)) > 0 {
 		return report.InvalidOptionf("--namespace: invalid namespace %q; use at most 63 lowercase letters, digits, and hyphens",
@@ -104,7 +120,7 @@ func (o *Options) Validate() error {
 	if limit, err := time.ParseDuration(o.HealthFailAfter); o.HealthFailAfter != "" && (err != nil || limit < 0) {
 		return report.InvalidOptionf("--fail-after: invalid duration %q; use a value such as 5m, or 0s to turn it off", o.HealthFailAfter)
 	}
-	return cmp.Or(o.validateAgentAccess(), o.validateDatabase(), CheckOutputDir(o.OutputDir))
+	return cmp.Or(o.validateAgentAccess(), o.validateDatabase())
 }
 
 func (o *Options) validateAgentAccess() error {
@@ -211,7 +227,8 @@ func CheckOutputDir(directory string) error {
 		return report.InvalidOptionf("--output-dir: %v; specify a new or empty directory", err)
 	}
 	if len(existing) > 0 {
-		return report.InvalidOptionf("--output-dir: %s is not empty; specify a new or empty directory, also for an upgrade", directory)
+		return report.InvalidOptionf("--output-dir: %s is not empty, and has no %s of an earlier run; specify a new or empty directory", directory,
+			RecordFile)
 	}
 	return nil
 }

@@ -31,7 +31,6 @@ type Plan struct {
 	Target
 	// Registry, OutputDir and BasePath are the values of the flags.
 	Registry, OutputDir, BasePath string
-	IsOffline                     bool
 
 	Clouddriver   ClouddriverSettings
 	Bridge        BridgeSettings
@@ -42,6 +41,10 @@ type Plan struct {
 	AgentAccess   AgentAccess
 	Istio         IstioSettings
 	DeckPlugin    bool
+	// LacksGate is true if Spinnaker is known to have no Gate Deployment.
+	LacksGate bool
+	// KeepsSpread is true if Clouddriver's pods keep the constraint that releases up to 0.4.0 added.
+	KeepsSpread bool
 }
 
 // Target is the Spinnaker to which Fairlead is added.
@@ -64,6 +67,8 @@ type Target struct {
 	DeployedClouddrivers []*appsv1.Deployment
 	// InstalledBridges are the Deployments whose bridges the output replaces.
 	InstalledBridges []*appsv1.Deployment
+	// Recorded is the record of the earlier output that this run updates, or nil.
+	Recorded *Record
 }
 
 // Run detects the settings for valid options. It adds their sources, warnings and prerequisites to result.
@@ -73,7 +78,10 @@ func Run(ctx context.Context, options Options, result *report.Report) (Plan, err
 		return Plan{}, err
 	}
 	s := &sources{Options: options, Target: Target{selection: options.ClusterSelection, Base: base}, Report: result}
-	p := Plan{Registry: s.Registry, OutputDir: s.OutputDir, BasePath: s.BasePath, IsOffline: s.Cluster == nil}
+	if err := s.applyRecord(); err != nil {
+		return Plan{}, err
+	}
+	p := Plan{Registry: s.Registry, OutputDir: s.OutputDir, BasePath: s.BasePath}
 	for _, step := range []func() error{
 		s.checkBase,
 		func() error { return s.resolveNamespace(ctx) },
@@ -100,6 +108,7 @@ func Run(ctx context.Context, options Options, result *report.Report) (Plan, err
 		},
 		func() error { return p.Istio.resolve(ctx, s, &p) },
 		func() error { return p.Bridge.resolveExtras(s, p.Clouddriver.Services) },
+		func() error { return p.Bridge.resolveCPULimit(ctx, s, p.Clouddriver.Services[0]) },
 		func() error { return p.Clouddriver.findSettingsOutsideBase(s) },
 		func() error { return p.Clouddriver.readDeployedOwner(ctx, s) },
 		s.checkSpringConfigImport,
@@ -111,7 +120,9 @@ func Run(ctx context.Context, options Options, result *report.Report) (Plan, err
 			return Plan{}, s.clouddriverConfig.Err
 		}
 	}
-	p.Target = s.Target
+	s.reportRecordedFlags()
+	p.Target, p.LacksGate = s.Target, s.lacksGate()
+	p.KeepsSpread = s.PreviousBridge.hasGeneratedSpread() || s.offlineRecord().Clouddriver.SpreadsPods
 	return p, nil
 }
 

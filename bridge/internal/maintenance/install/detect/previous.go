@@ -74,8 +74,8 @@ func (s *sources) findInstalledBridges() error {
 	return nil
 }
 
-// HasGeneratedSpread reports whether Clouddriver's pods have the constraint that releases up to 0.4.0 added.
-func (b *PreviousBridge) HasGeneratedSpread() bool {
+// hasGeneratedSpread reports whether Clouddriver's pods have the constraint that releases up to 0.4.0 added.
+func (b *PreviousBridge) hasGeneratedSpread() bool {
 	return b != nil && !b.IsStandalone() &&
 		slices.ContainsFunc(b.deployment.Spec.Template.Spec.TopologySpreadConstraints,
 			func(c corev1.TopologySpreadConstraint) bool {
@@ -117,6 +117,9 @@ func (b *PreviousBridge) podAnnotation(key string) string {
 // installedDSN returns the DSN of the installed bridge. It returns "" if the DSN is unknown, or if it contains a
 // password and therefore must not be copied.
 func (s *sources) installedDSN() string {
+	if s.PreviousBridge == nil {
+		return s.offlineRecord().Database.DSN
+	}
 	text, _, _ := s.installedVariable(DSNEnvVar)
 	user, _, _ := s.installedVariable(DatabaseUserEnvVar)
 	caFile, _, _ := s.installedVariable(CAFileEnvVar)

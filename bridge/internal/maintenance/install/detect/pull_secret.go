@@ -24,6 +24,7 @@ func (b *BridgeSettings) resolvePullSecrets(ctx context.Context, s *sources) err
 		return nil
 	}
 	s.RecordSetting("Image pull secret", b.PullSecret, source)
+	b.InheritedPullSecrets = slices.Clone(s.offlineRecord().Clouddriver.PullSecrets)
 	isKnown := s.Spinnaker != nil
 	for _, account := range s.inheritingServiceAccounts() {
 		names, found, err := s.readPullSecrets(ctx, account)
@@ -32,10 +33,10 @@ func (b *BridgeSettings) resolvePullSecrets(ctx context.Context, s *sources) err
 		}
 		if isKnown = isKnown && found; len(names) > 0 {
 			s.RecordSetting("Kept pull secrets", strings.Join(names, ", "), "ServiceAccount "+account)
-			b.InheritedPullSecrets = append(b.InheritedPullSecrets, names...)
+			b.InheritedPullSecrets = appendMissing(b.InheritedPullSecrets, names...)
 		}
 	}
-	if !isKnown {
+	if !isKnown && s.offlineRecord().ImagePullSecret == "" {
 		s.Warn(unknownPullSecretsWarning, b.PullSecret)
 	}
 	return nil

@@ -19,6 +19,8 @@ type SecurityContext struct {
 	RunAsUser, RunAsGroup, FSGroup *int64
 	// NeedsFSGroup is true if Clouddriver's pods must get an fsGroup, unless the base sets one.
 	NeedsFSGroup bool
+	// knownOpenShift and hasOfficialImage are nil if they are assumed.
+	knownOpenShift, hasOfficialImage *bool
 }
 
 func (c *SecurityContext) resolve(ctx context.Context, s *sources, service string) (err error) {
@@ -32,6 +34,9 @@ func (c *SecurityContext) resolve(ctx context.Context, s *sources, service strin
 		}
 		source = "API group security.openshift.io"
 	}
+	if s.OpenShift != nil || s.cluster != nil {
+		c.knownOpenShift = new(c.OpenShift)
+	}
 	if c.OpenShift {
 		s.RecordSetting(setting, "assigned by OpenShift", source)
 		return nil
@@ -43,6 +48,11 @@ func (c *SecurityContext) resolve(ctx context.Context, s *sources, service strin
 		c.RunAsUser, c.RunAsGroup = cmp.Or(container.RunAsUser, pod.RunAsUser), cmp.Or(container.RunAsGroup,
 			pod.RunAsGroup)
 		c.FSGroup, source = pod.FSGroup, "Deployment "+d.Name
+		c.hasOfficialImage = new(officialImagePattern.MatchString(spinnaker.MainContainer(d).Image))
+	} else if s.Recorded != nil {
+		recorded := s.Recorded.Clouddriver
+		c.RunAsUser, c.RunAsGroup, c.FSGroup = recorded.RunAsUser, recorded.RunAsGroup, recorded.FSGroup
+		c.hasOfficialImage, source = recorded.HasOfficialImage, RecordFile
 	}
 	if declared := s.Base.DeclaredPod(service); s.Base.Halyard != nil {
 		user := declared.SecurityContext.RunAsUser
@@ -81,6 +91,9 @@ func (c *SecurityContext) resolveFSGroup(s *sources, service string) {
 	if s.PreviousBridge != nil && s.deployedSpinnaker != nil {
 		deployed = s.deployedSpinnaker.PrimaryClouddriver().Spec.Template.Spec.SecurityContext
 	}
+	if recorded := s.offlineRecord().Clouddriver; recorded.NeedsFSGroup {
+		deployed = &corev1.PodSecurityContext{FSGroup: recorded.FSGroup}
+	}
 	source := "Clouddriver's image has an unknown user; set its runAsUser to avoid this"
 	// The user's volumes may rely on the group of an earlier install. Halyard's service settings keep it themselves.
 	if deployed != nil && deployed.FSGroup != nil && !isInBase && s.Base.InstallMethod != spinnaker.Halyard {
@@ -88,7 +101,7 @@ func (c *SecurityContext) resolveFSGroup(s *sources, service string) {
 	} else {
 		// A Halyard sidecar gets its user only from the settings of each service.
 		c.NeedsFSGroup = !s.Standalone && (c.RunAsUser == nil || s.HasHalyardSidecar()) &&
-			!s.hasOfficialImage(service)
+			!c.runsOfficialImage(s, service)
 	}
 	if c.NeedsFSGroup && !isInBase && (c.RunAsUser == nil || !s.HasHalyardSidecar()) {
 		group := cmp.Or(c.FSGroup, new(int64(DefaultClouddriverUID)))
@@ -98,17 +111,19 @@ func (c *SecurityContext) resolveFSGroup(s *sources, service string) {
 
 var officialImagePattern = regexp.MustCompile(`^(ghcr\.io/spinnaker|us-docker\.pkg\.dev/spinnaker-community)/`)
 
-// hasOfficialImage reports whether Clouddriver is known to run an image with DefaultClouddriverUID.
-func (s *sources) hasOfficialImage(service string) bool {
-	var image string
-	if s.Spinnaker != nil {
-		image = spinnaker.MainContainer(s.Spinnaker.PrimaryClouddriver()).Image
-	}
-	for _, c := range s.Base.DeclaredPod(service).Containers {
-		if c.Name == service {
-			image = cmp.Or(c.Image, image)
+// runsOfficialImage reports whether Clouddriver is known to run an image with DefaultClouddriverUID.
+func (c *SecurityContext) runsOfficialImage(s *sources, service string) bool {
+	var declared string
+	for _, container := range s.Base.DeclaredPod(service).Containers {
+		if container.Name == service {
+			declared = cmp.Or(container.Image, declared)
 		}
 	}
-	return officialImagePattern.MatchString(image) || image == "" && s.Base.Halyard != nil &&
-		s.Base.Halyard.IsOfficialRelease()
+	if declared != "" {
+		return officialImagePattern.MatchString(declared)
+	}
+	if c.hasOfficialImage != nil {
+		return *c.hasOfficialImage
+	}
+	return s.Base.Halyard != nil && s.Base.Halyard.IsOfficialRelease()
 }

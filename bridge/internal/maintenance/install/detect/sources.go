@@ -31,6 +31,8 @@ type sources struct {
 	// deployedConfig is the running Clouddriver's configuration, or nil if it is unknown. A value that the installed
 	// bridge shares with it was copied, and follows clouddriverConfig.
 	deployedConfig *spinnaker.SpringConfig
+	// recordedFlags are the flags whose values come from the record.
+	recordedFlags []string
 }
 
 // checkBase checks that the flags fit the base, and finds the path from the output directory to the base.

@@ -44,11 +44,16 @@ func IsGeneratedVolume(name string) bool {
 		"-database-2", "-certificate", "-plugin-certificate", "-deck-plugin"}, suffix)
 }
 
-func areGeneratedResources(r corev1.ResourceRequirements) bool {
-	return r.Size() == 0 || equality.Semantic.DeepEqual(r, corev1.ResourceRequirements{
+// DefaultResources returns the bridge's requests and limits in the embedded manifests.
+func DefaultResources() corev1.ResourceRequirements {
+	return corev1.ResourceRequirements{
 		Requests: corev1.ResourceList{"cpu": resource.MustParse("100m"), "memory": resource.MustParse("128Mi")},
 		Limits:   corev1.ResourceList{"memory": resource.MustParse("640Mi")},
-	})
+	}
+}
+
+func areGeneratedResources(r corev1.ResourceRequirements) bool {
+	return r.Size() == 0 || equality.Semantic.DeepEqual(r, DefaultResources())
 }
 
 // FromContainer returns what a bridge's container has in addition to the fixed parts of the manifests.

@@ -155,7 +155,7 @@ func (c *customizer) removePodWideSettings(pod *yaml.Node, services ...string) {
 			(!c.HasHalyardSidecar() || declared.SecurityContext.RunAsUser == nil)
 		hasOwnSpread = hasOwnSpread || len(declared.TopologySpreadConstraints) > 0
 	}
-	if hasOwnSpread || !c.PreviousBridge.HasGeneratedSpread() {
+	if hasOwnSpread || !c.KeepsSpread {
 		yamledit.RemoveKeys(pod, "topologySpreadConstraints")
 	}
 	if !needsGroup {

@@ -78,7 +78,7 @@ func (r *renderer) addDeckPluginConfigMap(files FileSet, data map[string][]byte)
 func (d deckPluginRenderer) configureGate() error {
 	hal := cmp.Or(d.Base.Halyard, &spinnaker.HalyardConfig{DeploymentName: "default"})
 	switch {
-	case d.Spinnaker != nil && len(d.Spinnaker.ServiceDeployments("gate")) == 0:
+	case d.LacksGate:
 		return errors.New("no Gate Deployment was found")
 	case hal.Gate.Err != nil:
 		return hal.Gate.Err

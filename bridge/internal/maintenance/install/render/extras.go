@@ -16,7 +16,7 @@ import (
 )
 
 // ExtrasFile is the output's copy of the user's additions to the bridge.
-const ExtrasFile = "bridge-extras.yml"
+const ExtrasFile = detect.OutputExtrasFile
 
 // encodeExtras returns the extras as YAML. References to the base's generated Secrets and ConfigMaps lose their hash,
 // so that kustomize keeps them current.
@@ -116,7 +116,7 @@ func (r *renderer) addExtrasFile(files FileSet) {
 	}
 	copied := yamledit.Clone(r.extras)
 	copied.HeadComment = "Your additions to the bridge. Applying this directory does not read this file.\n" +
-		"After you edit it, pass it to \"fairlead install --bridge-extras\"."
+		"After you edit it, run \"fairlead install\" on this directory again."
 	files[ExtrasFile] = &File{documents: []*yaml.Node{copied}}
 	for _, variable := range r.Bridge.Extras.CredentialVariables() {
 		r.Warn("%s appears to contain credentials, so .gitignore lists the files that set it. To commit them, use "+

@@ -38,7 +38,7 @@ func (r operatorRenderer) render(files FileSet) error {
 	} else {
 		r.editAgentService(files[componentDir+"/service.yml"].root())
 	}
-	if r.Clouddriver.CustomPluginsPath != "" || !r.IsOffline {
+	if r.Clouddriver.SetsPluginsPath {
 		// Set the plugin directory explicitly, because Halyard does not set one for some Spinnaker versions.
 		yamledit.Set(yamledit.EnsureMapping(profiles, "clouddriver", "spinnaker", "extensibility"), "plugins-root-path",
 			yamledit.Scalar(r.Clouddriver.PluginsDirectory))

@@ -57,7 +57,7 @@ func Run(p detect.Plan, result *report.Report) (FileSet, error) {
 		return nil, err
 	}
 	if r.Bridge.Config != nil {
-		files[componentDir+"/files/"+detect.BridgeConfigFile] = &File{RawContent: r.Bridge.Config}
+		files[detect.OutputConfigFile] = &File{RawContent: r.Bridge.Config}
 	}
 	r.addSecrets(files)
 	if err := r.addRootKustomization(files); err != nil {

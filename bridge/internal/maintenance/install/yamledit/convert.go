@@ -2,6 +2,7 @@ package yamledit
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +25,15 @@ func FromObject(value any) (*yaml.Node, error) {
 		return nil, err
 	}
 	return Root(&document), nil
+}
+
+// ToObject decodes a tree into a value that has JSON tags. Its error quotes nothing, because the tree may have secrets.
+func ToObject(n *yaml.Node, into any) error {
+	content, err := yaml.Marshal(n)
+	if cmp.Or(err, safeyaml.UnmarshalObject(content, into)) != nil {
+		return fmt.Errorf("%s is invalid", cmp.Or(GetString(n, "metadata", "name"), ItemName(n), "a manifest"))
+	}
+	return nil
 }
 
 // Flatten returns the scalars below n that are not null, by paths such as "containers[NAME].args[0]".
