@@ -190,6 +190,21 @@ func TestRepeat_FollowsTheBaseAndTheInputFiles(t *testing.T) {
 	}
 }
 
+func TestRepeat_ChangesTheDatabaseConnection(t *testing.T) {
+	password := filepath.Join(writeTree(t, t.TempDir(), map[string]string{"p": "password-from-new-user"}), "p")
+	out := run(t, detect.Options{BasePath: releasedBase})
+	oldPassword := out.read(copiedPassword)
+	out.expectRejected(detect.Options{DatabaseUser: "new"}, "cannot detect the password")
+
+	out = out.mustRepeat(detect.Options{DatabaseUser: "new", DatabasePasswordFile: password, DatabaseCAFile: caFile(t)})
+	out.expect("Database", "new@tcp(mariadb:3306)/clouddriver?tls=true", recordFile)
+	expectEqual(t, "the running bridges' password", out.read(copiedPassword), oldPassword)
+	objects := out.build()
+	d, bridge := bridgeOf(t, objects, "clouddriver")
+	expectEqual(t, "password", mountedFile(t, objects, d, bridge, detect.PasswordFileEnvVar), "password-from-new-user")
+	out.expectSameFilesOffline()
+}
+
 func TestRepeat_NeverLosesAKeyOrAnEdit(t *testing.T) {
 	password := filepath.Join(writeTree(t, t.TempDir(), map[string]string{"p": "password-from-file"}), "p")
 	first := func() output { return run(t, detect.Options{BasePath: releasedBase, DatabasePasswordFile: password}) }
@@ -223,6 +238,8 @@ func TestRepeat_RejectsAnInvalidRecord(t *testing.T) {
 		{"FAIRLEAD_HEALTH_FAIL_AFTER", "HTTPS_PROXY", "HTTPS_PROXY"},
 		{"FAIL_AFTER: 5m", "FAIL_AFTER: soon", "soon"},
 		{"encryption-key-", "other-", "secretType"},
+		{"agents:\n", "agents:\n  service: {type: loadbalancer}\n", "agents.service.type"},
+		{"- spin-clouddriver-grpc\n", "- two names\n", "agents.tlsNames"},
 	} {
 		out := run(t, detect.Options{BasePath: releasedBase})
 		editFile(t, filepath.Join(out.dir, recordFile), test.old, test.edited)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
@@ -19,6 +20,9 @@ func (r *databaseResolver) resolveDSN() error {
 	switch {
 	case r.DatabaseDSN != "":
 		settings := r.dsnSettings()
+		if settings.HasCA && slices.Contains(r.recordedFlags, "--database-dsn") {
+			r.DatabaseDSN = withVerifiedTLS(r.DatabaseDSN)
+		}
 		connection, err := dsn.Parse(r.DatabaseDSN, settings)
 		if errors.Is(err, dsn.ErrNoUser) || err == nil && connection.User == "" {
 			if settings.User = r.clouddriverUser(); settings.User == "" {
@@ -32,8 +36,8 @@ func (r *databaseResolver) resolveDSN() error {
 		return r.setDSN(r.DatabaseDSN, settings, "--database-dsn")
 	case r.installedDSN() != "":
 		text, settings := r.installedDSN(), r.dsnSettings()
-		if settings.HasCA { // An earlier run may have detected a weaker mode, which a bridge rejects with a CA file.
-			text = strings.NewReplacer("tls=preferred", "tls=true", "tls=skip-verify", "tls=true").Replace(text)
+		if settings.HasCA {
+			text = withVerifiedTLS(text)
 		}
 		_, source, _ := r.installedVariable(DSNEnvVar)
 		location, _ := dsn.Locate(text)
@@ -64,6 +68,11 @@ func (r *databaseResolver) resolveDSN() error {
 	r.database.DSN = cmp.Or(r.DatabaseUser, defaultDatabaseUser) + "@tcp(" + host + ":3306)/clouddriver"
 	r.RecordDefault("Database", r.database.DSN, "--database-dsn")
 	return nil
+}
+
+// withVerifiedTLS replaces the weaker mode that an earlier run may have detected. A bridge rejects it with a CA file.
+func withVerifiedTLS(text string) string {
+	return strings.NewReplacer("tls=preferred", "tls=true", "tls=skip-verify", "tls=true").Replace(text)
 }
 
 // dsnSettings returns the parts of the connection that come from flags or from the installed bridge.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -179,6 +180,20 @@ func (r *Record) decode(file string, content []byte) error {
 	return nil
 }
 
+func (a agentsRecord) validate() error {
+	types := []corev1.ServiceType{corev1.ServiceTypeLoadBalancer, corev1.ServiceTypeNodePort}
+	isSet := !reflect.ValueOf(a.Service).IsZero()
+	if isSet && !slices.Contains(types, a.Service.Type) {
+		return fmt.Errorf("agents.service.type must be LoadBalancer or NodePort, not %q", a.Service.Type)
+	}
+	for _, name := range a.TLSNames {
+		if !isHost(strings.ToLower(strings.TrimPrefix(name, "*."))) {
+			return fmt.Errorf("agents.tlsNames: %q is not a DNS name or an IP address", name)
+		}
+	}
+	return nil
+}
+
 func (r *Record) validate() error {
 	required := map[string]bool{"registry": r.Registry != "", "method": r.Method != "", "namespace": r.Namespace != "",
 		"database.dsn": r.Database.DSN != "", "files": len(r.Files) > 0}
@@ -199,6 +214,9 @@ func (r *Record) validate() error {
 	}
 	if kind := r.EncryptionKey.SecretType; kind != "" && !strings.HasPrefix(kind, keySecretTypePrefix) {
 		return fmt.Errorf("encryptionKey.secretType must start with %s", keySecretTypePrefix)
+	}
+	if err := r.Agents.validate(); err != nil {
+		return err
 	}
 
 	flags := Options{Registry: r.Registry, Method: r.Method, ImagePullSecret: r.ImagePullSecret,
