@@ -303,15 +303,23 @@ func (r *Recorder) RecordSuccess(ctx context.Context, step plan.Step, result mem
 		live, result := r.Client.InVersionOf(before.Object).GetObject(ctx, r.Member, member.NewGet(step.Ref))
 		after = ObjectRead{Object: live, Content: result.Output}
 	}
-	switch version := after.Object.ResourceVersion(); {
+	switch {
 	case after.Object == nil:
 		delete(r.outcomes, key)
-	case wasRead && !r.IsResumed && version != "" && version == before.Object.ResourceVersion():
+	case wasRead && !r.IsResumed && isUnchanged(before.Object, after.Object):
 		r.outcomes[key] = rollback.Outcome{Ref: step.Ref, IsUnchanged: true}
 	default:
 		r.outcomes[key] = rollback.Outcome{Ref: step.Ref, After: after.Content,
 			WasCreated: r.wasCreated(step, result, after.Object)}
 	}
+}
+
+// isUnchanged reports whether a step has left an object as it was. A status write also changes the resourceVersion.
+func isUnchanged(before, after kube.Object) bool {
+	if version := after.ResourceVersion(); version != "" && version == before.ResourceVersion() {
+		return true
+	}
+	return rollback.IsSameObject(before, after)
 }
 
 // wasCreated returns the value of Outcome.WasCreated for the object that a successful step has left.

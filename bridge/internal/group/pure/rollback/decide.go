@@ -53,10 +53,12 @@ func Changes(entries []Entry, outcomes []Outcome, period Period) []Change {
 			after: decode(o.After), outcomeKnown: known, isUncertain: e.IsUncertain, wasCreated: o.WasCreated,
 			adoptable: e.Adoptable, period: period, Autoscaler: autoscalers[e.Ref.Key()],
 			scalesCreation: scalesCreation[e.Ref]}
-		if !c.isUncertain && (o.IsUnchanged || known && isSameObject(c.before, c.after)) {
-			if c.after = c.before; c.Autoscaler.Name == "" || c.before == nil {
+		if c.hadNoEffect(o) {
+			isScaledByNewAutoscaler := c.Autoscaler.Name != "" && c.before != nil
+			if !isScaledByNewAutoscaler {
 				continue
 			}
+			c.after = c.before // Only the replicas may need a rollback.
 		}
 		if c.after != nil && (c.Intent.OnlyScales() || c.Intent.Restarts) {
 			// Omit what a concurrent rollback has written between the two reads.
@@ -88,6 +90,17 @@ func Changes(entries []Entry, outcomes []Outcome, period Period) []Change {
 	slices.SortStableFunc(created, byRank)
 	slices.Reverse(created)
 	return slices.Concat(first, existing, created)
+}
+
+// hadNoEffect reports whether the rollout has certainly left the object as it was.
+func (c Change) hadNoEffect(o Outcome) bool {
+	if c.isUncertain {
+		return false
+	}
+	if o.IsUnchanged {
+		return true
+	}
+	return c.outcomeKnown && IsSameObject(c.before, c.after)
 }
 
 func (c Change) rank() int {
@@ -206,7 +219,7 @@ func (c Change) Decide(live kube.Object, interrupted bool) Decision {
 		return leave(Failed, reasoncode.PreviousStateMissing, "its previous state was not stored")
 	case c.Intent.IsTrafficPatch && (live.UID() != c.before.UID() || live == nil || live.IsTerminating()):
 		return Decision{State: Unchanged} // The pod has terminated.
-	case !c.outcomeKnown && isSameObject(c.before, live) && !live.IsTerminating():
+	case !c.outcomeKnown && IsSameObject(c.before, live) && !live.IsTerminating():
 		return Decision{State: Unchanged}
 	case !c.outcomeKnown:
 		var inferred bool

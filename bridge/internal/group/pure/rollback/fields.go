@@ -105,8 +105,8 @@ func (c Change) findEdits(live kube.Object) string {
 	return ""
 }
 
-// isSameObject reports whether a and b are both nil, or have the same UID and the same restorable fields.
-func isSameObject(a, b kube.Object) bool {
+// IsSameObject reports whether a and b are both nil, or have the same UID and the same restorable fields.
+func IsSameObject(a, b kube.Object) bool {
 	if a == nil || b == nil {
 		return a == nil && b == nil
 	}

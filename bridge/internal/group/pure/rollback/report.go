@@ -109,7 +109,8 @@ type MemberResult struct {
 	IsFromEarlierRun bool `json:"-"`
 }
 
-// IsRestored reports whether the member has its previous state, whether or not it is healthy.
+// IsRestored reports whether this rollback has nothing left to do in the member. The member may still be unhealthy, or
+// need the rollback of another rollout.
 func (m MemberResult) IsRestored() bool {
 	return m.State == MemberRestored || m.State == MemberUnhealthy || m.NeedsOtherRollback
 }
