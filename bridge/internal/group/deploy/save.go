@@ -204,11 +204,9 @@ func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) err
 	if err := s.prepareRollback(ctx, update); err != nil || s.isSync {
 		return err
 	}
-	// A scale, restart, pause or resume leaves the stored manifests valid, and so does a failure before any change.
 	wasOutdated := update.Detail.ObjectsMarkedOutdated
-	isOutdated := (wasOutdated || s.HasStep(func(_ string, step plan.Step) bool {
-		return !step.IsRoutine() && step.Op.GetRolloutPause() == nil && step.Op.GetRolloutResume() == nil
-	})) && (state.Outcome == rollout.Running || state.Outcome.Succeeded() || len(state.ChangedNames()) > 0)
+	changesManifests := wasOutdated || s.HasStep(changesManifest)
+	isOutdated := changesManifests && !hasFailedWithoutChange(state)
 	var err error
 	if isOutdated && !wasOutdated {
 		err = update.MarkOutdated(ctx)
@@ -236,6 +234,16 @@ func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) err
 		return err
 	}
 	return update.Commit(ctx)
+}
+
+// changesManifest reports whether a step outdates a stored manifest, which a scale, restart, pause or resume does not.
+func changesManifest(_ string, step plan.Step) bool {
+	return !step.IsRoutine() && step.Op.GetRolloutPause() == nil && step.Op.GetRolloutResume() == nil
+}
+
+func hasFailedWithoutChange(state rollout.State) bool {
+	hasFailed := state.Outcome != rollout.Running && !state.Outcome.Succeeded()
+	return hasFailed && len(state.ChangedNames()) == 0
 }
 
 func (s *saver) newUpdate(state rollout.State) *desired.Update {

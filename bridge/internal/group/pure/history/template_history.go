@@ -11,8 +11,9 @@ import (
 //
 //   - A release is a deploy, or a patch of the pod template. A restart, a scale and a sync are not releases.
 //   - A release stands if it has succeeded. It is withdrawn if it has failed, was rolled back, or was undone.
-//   - An undo goes one step back from the latest release. A failure or an earlier undo has already taken that step, so
-//     repeating an undo has the same target.
+//   - An undo goes one step back from the latest release. An earlier undo has already taken that step, so repeating an
+//     undo has the same target.
+//   - A failed rollout has taken that step too, even a restart. An undo after a failed stage thus keeps a good release.
 type TemplateHistory struct {
 	// standing is oldest first. It starts with what the members ran before the oldest known rollout.
 	standing, withdrawn []*templateRelease

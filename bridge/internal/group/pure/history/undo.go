@@ -39,7 +39,8 @@ type UndoPlan struct {
 
 // PlanUndo returns the plan for going back a number of releases. Only members with a withdrawn release change.
 func (h *TemplateHistory) PlanUndo(releasesBack int, members map[string]LiveWorkload) UndoPlan {
-	index := len(h.standing) - 1 - max(0, releasesBack-h.stepsTaken)
+	stepsLeft := max(0, releasesBack-h.stepsTaken)
+	index := len(h.standing) - 1 - stepsLeft
 	if index < 0 {
 		return refuseAll(members, rollout.Problemf(reasoncode.PreviousStateMissing,
 			"the group's rollouts of the last seven days show no release to return to (set a revision number, or %s)",
