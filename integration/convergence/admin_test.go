@@ -25,6 +25,7 @@ type adminClient struct {
 	scope
 
 	autoRollback, checksHealth bool
+	soak                       time.Duration
 	// skipsDisconnected and syncsOnConnect are true only during the steps that expect their effects.
 	skipsDisconnected, syncsOnConnect bool
 	createdGroups                     map[string]bool
@@ -46,7 +47,7 @@ func (a adminClient) setGroup(name string, members ...int) {
 		accounts = append(accounts, a.lane.accounts[n])
 	}
 	// The second wave gets the default soak if only its member starts a new pod template.
-	waves := []map[string]any{{"size": 1, "soak": "0s"}, {"size": "all", "soak": "0s"}}
+	waves := []map[string]any{{"size": 1, "soak": a.soak.String()}, {"size": "all", "soak": a.soak.String()}}
 	settings := map[string]any{"name": name, "accounts": accounts, "autoRollback": a.autoRollback, "waves": waves,
 		"skipAbsent": a.skipsDisconnected, "syncOnConnect": a.syncsOnConnect && name == a.name}
 	if !a.checksHealth {

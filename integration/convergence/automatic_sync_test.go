@@ -12,7 +12,7 @@ func disconnectFollower(s *sequence) {
 	s.admin.skipsDisconnected = true
 	s.admin.setGroup(s.name, canary, follower)
 	s.logStep("kill the agent of member %s", s.lane.accounts[follower])
-	killAgent(s)
+	s.admin.killAgent()
 	s.members = []int{canary}
 }
 
@@ -31,7 +31,7 @@ func returnFollower(s *sequence) {
 	s.admin.syncsOnConnect, s.members = true, []int{canary, follower}
 	s.admin.setGroup(s.name, s.members...)
 	if s.lane.isAgentStopped {
-		startAgent(s)
+		s.admin.startAgent()
 	}
 }
 

@@ -34,8 +34,8 @@ func killAgentBetweenWavesStep(s *sequence) {
 	r := newRollout(s, s.random.uniqueRelease())
 	r.runCanary()
 	s.logStep("  after the first wave, kill and start the follower's agent")
-	killAgent(s)
-	startAgent(s)
+	s.admin.killAgent()
+	s.admin.startAgent()
 	r.complete(rolloutSurvivesKill)
 }
 
@@ -45,8 +45,8 @@ func killAgentInWriteStep(s *sequence) {
 	wait := r.stage.startUntil(h)
 	s.refresh()
 	s.logStep("  during its first write, kill and start the follower's agent")
-	killAgent(s)
-	startAgent(s)
+	s.admin.killAgent()
+	s.admin.startAgent()
 	if wait(); r.stage.finish() == nil {
 		r.complete(rolloutSurvivesKill)
 		return

@@ -48,43 +48,41 @@ func newLanes(t *testing.T, env *environment, count int) (lanes []*lane) {
 }
 
 // resetLane removes the faults that a failed sequence has left, and selects the release of the follower's agent.
-func resetLane(s *sequence, usesPreviousAgent bool) {
-	l := s.lane
+// onWrite receives the response to each write in a cluster.
+func (a adminClient) resetLane(usesPreviousAgent bool, onWrite func(n int, response []byte)) {
+	l := a.lane
 	for n, proxy := range l.proxies {
-		proxy.reset(s.name, func(response []byte) { s.releases.observeWrite(n, response) })
+		proxy.reset(a.name, func(response []byte) { onWrite(n, response) })
 	}
 	// This fails unless the account is frozen.
-	_, _ = s.env.admin.UnfreezeAccounts(s.ctx,
+	_, _ = a.env.admin.UnfreezeAccounts(a.ctx,
 		connect.NewRequest(&adminv1.UnfreezeAccountsRequest{Patterns: []string{l.accounts[follower]}}))
-	if usesPreviousAgent {
-		s.logStep("use the previous release of the agent of %s", l.accounts[follower])
-	}
 	if l.usesPreviousAgent != usesPreviousAgent && !l.isAgentStopped {
-		killAgent(s)
+		a.killAgent()
 	}
 	if l.usesPreviousAgent = usesPreviousAgent; l.isAgentStopped {
-		startAgent(s)
+		a.startAgent()
 	}
-	awaitAgents(s)
+	a.awaitAgents()
 }
 
-func awaitAgents(s *sequence) {
-	s.admin.awaitConnection(canary, true)
-	s.admin.awaitConnection(follower, !s.lane.isAgentStopped)
+func (a adminClient) awaitAgents() {
+	a.awaitConnection(canary, true)
+	a.awaitConnection(follower, !a.lane.isAgentStopped)
 }
 
-func killAgent(s *sequence) {
-	must.NoError(s.t, s.env.Stop(s.ctx, "agent", s.lane.agent, true))
-	s.lane.isAgentStopped = true
-	s.admin.awaitConnection(follower, false)
+func (a adminClient) killAgent() {
+	must.NoError(a.t, a.env.Stop(a.ctx, "agent", a.lane.agent, true))
+	a.lane.isAgentStopped = true
+	a.awaitConnection(follower, false)
 }
 
-func startAgent(s *sequence) {
-	programs := s.env.current
-	if s.lane.usesPreviousAgent {
-		programs = s.env.previous
+func (a adminClient) startAgent() {
+	programs := a.env.current
+	if a.lane.usesPreviousAgent {
+		programs = a.env.previous
 	}
-	must.NoError(s.t, s.env.StartProgram(s.ctx, "agent", s.lane.agent, programs[testenv.AgentProgram]))
-	s.lane.isAgentStopped = false
-	s.admin.awaitConnection(follower, true)
+	must.NoError(a.t, a.env.StartProgram(a.ctx, "agent", a.lane.agent, programs[testenv.AgentProgram]))
+	a.lane.isAgentStopped = false
+	a.awaitConnection(follower, true)
 }

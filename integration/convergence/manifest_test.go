@@ -14,6 +14,7 @@ type kind string
 const (
 	namespace   kind = "Namespace"
 	configMap   kind = "ConfigMap"
+	replicaSet  kind = "ReplicaSet"
 	secret      kind = "Secret"
 	clusterRole kind = "ClusterRole"
 	service     kind = "Service"
@@ -28,7 +29,7 @@ const (
 func (k kind) resource() schema.GroupVersionResource {
 	version := schema.GroupVersion{Version: "v1", Group: map[kind]string{
 		clusterRole: "rbac.authorization.k8s.io", deployment: "apps", autoscaler: "autoscaling", widget: "example.com",
-		webhook: "admissionregistration.k8s.io", job: "batch",
+		replicaSet: "apps", webhook: "admissionregistration.k8s.io", job: "batch",
 	}[k]}
 	if k == autoscaler {
 		version.Version = "v2"

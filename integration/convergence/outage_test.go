@@ -3,8 +3,8 @@ package convergence
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -56,7 +56,7 @@ func runWithOutages(t *testing.T, lanes []*lane, seeds []uint64) {
 		requests[i] = make(chan outageRequest, 1)
 		workers.Go(func() {
 			defer close(requests[i])
-			t.Run(strconv.FormatUint(n, 10), func(t *testing.T) {
+			t.Run(fmt.Sprint(resourcePrefix, n), func(t *testing.T) {
 				outageSequence{newSequence(ctx, t, lanes[i], n), requests[i]}.run(n / outageSeedDivisor)
 			})
 		})
@@ -143,7 +143,7 @@ func (o outageSequence) awaitOutage(kind outage) {
 func (o outageSequence) killBridge(moment string) {
 	o.logStep("  %s, kill the bridge and start the current release", moment)
 	o.awaitOutage(bridgeKill)
-	awaitAgents(o.sequence)
+	o.admin.awaitAgents()
 }
 
 func (o outageSequence) killWhileIdle(s *sequence) {
@@ -203,7 +203,7 @@ func (o outageSequence) loseSteps(run func()) {
 	o.checkReleases()
 	o.logStep("restore the database")
 	o.awaitOutage(databaseRestore)
-	awaitAgents(o.sequence)
+	o.admin.awaitAgents()
 }
 
 // restoreWithdrawnRelease restores a backup in which the follower has missed a release that was withdrawn since.

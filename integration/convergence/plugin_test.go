@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
-	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -141,19 +140,30 @@ func (s *stage) finish() error {
 // executeOnAccount runs the commands of a stage on the account of cluster n.
 func executeOnAccount(sc scope, n int, c change) error {
 	for _, next := range c.commands {
-		stream, err := sc.env.plugin.Execute(sc.ctx, newPluginRequest(sc.env, &clouddriverv1.ExecuteRequest{
+		_, err := execute(sc, &clouddriverv1.ExecuteRequest{
 			Account: sc.lane.accounts[n], User: "pipeline", Arguments: next.GetArguments(), Stdin: next.GetStdin(),
-		}))
-		must.NoError(sc.t, err)
-		var stderr []byte
-		var exit *clouddriverv1.Exit
-		for stream.Receive() {
-			stderr, exit = slices.Concat(stderr, stream.Msg().GetStderr()), cmp.Or(stream.Msg().GetExit(), exit)
-		}
-		must.NoError(sc.t, errors.Join(stream.Err(), stream.Close()))
-		if exit == nil || exit.GetCode() != 0 {
-			return errors.New(string(stderr))
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// execute returns the standard output of a command, or its standard error if it fails.
+func execute(sc scope, request *clouddriverv1.ExecuteRequest) (stdout []byte, _ error) {
+	stream, err := sc.env.plugin.Execute(sc.ctx, newPluginRequest(sc.env, request))
+	must.NoError(sc.t, err)
+	var stderr []byte
+	var exit *clouddriverv1.Exit
+	for stream.Receive() {
+		stdout = append(stdout, stream.Msg().GetStdout()...)
+		stderr = append(stderr, stream.Msg().GetStderr()...)
+		exit = cmp.Or(stream.Msg().GetExit(), exit)
+	}
+	must.NoError(sc.t, errors.Join(stream.Err(), stream.Close()))
+	if exit == nil || exit.GetCode() != 0 {
+		return nil, errors.New(string(stderr))
+	}
+	return stdout, nil
 }

@@ -78,11 +78,14 @@ func newSequence(ctx context.Context, t *testing.T, l *lane, n uint64) *sequence
 		releases: newReleaseMonitor(sc.name), startedAt: time.Now(),
 		admin: adminClient{scope: sc, autoRollback: g.chance(50), createdGroups: map[string]bool{}}}
 	t.Cleanup(func() {
-		t.Logf("seed %d, server-side apply: %t, autoRollback: %t\n%s\n"+
-			"rerun: FAIRLEAD_TEST_SETUP=1 %s=%d %s=1 go test -count=1 ./integration/convergence", n, g.serverSide, s.admin.autoRollback,
-			strings.Join(s.steps, "\n"), seed.EnvVar, n, sequencesVariable)
+		t.Logf("seed %d, server-side apply: %t, autoRollback: %t\n%s\nrerun: %s", n, g.serverSide, s.admin.autoRollback,
+			strings.Join(s.steps, "\n"), rerunCommand(resourcePrefix, n))
 	})
 	return s
+}
+
+func rerunCommand(prefix string, n uint64) string {
+	return "FAIRLEAD_TEST_SETUP=1 " + seed.Only(n) + " go test -count=1 ./integration/convergence -run /" + prefix
 }
 
 // run runs the featured episode between random steps.
@@ -104,7 +107,10 @@ func (s *sequence) run(featured episode) {
 // start creates the group, and runs its first deploy.
 func (s *sequence) start(usesPreviousAgent bool) {
 	s.admin.checksHealth = !s.random.isPaused || !slices.Contains(s.random.kinds, deployment)
-	resetLane(s, usesPreviousAgent)
+	if usesPreviousAgent {
+		s.logStep("use the previous release of the agent of %s", s.lane.accounts[follower])
+	}
+	s.admin.resetLane(usesPreviousAgent, s.releases.observeWrite)
 	s.clusters.createNamespaces(s.random.kinds)
 	createExistingResources(s)
 	if s.random.chance(80) {

@@ -77,7 +77,7 @@ func fixDuringRollbackStep(s *sequence) {
 	s.releases.request(r.before[follower], follower)
 	// Otherwise, the order of the rollback and the sync would depend on the bridge's timers.
 	s.logStep("start the agent, and wait for the rollback")
-	startAgent(s)
+	s.admin.startAgent()
 	s.admin.awaitRollback(r.id)
 	s.requireState(newerDeployStays, s.refresh(), canary)
 	s.history = s.history.without(r)

@@ -195,6 +195,14 @@ func convergenceSoakStep() Step {
 	return step
 }
 
+// stageSoakStep runs the stage sequences of the property test on fake clusters.
+func stageSoakStep() Step {
+	step := withRunPattern(unitStep([]string{"./bridge/internal/group"}), "^TestStages_KeepProperties$")
+	step.Name = "stage-sequences"
+	step.Env = []string{"FAIRLEAD_TEST_SEQUENCES=1000"}
+	return step
+}
+
 // fleetTestPattern selects about half of the node suite, so that an interrupted run repeats less.
 const fleetTestPattern = "^Test(AgentUpgrade|Handover|SyncOnConnect)"
 

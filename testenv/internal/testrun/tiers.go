@@ -140,6 +140,7 @@ func soakTier(unit []string) Plan {
 		Env: []string{"FAIRLEAD_CONTROL_PLANE=source", "FAIRLEAD_TEST_MATRIX=full", seed.EnvVar + "=" + fresh},
 		Stages: []Stage{prepareStage(""), {Steps: []Step{plain, raced}}, {Steps: []Step{
 			pluginStep(), suiteStep("parity"), suiteStep("failover"), suiteStep("atmostonce"), convergenceSoakStep(),
+			stageSoakStep(),
 			{Name: "fuzz", Script: "make -s fuzz", NoTimeout: true},
 			{Name: "fuzz-plugin", Script: "make -s fuzz-plugin"},
 			{Name: "simulation", Script: "make -s simulate", NoTimeout: true},

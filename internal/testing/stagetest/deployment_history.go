@@ -1,0 +1,175 @@
+package stagetest
+
+import (
+	"maps"
+	"slices"
+)
+
+// release is a deploy or a patch that gave a member a new pod template.
+type release struct {
+	// templates has the result in each member that got the release, as far as the oracle saw it.
+	templates map[int]template
+	// period is deploymentHistory.period at the time of the release.
+	period int
+
+	hasSucceeded, isComplete, isWithdrawn bool
+	// isDoubtful is true if an undo may or may not withdraw the release, such as after an undo to a revision number.
+	isDoubtful bool
+	// undone has the template that an undo of the release has left in each member that it changed.
+	undone map[int]template
+}
+
+func (r *release) isGood() bool { return r.hasSucceeded && !r.isWithdrawn }
+
+func (r *release) has(t template) bool {
+	return slices.Contains(slices.Collect(maps.Values(r.templates)), t)
+}
+
+func (r *release) sharesTemplateWith(other *release) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(r.templates)), other.has)
+}
+
+// onlyTemplate returns the template of a release, and reports whether all members got the same one.
+func (r *release) onlyTemplate() (_ template, isUniform bool) {
+	templates := slices.Compact(slices.Collect(maps.Values(r.templates)))
+	if len(templates) != 1 {
+		return template{}, false
+	}
+	return templates[0], true
+}
+
+// deploymentHistory is what a user knows about the stages that have changed the Deployment.
+type deploymentHistory struct {
+	autoscaler autoscaler
+	// releases starts with the oldest release.
+	releases []*release
+	// images lists the healthy images that were deployed.
+	images []string
+	// period increases with every change that is not a stage on the group.
+	period int
+
+	// lastDeploy is the latest deploy if it has succeeded, and if no patch, undo or rollback has followed.
+	lastDeploy *attempt
+	// goodSetting is the value of the latest patch if it has succeeded, and was not rolled back.
+	goodSetting string
+}
+
+func (h *deploymentHistory) latest() *release { return h.releases[len(h.releases)-1] }
+
+func (h *deploymentHistory) recordDeploy(a *attempt, image string) {
+	crashes := isCrashing(image)
+	if !crashes {
+		h.images = append(h.images, image)
+	}
+	h.record(a, crashes)
+	if a.err == nil {
+		h.lastDeploy = a
+	}
+}
+
+func (h *deploymentHistory) recordPatch(a *attempt, setting string) {
+	h.record(a, true)
+	h.goodSetting = ""
+	if a.err == nil {
+		h.goodSetting = setting
+	}
+}
+
+// record adds the release of a stage, if there is one. isNew is true if no member had the stage's template, so that
+// it is a release even if an automatic rollback has hidden it from the oracle.
+func (h *deploymentHistory) record(a *attempt, isNew bool) {
+	h.lastDeploy = nil
+	r := &release{templates: map[int]template{}, undone: map[int]template{}, period: h.period,
+		hasSucceeded: a.err == nil, isComplete: a.isComplete()}
+	isRelease := isNew
+	for _, n := range a.connected {
+		hasChanged := a.peak[n].template() != a.before[n].template()
+		if hasChanged {
+			isRelease = true
+		}
+		if hasChanged || r.hasSucceeded {
+			r.templates[n] = a.peak[n].template()
+		}
+	}
+	if !isRelease {
+		h.recordRepetition(r)
+		return
+	}
+
+	h.releases = append(h.releases, r)
+	a.onRollback = func() {
+		r.isWithdrawn = true
+		h.lastDeploy = nil
+		if !maps.Equal(a.settings(a.before), a.settings(a.after)) {
+			h.goodSetting = ""
+		}
+	}
+}
+
+// recordRepetition records a deploy that has changed no template. If it succeeds and does not repeat a good latest
+// release, as after a rollback, a user may or may not count it as a release.
+func (h *deploymentHistory) recordRepetition(r *release) {
+	repeatsLatest := h.latest().isGood() && h.latest().sharesTemplateWith(r)
+	if !r.hasSucceeded || repeatsLatest {
+		return
+	}
+	r.isDoubtful = true
+	h.releases = append(h.releases, r)
+	h.period++
+}
+
+func (a *attempt) settings(state snapshot) map[int]string {
+	settings := map[int]string{}
+	for _, n := range a.connected {
+		settings[n] = state[n].template().setting
+	}
+	return settings
+}
+
+// withdrawLatest records an undo. It also withdraws directly preceding deploys of the same template, such as a partial
+// one.
+func (h *deploymentHistory) withdrawLatest() {
+	latest := h.latest()
+	latest.isWithdrawn = true
+	if !latest.hasSucceeded {
+		return
+	}
+	for _, r := range slices.Backward(h.releases) {
+		if r.isGood() && !r.sharesTemplateWith(latest) {
+			return
+		}
+		r.isWithdrawn = true
+	}
+}
+
+// isGood reports whether a release with the template has succeeded, and was not withdrawn.
+func (h *deploymentHistory) isGood(t template) bool {
+	return slices.ContainsFunc(h.releases, func(r *release) bool { return r.isGood() && r.has(t) })
+}
+
+func (h *deploymentHistory) isGoodImage(image string) bool {
+	for _, r := range h.releases {
+		for _, t := range r.templates {
+			if r.isGood() && t.image == image {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// obviousUndoTarget returns the template that every user expects from an undo, and reports whether there is one: all
+// members ran the previous good release, and only stages on the group have changed them since.
+func (h *deploymentHistory) obviousUndoTarget() (_ template, isObvious bool) {
+	latest := h.latest()
+	for _, r := range slices.Backward(h.releases[:len(h.releases)-1]) {
+		if !r.isGood() {
+			continue
+		}
+		if r.sharesTemplateWith(latest) || !r.isComplete || r.period != h.period {
+			return template{}, false
+		}
+		return r.onlyTemplate()
+	}
+	return template{}, false
+}
