@@ -11,7 +11,7 @@ const clouddriverIdleTimeout = 10 * time.Second
 
 // SidecarContext returns the context to pass to Run when the bridge shares a pod with Clouddriver. The kubelet signals
 // all containers of a pod at the same time, but Clouddriver still needs the bridge to finish its tasks. After ctx ends,
-// the returned context therefore stays active until Clouddriver has stopped, or until plugin.outlive has elapsed.
+// the returned context therefore stays active until Clouddriver has stopped, for at most plugin.shutdownTimeout.
 func (b *Bridge) SidecarContext(ctx context.Context) context.Context {
 	if b.cfg.Plugin.Outlive <= 0 {
 		return ctx

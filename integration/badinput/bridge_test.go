@@ -103,8 +103,8 @@ func TestBridge_RejectsInvalidConfig(t *testing.T) {
 			"config.yml:7", "databse", "database")
 	})
 	t.Run("negative duration", func(t *testing.T) {
-		text := runExpectingFailure(t, bridge, "--config", writeConfig(t, base+"operations: {absentWait: -3s}\n"))
-		expectContains(t, text, "operations.absentWait", "-3s")
+		text := runExpectingFailure(t, bridge, "--config", writeConfig(t, base+"operations: {agentWaitTimeout: -3s}\n"))
+		expectContains(t, text, "operations.agentWaitTimeout", "-3s")
 	})
 	t.Run("database that is down", func(t *testing.T) {
 		runUntilOutput(t, []string{"127.0.0.1:1/clouddriver", "connection refused"}, bridge, "--config",

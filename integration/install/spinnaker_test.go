@@ -202,7 +202,7 @@ func compareBridges(t *testing.T, paths []installPath) {
 			t.Errorf("%s: variables %v, want %v", path.name, variables, first)
 		}
 		if grace := d.Spec.Template.Spec.TerminationGracePeriodSeconds; grace == nil || *grace < 11*60+30 {
-			t.Errorf("%s: the pod's grace period is %v seconds, which is less than plugin.outlive and the bridge's own drain",
+			t.Errorf("%s: the pod's grace period is %v seconds, which is less than plugin.shutdownTimeout and the bridge's own drain",
 				path.name, grace)
 		}
 		// The checked-in manifests must fit any image, and spinnaker-kustomize has its own security context.

@@ -49,7 +49,7 @@ type installation struct {
 	agents []*agent
 }
 
-// install starts an installation whose bridges have the given plugin.outlive.
+// install starts an installation whose bridges have the given plugin.shutdownTimeout.
 func install(t *testing.T, outlive time.Duration) *installation {
 	if !testenv.CanMount() {
 		t.Skip("needs root: agents and bridges run in their own namespaces")

@@ -62,11 +62,11 @@ leave an account open. Dynamic accounts have [further restrictions](../administe
 // configurableLimits are the limits that bridge settings control.
 var configurableLimits = []struct{ limit, setting string }{
 	{"Agents per bridge", "agents.maximumSessions"},
-	{"Agents per identity", "agents.maximumSessionsOfIdentity"},
+	{"Agents per identity", "agents.maximumSessionsPerIdentity"},
 	{"Accounts", "accounts.maximum"},
-	{"Accounts per identity", "accounts.maximumOfIdentity"},
+	{"Accounts per identity", "accounts.maximumPerIdentity"},
 	{"Total size of account declarations", "accounts.maximumBytes"},
-	{"Size of account declarations per identity", "accounts.maximumBytesOfIdentity"},
+	{"Size of account declarations per identity", "accounts.maximumBytesPerIdentity"},
 	{"API server request rate and concurrency", "accounts.policies"},
 	{"Size of a cached resource", "cache.maximumBodyBytes"},
 	{"Applications per account", "cache.maximumApplications"},

@@ -56,12 +56,33 @@ var recordedWording = map[string][]string{
 	"logLevel the agent's level":     {"logLevel the agent's"},
 }
 
+// earlierSettingRows returns the rows that the renamed bridge settings had under their earlier names. A test of package
+// config verifies that the bridge accepts every name in the compatibility table.
+func earlierSettingRows(t *testing.T, rows []string) (earlierRows []string) {
+	t.Helper()
+	wordStart := regexp.MustCompile(`([A-Z])|\.`)
+	for _, renamed := range readTableRows(t, manual+"/reference/compatibility.md", 1) {
+		name, earlierName, _ := strings.Cut(strings.ReplaceAll(renamed, "`", ""), " ")
+		for _, row := range rows {
+			rest, found := strings.CutPrefix(row, name+" ")
+			if !found {
+				continue
+			}
+			if strings.HasPrefix(rest, "`FAIRLEAD_") {
+				rest = "`FAIRLEAD_" + strings.ToUpper(wordStart.ReplaceAllString(earlierName, "_$1")) + "`"
+			}
+			earlierRows = append(earlierRows, earlierName+" "+rest)
+		}
+	}
+	return earlierRows
+}
+
 func TestReleased_Settings(t *testing.T) {
 	var keys []string
 	for _, row := range readTableRows(t, manual+"/reference/bridge-configuration.md", 1) {
 		keys = append(append(keys, row), recordedWording[row]...)
 	}
-	released.Check(t, "bridge-keys", keys)
+	released.Check(t, "bridge-keys", append(keys, earlierSettingRows(t, keys)...))
 	content, err := os.ReadFile(manual + "/agent-configuration.schema.json")
 	if err != nil {
 		t.Fatal(err)

@@ -50,28 +50,37 @@ func (r *Registry) checkLimits(identity string, isNew bool, addedBytes int) (rea
 	r.mu.Unlock()
 	l := r.opts.Limits
 	for _, limit := range []struct {
-		key                string
+		key, metricLabel   string
 		maxValue, newValue int
 		subject, unit      string
 		newAccountsOnly    bool
 	}{
-		{"accounts.maximumOfIdentity", l.MaxAccountsPerIdentity, owned.accounts + 1, identity, "accounts", true},
-		{"accounts.maximum", l.MaxAccounts, total.accounts + 1, "this installation", "accounts", true},
-		{"accounts.maximumBytesOfIdentity", l.MaxBytesPerIdentity, owned.bytes + addedBytes, identity,
-			"bytes of account declarations", false},
-		{"accounts.maximumBytes", l.MaxBytes, total.bytes + addedBytes, "this installation", "bytes of account declarations",
-			false},
+		{"accounts.maximumPerIdentity", accountsPerIdentityLabel, l.MaxAccountsPerIdentity, owned.accounts + 1,
+			identity, "accounts", true},
+		{"accounts.maximum", accountsLabel, l.MaxAccounts, total.accounts + 1, "this installation", "accounts", true},
+		{"accounts.maximumBytesPerIdentity", bytesPerIdentityLabel, l.MaxBytesPerIdentity, owned.bytes + addedBytes,
+			identity, "bytes of account declarations", false},
+		{"accounts.maximumBytes", bytesLabel, l.MaxBytes, total.bytes + addedBytes,
+			"this installation", "bytes of account declarations", false},
 	} {
 		if limit.maxValue == 0 || limit.newValue <= limit.maxValue || limit.newAccountsOnly && !isNew {
 			continue
 		}
-		r.overLimitCounter.WithLabelValues(limit.key).Inc()
+		r.overLimitCounter.WithLabelValues(limit.metricLabel).Inc()
 		return fmt.Sprintf("limit exceeded: %s would have %d %s, but %s is %d; "+
 			`remove unused accounts with "fairlead account remove", or raise %[4]s on every bridge`,
 			limit.subject, limit.newValue, limit.unit, limit.key, limit.maxValue)
 	}
 	return ""
 }
+
+// The label values of the metric are released, so they keep the earlier names of renamed settings.
+const (
+	accountsLabel            = "accounts.maximum"
+	bytesLabel               = "accounts.maximumBytes"
+	accountsPerIdentityLabel = "accounts.maximumOfIdentity"
+	bytesPerIdentityLabel    = "accounts.maximumBytesOfIdentity"
+)
 
 func newOverLimitCounter(r prometheus.Registerer) *prometheus.CounterVec {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -80,8 +89,7 @@ func newOverLimitCounter(r prometheus.Registerer) *prometheus.CounterVec {
 		Name:      "accounts_over_limit_total",
 		Help:      "Accounts rejected because a limit was exceeded, by the setting that defines the limit.",
 	}, []string{"key"})
-	for _, key := range []string{"accounts.maximum", "accounts.maximumBytes", "accounts.maximumOfIdentity",
-		"accounts.maximumBytesOfIdentity"} {
+	for _, key := range []string{accountsLabel, bytesLabel, accountsPerIdentityLabel, bytesPerIdentityLabel} {
 		v.WithLabelValues(key)
 	}
 	if r != nil {

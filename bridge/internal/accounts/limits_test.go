@@ -44,14 +44,14 @@ func TestLimits_RejectOnlyAdditionalAccounts(t *testing.T) {
 	}
 	verdicts := declare(t, r, a, "a1", "a2", "a3", "a4")
 	expectAccepted(verdicts[:3])
-	expectRejected(verdicts[3], "accounts.maximumOfIdentity")
+	expectRejected(verdicts[3], "accounts.maximumPerIdentity")
 	expectAccepted(declare(t, r, b, "b1", "b2"))
 	expectRejected(declare(t, r, b, "b3")[0], "accounts.maximum")
 	expectAccepted(declare(t, r, a, "a1", "a2", "a3"))
 
 	// The owner of each account is stored, so another or a restarted bridge enforces the same limit.
 	other := startRegistryWithOptions(t, d, "two", accounts.Options{Limits: accounts.Limits{MaxAccountsPerIdentity: 3}})
-	expectRejected(declare(t, other, a, "a4")[0], "accounts.maximumOfIdentity")
+	expectRejected(declare(t, other, a, "a4")[0], "accounts.maximumPerIdentity")
 	expectAccepted(declare(t, other, b, "b3"))
 	if _, _, err := other.Remove(t.Context(), "a1"); err != nil {
 		t.Fatal(err)
@@ -100,7 +100,7 @@ func TestLimits_RejectOversizedDeclarations(t *testing.T) {
 		key      string // setting that rejects the step; "" if it is accepted
 	}{
 		{a, "a1", 20, ""},
-		{a, "a2", 20, "accounts.maximumBytesOfIdentity"},
+		{a, "a2", 20, "accounts.maximumBytesPerIdentity"},
 		{b, "b1", 25, ""},
 		{b, "b2", 1, ""},
 		{a, "a1", 29, "accounts.maximumBytes"},

@@ -31,7 +31,7 @@ func TestConfigCheck_ReportsProfileSettings(t *testing.T) {
 	if err == nil || err.Error() != "1 setting is unsupported, unknown, or invalid" {
 		t.Error(err)
 	}
-	for _, want := range []string{"clouddriver-local.yml:3", "obsolete", "operations.absentWait",
+	for _, want := range []string{"clouddriver-local.yml:3", "obsolete", "operations.agentWaitTimeout",
 		"did you mean cache.cacheKinds?"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not in\n%s", want, out)
@@ -115,7 +115,8 @@ func TestReadProfile_SupportsSpinnakerService(t *testing.T) {
 		if err != nil || len(names) != 1 || len(found) != 1 || found[0].GetCheck() != file+":7 cache.operationWaitMs" {
 			t.Errorf("%s: %v, %v, %v", name, names, found, err)
 		}
-		if out, code := runCLI(t, "config check "+file); code != 0 || !strings.Contains(out, "operations.absentWait") {
+		if out, code := runCLI(t, "config check "+file); code != 0 ||
+			!strings.Contains(out, "operations.agentWaitTimeout") {
 			t.Errorf("%s: exit code %d\n%s", name, code, out)
 		}
 	}

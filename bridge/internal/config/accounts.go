@@ -125,8 +125,8 @@ func (r *decoder) decodeLimits(n *yaml.Node, path string, l *AccountLimits) {
 	r.decodeMapping(n, path, fieldDecoders{
 		"requestsPerSecond":          number(100_000, &l.RequestsPerSecond),
 		"requestBurst":               number(100_000, &l.RequestBurst),
-		"requestsAtOnce":             number(10_000, &l.RequestsAtOnce),
-		"operationsAtOnce":           number(10_000, &l.OperationsAtOnce),
+		"maxConcurrentRequests":      number(10_000, &l.RequestsAtOnce),
+		"maxConcurrentOperations":    number(10_000, &l.OperationsAtOnce),
 		"inventoryRequestsPerSecond": number(100_000, &l.InventoryRequestsPerSecond),
 		"inventoryRequestBurst":      number(100_000, &l.InventoryRequestBurst),
 	})

@@ -13,8 +13,8 @@ func TestAccountPolicies_FirstMatchApplies(t *testing.T) {
 	c, err := parseWithEnv(minimalConfig+`
 accounts:
   policies:
-  - {accounts: ["prod-*"], logLevel: debug, limits: {requestsPerSecond: 100, requestBurst: 7, requestsAtOnce: 20, operationsAtOnce: 8, inventoryRequestsPerSecond: 3, inventoryRequestBurst: 4}}
-  - {accounts: ["*"], limits: {operationsAtOnce: 2}}
+  - {accounts: ["prod-*"], logLevel: debug, limits: {requestsPerSecond: 100, requestBurst: 7, maxConcurrentRequests: 20, maxConcurrentOperations: 8, inventoryRequestsPerSecond: 3, inventoryRequestBurst: 4}}
+  - {accounts: ["*"], limits: {maxConcurrentOperations: 2}}
 `, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -50,17 +50,17 @@ func TestAccountPolicies_RejectsInvalidSettings(t *testing.T) {
 		`{accounts: ["a/b"]}`: {`pattern "a/b"`},
 		`{accounts: ["*"], loglevl: info}`: {
 			"fairlead-bridge.yml:12: accounts.policies[0].loglevl: unknown setting", "did you mean logLevel?"},
-		`{accounts: ["*"], logLevel: trace}`:                   {`invalid value "trace": must be one of debug, info, warn, error`},
-		`{accounts: ["*"], limits: {operationsAtOnce: 0}}`:     {"operationsAtOnce: invalid value 0: must be between 1 and"},
-		`{accounts: ["*"], limits: {requestsPerSecond: fast}}`: {"expected a positive integer"},
-		`{accounts: ["*"], limits: {requestPerSecond: 5}}`:     {"did you mean requestsPerSecond?"},
-		`{accounts: ["*"], limits: {requestBurst: 5000000}}`:   {"between 1 and 100000"},
-		`{accounts: ["*"], replaceAfter: 5s}`:                  {"replaceAfter: invalid value 5s: must be at least 30s"},
-		`{accounts: ["*"], replaceAfter: true}`:                {"policies[0].replaceAfter: "},
-		`{accounts: ["*"], replaceAfter: [1h]}`:                {"policies[0].replaceAfter: "},
-		`{accounts: ["*"], removeAfter: -1h}`:                  {"removeAfter: invalid value -1h0m0s: must be at least 1m"},
-		`{accounts: ["*"], replaceAfter: 2h, removeAfter: 1h}`: {"must be at least replaceAfter"},
-		`{accounts: ["*"], limits: 5}`:                         {"limits: expected a mapping"},
+		`{accounts: ["*"], logLevel: trace}`:                      {`invalid value "trace": must be one of debug, info, warn, error`},
+		`{accounts: ["*"], limits: {maxConcurrentOperations: 0}}`: {"maxConcurrentOperations: invalid value 0: must be between 1 and"},
+		`{accounts: ["*"], limits: {requestsPerSecond: fast}}`:    {"expected a positive integer"},
+		`{accounts: ["*"], limits: {requestPerSecond: 5}}`:        {"did you mean requestsPerSecond?"},
+		`{accounts: ["*"], limits: {requestBurst: 5000000}}`:      {"between 1 and 100000"},
+		`{accounts: ["*"], replaceAfter: 5s}`:                     {"replaceAfter: invalid value 5s: must be at least 30s"},
+		`{accounts: ["*"], replaceAfter: true}`:                   {"policies[0].replaceAfter: "},
+		`{accounts: ["*"], replaceAfter: [1h]}`:                   {"policies[0].replaceAfter: "},
+		`{accounts: ["*"], removeAfter: -1h}`:                     {"removeAfter: invalid value -1h0m0s: must be at least 1m"},
+		`{accounts: ["*"], replaceAfter: 2h, removeAfter: 1h}`:    {"must be at least replaceAfter"},
+		`{accounts: ["*"], limits: 5}`:                            {"limits: expected a mapping"},
 		`{accounts: ["*"], limits: {}}, {accounts: [], kinds: 1}`: {"policies[1].kinds: unknown setting",
 			"policies[1].accounts: at least one"},
 	} {

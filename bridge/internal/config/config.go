@@ -2,7 +2,8 @@
 //
 // Every key is defined once, in the table in keys.go, from which the documentation is generated. Unknown keys are
 // rejected. Each key has an environment variable that overrides the file: FAIRLEAD_ followed by the key's path in
-// uppercase. For example, database.passwordFile is FAIRLEAD_DATABASE_PASSWORD_FILE.
+// uppercase. For example, database.passwordFile is FAIRLEAD_DATABASE_PASSWORD_FILE. The earlier names of renamed keys
+// are in aliases.go.
 //
 // The package keeps its path, because released function signatures contain its types.
 package config
@@ -23,7 +24,7 @@ import (
 type Config struct {
 	// File is the path of the configuration file. It is empty if only the environment was read.
 	File string
-	// Notes has a message for each renamed or removed key that the file uses, and for each partly ignored value.
+	// Notes has a message for each removed key that the file uses, and for each partly ignored value.
 	Notes []string
 	// FailAfterOverridden is true if the environment overrides the file's health.failAfter. That is easy to miss,
 	// because "fairlead install" sets the variable by default.
@@ -303,11 +304,16 @@ func parseWithEnv(file string, content []byte, lookupEnv func(string) (string, b
 	problems = append(problems, fileProblems...)
 	for i := range keys {
 		k := &keys[i]
-		if value, ok := lookupEnv(k.Environment()); ok {
-			sources[k.Path] = k.Environment()
-			if err := setFromString(k.field(c), value); err != nil {
-				problems = append(problems, fmt.Errorf("%s: %w", k.Environment(), err))
-			}
+		variable, value, err := k.findVariable(lookupEnv)
+		if err != nil {
+			problems = append(problems, err)
+		}
+		if variable == "" {
+			continue
+		}
+		sources[k.Path] = variable
+		if err := setFromString(k.field(c), value); err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", variable, err))
 		}
 	}
 	_, c.Cache.IsCheckIntervalSet = sources["cache.checkInterval"]

@@ -67,7 +67,7 @@ name: one
 agents:
   plaintext: true
   tls: {names: [bridge.example.com, "10.0.0.1"]}
-operations: {absentWait: 1m}
+operations: {agentWaitTimeout: 1m}
 metrics: {address: ""}
 `, nil)
 	if err != nil {
@@ -118,7 +118,7 @@ func TestParse_ExplainsInvalidInput(t *testing.T) {
 		{"agents: {tls: {names: x}}", nil, "agents.tls.names: expected a list"},
 		{"agents: {tls: {names: [[x]]}}", nil, "agents.tls.names: expected a list of strings"},
 		{"agents: {plaintext: maybe}", nil, `agents.plaintext: invalid value "maybe"; expected true or false`},
-		{"operations: {absentWait: 15}", nil, `operations.absentWait: invalid value "15"; expected a duration such as 15s`},
+		{"operations: {agentWaitTimeout: 15}", nil, `operations.agentWaitTimeout: invalid value "15"; expected a duration such as 15s`},
 		{"cache: {workers: many}", nil, `cache.workers: invalid value "many"; expected an integer`},
 		{"a: b: c", nil, "invalid YAML"},
 		{"name: a\n---\nname: b", nil, "multiple YAML documents"},
@@ -143,9 +143,9 @@ func TestParse_ExplainsInvalidInput(t *testing.T) {
 		{minimalConfig + "cache: {maximumBodyBytes: 10}", nil, "cache.maximumBodyBytes: invalid value 10: must be between"},
 		{minimalConfig + "cache: {queueBytes: 1048576}", nil, "cache.queueBytes: invalid value 1048576: must be at least four times"},
 		{minimalConfig + "cache: {tableNamespace: 'a;b'}", nil, "cache.tableNamespace"},
-		{minimalConfig + "accounts: {maximumOfIdentity: -1}", nil,
-			"accounts.maximumOfIdentity: invalid value -1: must not be negative; use 0 for no limit"},
-		{minimalConfig + "operations: {absentWait: -1s}", nil, "operations.absentWait: invalid value -1s: must not be negative"},
+		{minimalConfig + "accounts: {maximumPerIdentity: -1}", nil,
+			"accounts.maximumPerIdentity: invalid value -1: must not be negative; use 0 for no limit"},
+		{minimalConfig + "operations: {agentWaitTimeout: -1s}", nil, "operations.agentWaitTimeout: invalid value -1s: must not be negative"},
 		{minimalConfig + "operations: {retention: 0s}", nil, "operations.retention: invalid value 0s: must be greater than 0"},
 		{minimalConfig + "agents: {tls: {clientCrlFile: /x}}", nil,
 			"agents.tls.clientCrlFile: requires agents.tls.clientCaFile"},

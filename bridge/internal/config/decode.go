@@ -35,8 +35,8 @@ func (r *decoder) addProblem(node *yaml.Node, path, format string, args ...any) 
 		Field: strings.TrimPrefix(path, r.omittedPrefix), Description: fmt.Sprintf(format, args...)}))
 }
 
-// forEachKey calls visit for each key of a YAML mapping. It passes the key's full path, normalized by canonicalize. It
-// records a problem for a duplicate key and skips it.
+// forEachKey calls visit for each key of a YAML mapping. It passes the key's full path, with the current name of a
+// renamed key, and normalized by canonicalize. It skips a key that repeats a setting.
 func (r *decoder) forEachKey(
 	n *yaml.Node, path string, canonicalize func(path string) string, visit func(name, value *yaml.Node, path string),
 ) {
@@ -44,19 +44,38 @@ func (r *decoder) forEachKey(
 		r.addProblem(n, cmp.Or(path, "top level"), "expected a mapping")
 		return
 	}
-	keys, invalidMerge := yamltree.MappingEntries(n, strings.ToLower)
+	pathOf := func(name string) string {
+		return canonicalize(strings.TrimPrefix(path+"."+currentName(path, name), "."))
+	}
+	keys, invalidMerge := yamltree.MappingEntries(n, func(name string) string { return strings.ToLower(pathOf(name)) })
 	if invalidMerge != nil {
 		r.addProblem(invalidMerge, cmp.Or(path, "top level"), "expected a mapping after <<")
 	}
-	seen := map[string]bool{}
+	seen := map[string]yamltree.MappingEntry{}
 	for _, k := range keys {
-		fullPath := canonicalize(strings.TrimPrefix(path+"."+k.Key.Value, "."))
-		if seen[fullPath] {
+		fullPath := pathOf(k.Key.Value)
+		first, isRepeated := seen[fullPath]
+		switch {
+		case isRepeated && strings.EqualFold(first.Key.Value, k.Key.Value):
 			r.addProblem(k.Key, fullPath, "duplicate setting; remove one of the entries")
-			continue
+		case isRepeated && !yamltree.IsNull(first.Value):
+			r.checkSameValue(first, k, fullPath)
+		default:
+			seen[fullPath] = k
+			visit(k.Key, k.Value, fullPath)
 		}
-		seen[fullPath] = true
-		visit(k.Key, k.Value, fullPath)
+	}
+}
+
+// checkSameValue records a problem if the second name of a renamed setting has another value than the first. Every
+// renamed setting is a scalar. A null value counts as unset.
+func (r *decoder) checkSameValue(first, second yamltree.MappingEntry, path string) {
+	if yamltree.IsNull(second.Value) {
+		return
+	}
+	if first.Value.Kind != second.Value.Kind || first.Value.Value != second.Value.Value {
+		r.addProblem(second.Key, path, "%s",
+			describeConflict(first.Key.Value, first.Value.Value, second.Key.Value, second.Value.Value))
 	}
 }
 
@@ -101,12 +120,12 @@ func (r *decoder) decodeMapping(n *yaml.Node, path string, fields fieldDecoders)
 	r.decodeMappingWithAliases(n, path, fields, nil)
 }
 
-// decodeMappingWithAliases is like decodeMapping. aliases maps further accepted names to the keys of fields.
-func (r *decoder) decodeMappingWithAliases(n *yaml.Node, path string, fields fieldDecoders, aliases map[string]string) {
+// decodeMappingWithAliases is like decodeMapping. names maps further accepted names to the keys of fields.
+func (r *decoder) decodeMappingWithAliases(n *yaml.Node, path string, fields fieldDecoders, names map[string]string) {
 	validKeys := slices.Sorted(maps.Keys(fields))
 	canonicalize := func(fullPath string) string {
-		for alias, key := range aliases {
-			if strings.EqualFold(path+"."+alias, fullPath) {
+		for name, key := range names {
+			if strings.EqualFold(path+"."+name, fullPath) {
 				return path + "." + key
 			}
 		}

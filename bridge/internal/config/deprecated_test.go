@@ -17,13 +17,10 @@ func parseWithRequiredEnv(text string) (*Config, error) {
 	})
 }
 
-func TestParse_AcceptsDeprecatedKeys(t *testing.T) {
-	defer func(r, g map[string]string) { renamedKeys, removedKeys = r, g }(renamedKeys, removedKeys)
-	renamedKeys = map[string]string{"log.verbosity": "log.level", "logs.level": "log.level"}
+func TestParse_AcceptsRemovedKeys(t *testing.T) {
+	defer func(saved map[string]string) { removedKeys = saved }(removedKeys)
 	removedKeys = map[string]string{"cache.polling": "nothing is polled"}
 	for text, note := range map[string]string{
-		"log: {Verbosity: debug}":                           "fairlead-bridge.yml:1: log.verbosity has been renamed to log.level",
-		"logs: {level: debug}":                              "fairlead-bridge.yml:1: logs.level has been renamed to log.level",
 		"log: {level: debug}\ncache: {polling: {every: 5}}": "fairlead-bridge.yml:2: cache.polling no longer has any effect: nothing is polled",
 	} {
 		c, err := parseWithRequiredEnv(text)

@@ -54,15 +54,15 @@ Use ~accounts.policies~ to set the log level, limits, health settings and life c
       policies:
       - accounts: ["prod-*"]
         logLevel: debug
-        limits: {requestsPerSecond: 100, requestsAtOnce: 20, operationsAtOnce: 8}
+        limits: {requestsPerSecond: 100, maxConcurrentRequests: 20, maxConcurrentOperations: 8}
 
 | Setting | Default | Description |
 |---|---|---|
 | ~accounts~ | | Required. Account name patterns, with ~*~ as a wildcard. |
 | ~logLevel~ | the agent's level | The agent's log level for the account: ~debug~, ~info~, ~warn~ or ~error~. |
 | ~limits.requestsPerSecond~, ~.requestBurst~ | 1000, 2000 | Rate limit and burst for API server requests made by operations. The burst defaults to twice the rate. |
-| ~limits.requestsAtOnce~ | 100 | Maximum number of concurrent API server requests made by operations. |
-| ~limits.operationsAtOnce~ | 64 | Maximum number of concurrent operations. Additional operations are queued. |
+| ~limits.maxConcurrentRequests~ | 100 | Maximum number of concurrent API server requests made by operations. |
+| ~limits.maxConcurrentOperations~ | 64 | Maximum number of concurrent operations. Additional operations are queued. |
 | ~limits.inventoryRequestsPerSecond~, ~.inventoryRequestBurst~ | 40, 80 | Rate limit and burst for list and watch requests. |
 | ~health.failAfter~ | the top-level ~health.failAfter~ | How long a cause may last before the stage [fails](../deploy/health.md#fail-early). ~0s~ means never. |
 | ~health.logLines~ | 0 | Number of [container log lines](../deploy/health.md#log-lines) that a stage shows, up to 50. |
@@ -79,7 +79,8 @@ func TestDocs_ListEveryKey(t *testing.T) {
 	var page strings.Builder
 	page.WriteString("# Bridge configuration\n\nStart the bridge with `fairlead-bridge --config fairlead-bridge.yml`. " +
 		"To validate the file without starting the bridge, run `fairlead-bridge config check --config fairlead-bridge.yml`. " +
-		"Every setting has an environment variable that overrides the file. Unknown settings are rejected.\n\n" +
+		"Every setting has an environment variable that overrides the file. Unknown settings are rejected. " +
+		"[Earlier names](compatibility.md#renamed-bridge-settings) keep working.\n\n" +
 		"| Setting | Environment variable | Default | Description |\n|---|---|---|---|\n")
 	for _, k := range Keys() {
 		value := k.Default

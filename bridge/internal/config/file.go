@@ -52,7 +52,7 @@ func (r *decoder) decodeSection(n *yaml.Node, path string) {
 			r.decodeSection(value, fullPath+".")
 		case findKey(fullPath) != nil:
 			r.decodeSetting(findKey(fullPath), value)
-		case r.decodeDeprecated(name, value, fullPath):
+		case r.noteRemovedKey(name, fullPath):
 		default:
 			r.addProblem(name, fullPath, "unknown setting%s", suggestKey(fullPath))
 		}

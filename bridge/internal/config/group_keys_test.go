@@ -24,7 +24,8 @@ func TestDecodeGroupFile_StoresFlagNamesAsReleasedKeys(t *testing.T) {
 
 func TestDecodeGroupFile_RejectsBothNamesOfASetting(t *testing.T) {
 	_, err := DecodeGroupFile("g.yaml", []byte("readinessTimeout: 5m\nsettle: 0s\n"))
-	if err == nil || !strings.Contains(err.Error(), "g.yaml:2: readinessTimeout: duplicate setting") {
+	if err == nil ||
+		!strings.Contains(err.Error(), `g.yaml:2: readinessTimeout: readinessTimeout is "5m", but settle is "0s"`) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -71,12 +71,13 @@ func (c *Config) validate() (problems []error) {
 	require("admin.tokenFile", c.Admin.TokenFile, "specify a path where the bridge can read or create the file")
 	for _, a := range []struct{ path, value string }{
 		{"agents.address", c.Agents.Address}, {"peers.address", c.Peers.Address},
-		{"peers.advertise", c.Peers.Advertise}, {"agents.advertise", c.Agents.Advertise}, {"agents.own", c.Agents.Own},
+		{"peers.advertise", c.Peers.Advertise}, {"agents.advertise", c.Agents.Advertise},
+		{"agents.directAddress", c.Agents.Own},
 		{"plugin.address", c.Plugin.Address}, {"admin.address", c.Admin.Address},
 		{"metrics.address", c.Metrics.Address},
 	} {
-		if mayBeEmpty := a.path == "metrics.address" || a.path == "peers.address" || a.path == "agents.own" ||
-			strings.HasSuffix(a.path, ".advertise"); mayBeEmpty && a.value == "" {
+		isRequired := a.path == "agents.address" || a.path == "plugin.address" || a.path == "admin.address"
+		if !isRequired && a.value == "" {
 			continue
 		}
 		if err := validateAddress(a.value); err != nil {
@@ -120,19 +121,19 @@ func (c *Config) validate() (problems []error) {
 		addProblem("cache.queueBytes: invalid value %d: must be at least four times cache.maximumBodyBytes (%d)", n, c.Cache.MaximumBodyBytes)
 	}
 	for path, n := range map[string]int{
-		"agents.maximumSessions":           c.Agents.MaximumSessions,
-		"agents.maximumSessionsOfIdentity": c.Agents.MaximumSessionsOfIdentity,
-		"accounts.maximum":                 c.Accounts.Maximum,
-		"accounts.maximumOfIdentity":       c.Accounts.MaximumOfIdentity,
-		"accounts.maximumBytes":            c.Accounts.MaximumBytes,
-		"accounts.maximumBytesOfIdentity":  c.Accounts.MaximumBytesOfIdentity,
+		"agents.maximumSessions":            c.Agents.MaximumSessions,
+		"agents.maximumSessionsPerIdentity": c.Agents.MaximumSessionsOfIdentity,
+		"accounts.maximum":                  c.Accounts.Maximum,
+		"accounts.maximumPerIdentity":       c.Accounts.MaximumOfIdentity,
+		"accounts.maximumBytes":             c.Accounts.MaximumBytes,
+		"accounts.maximumBytesPerIdentity":  c.Accounts.MaximumBytesOfIdentity,
 	} {
 		if n < 0 {
 			addProblem("%s: invalid value %d: must not be negative; use 0 for no limit", path, n)
 		}
 	}
 	if n := c.Accounts.GroupBrake; n < 0 || n > 100 {
-		addProblem("accounts.groupBrake: invalid value %d: must be a percentage between 0 and 100", n)
+		addProblem("accounts.circuitBreakerPercent: invalid value %d: must be a percentage between 0 and 100", n)
 	}
 	for _, r := range c.Cache.TableNamespace {
 		if r != '_' && (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') {
@@ -141,10 +142,10 @@ func (c *Config) validate() (problems []error) {
 		}
 	}
 	if c.Metrics.Agents != 0 && c.Metrics.Agents < time.Second {
-		addProblem("metrics.agents: invalid value %s: must be at least 1s, or 0 to disable forwarding", c.Metrics.Agents)
+		addProblem("metrics.agentInterval: invalid value %s: must be at least 1s, or 0 to disable forwarding", c.Metrics.Agents)
 	}
 	if c.Plugin.Outlive < 0 {
-		addProblem("plugin.outlive: invalid value %s: must not be negative", c.Plugin.Outlive)
+		addProblem("plugin.shutdownTimeout: invalid value %s: must not be negative", c.Plugin.Outlive)
 	}
 	if m := c.Operations.Mode; m != "failover" && m != "distributed" {
 		addProblem("operations.mode: invalid value %q: must be failover or distributed", m)
@@ -157,7 +158,7 @@ func (c *Config) validate() (problems []error) {
 			age)
 	}
 	if c.Operations.AbsentWait < 0 {
-		addProblem("operations.absentWait: invalid value %s: must not be negative", c.Operations.AbsentWait)
+		addProblem("operations.agentWaitTimeout: invalid value %s: must not be negative", c.Operations.AbsentWait)
 	}
 	if address, err := url.Parse(c.Fiat.URL); c.Fiat.URL != "" &&
 		(err != nil || address.Host == "" || address.Scheme != "http" && address.Scheme != "https") {

@@ -8,7 +8,7 @@ import (
 )
 
 // This file chooses the bridges to which a drained agent is redirected. Only bridges that have their own address for
-// agents (agents.own in the bridge configuration) and room are candidates. The least loaded bridges come first.
+// agents (the setting agents.directAddress) and room are candidates. The least loaded bridges come first.
 
 // maxRedirectTargets limits the number of bridge addresses that are sent to one agent.
 const maxRedirectTargets = 3

@@ -370,7 +370,7 @@ func (s *Service) addSession(sess *session) error {
 	}
 	if limit := s.cfg.MaxSessionsPerIdentity; limit > 0 && s.sessionsPerIdentity[subject] >= limit {
 		const advice = "%s has %d sessions on this bridge, the limit set by %s; stop unused agents or raise %[3]s"
-		reason := fmt.Sprintf(advice, subject, limit, "agents.maximumSessionsOfIdentity")
+		reason := fmt.Sprintf(advice, subject, limit, "agents.maximumSessionsPerIdentity")
 		err := status.Error(codes.ResourceExhausted, reason)
 		s.recordRejection(rejectedSession, sess.remoteAddr, err)
 		return err

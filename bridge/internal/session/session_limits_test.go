@@ -30,7 +30,7 @@ func TestSession_EnforcesIdentityAndTotalLimits(t *testing.T) {
 	first := w.connect("first", "a")
 	first.awaitAttached("a")
 	w.connect("second", "b").awaitAttached("b")
-	expectRejected(w.token, "agents.maximumSessionsOfIdentity")
+	expectRejected(w.token, "agents.maximumSessionsPerIdentity")
 
 	_, other, err := w.tokens.Create(t.Context(), []string{"*"}, 0, "test")
 	if err != nil {

@@ -65,7 +65,7 @@ func knownSettings() map[string]knownSetting {
 		"cache.namespaceExpiryMinutes":         obsoleteSetting("namespaces are watched"),
 		"cache.onDemandQuickWaitMs":            obsoleteSetting("changes are cached continuously, without on-demand requests"),
 		"cache.operationWaitMs": movedSetting(
-			"operations.absentWait (how long an operation waits for a disconnected agent)"),
+			"operations.agentWaitTimeout (how long an operation waits for a disconnected agent)"),
 		"cache.cacheDefaults":              obsoleteSetting("internal to the Armory plugin"),
 		"cache.cacheKinds":                 movedSetting("cache.policies[].kinds " + advicePolicyScope),
 		"cache.cacheOmitKinds":             movedSetting("cache.policies[].omitKinds " + advicePolicyScope),
@@ -99,7 +99,7 @@ func knownSettings() map[string]knownSetting {
 		"locks": obsoleteSection(
 			"Fairlead does not use these locks"),
 		"operations.retry": obsoleteSection(
-			"operations.absentWait sets how long an operation waits for a disconnected agent"),
+			"operations.agentWaitTimeout sets how long an operation waits for a disconnected agent"),
 		"operations.database":                obsoleteSection("operations are not routed through the database"),
 		"jobs.operation-history.purge.weeks": movedSetting("operations.retention"),
 		"jobs.operation-history.purge.cron":  obsoleteSetting("expired history is deleted continuously"),

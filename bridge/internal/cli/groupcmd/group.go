@@ -62,7 +62,8 @@ func groupResetCommand(o *cmdutil.Options) *cobra.Command {
 		Use:   "reset",
 		Short: "Reset the circuit breaker that stops all groups",
 		Long: `Reset the circuit breaker. The circuit breaker stops rollouts in all groups when changes fail in too
-many accounts (accounts.groupBrake). A reset clears the failure count, so you can deploy a fix.
+many accounts (accounts.circuitBreakerPercent). A reset clears the failure count, so you can deploy
+a fix.
 Rollbacks do not need a reset.`,
 		Example: `  fairlead group reset`,
 		Args:    cmdutil.RangeArgs(0, 0),

@@ -61,7 +61,7 @@ func NewCircuitBreaker(store CircuitBreakerStore, maxFailurePercent func() int, 
 		Namespace: "fairlead",
 		Subsystem: "bridge",
 		Name:      "groups_braked",
-		Help:      "1 while the circuit breaker blocks group changes because too many accounts are failing (`accounts.groupBrake`).",
+		Help:      "1 while the circuit breaker blocks group changes because too many accounts are failing (`accounts.circuitBreakerPercent`).",
 	}, func() float64 {
 		if b.OpenReason() != "" {
 			return 1

@@ -22,6 +22,14 @@ func TestInstall_OnlyDoubtsAConfigurationWithUnreadableVariables(t *testing.T) {
 	expectEqual(t, "needs a review", out.NeedsReview, true)
 }
 
+func TestInstall_AcceptsBothNamesOfRenamedVariables(t *testing.T) {
+	out := run(t, detect.Options{BasePath: releasedBase, BridgeExtrasFile: tempFile(t, `env:
+- {name: FAIRLEAD_ACCOUNTS_MAXIMUM_OF_IDENTITY, value: "5"}
+- {name: FAIRLEAD_PLUGIN_SHUTDOWN_TIMEOUT, value: 5m}`)})
+	withoutExtras := run(t, detect.Options{BasePath: releasedBase})
+	expectEqual(t, "warnings", fmt.Sprint(out.Warnings), fmt.Sprint(withoutExtras.Warnings))
+}
+
 func TestInstall_WarnsAboutDoubtfulInput(t *testing.T) {
 	halyardWith := func(file, content string) string {
 		return writeTree(t, halyardFixture(t, "original"), map[string]string{"default/" + file: content})

@@ -50,6 +50,9 @@ func (r *renderer) warnAboutMisspelledVariables() {
 		known = append(known, key.Environment())
 	}
 	for _, v := range r.Bridge.Extras.Env {
+		if slices.ContainsFunc(config.Keys(), func(k config.Key) bool { return k.EarlierEnvironment() == v.Name }) {
+			continue
+		}
 		if match := spelling.ClosestMatch(v.Name, known, 3); match != "" && !slices.Contains(known, v.Name) {
 			r.Warn("The bridge ignores %s; did you mean %s?", v.Name, match)
 		}

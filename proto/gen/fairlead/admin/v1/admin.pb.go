@@ -7709,7 +7709,7 @@ type Minute struct {
 	Operations uint64 `protobuf:"varint,2,opt,name=operations,proto3" json:"operations,omitempty"`
 	Failed     uint64 `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"`
 	// The number of cluster changes, and upper bounds for the p50 and p99 of the cache lag from watch event to
-	// Clouddriver's cache. Covers only agents that have a session on this bridge and send metrics (metrics.agents).
+	// Clouddriver's cache. Covers only agents with a session on this bridge that send metrics (metrics.agentInterval).
 	Changes       uint64 `protobuf:"varint,4,opt,name=changes,proto3" json:"changes,omitempty"`
 	MedianMs      uint64 `protobuf:"varint,5,opt,name=median_ms,json=medianMs,proto3" json:"median_ms,omitempty"`
 	P99Ms         uint64 `protobuf:"varint,6,opt,name=p99_ms,json=p99Ms,proto3" json:"p99_ms,omitempty"`

@@ -342,7 +342,7 @@ type AdminServiceClient interface {
 	// ListGroupValues lists the values that the members of a group get for the placeholders in manifests.
 	ListGroupValues(context.Context, *connect.Request[v1.ListGroupValuesRequest]) (*connect.Response[v1.ListGroupValuesResponse], error)
 	// ReleaseGroups resets the circuit breaker that stops all groups when changes fail in too many accounts
-	// (accounts.groupBrake). Earlier failures no longer count. It requires the role operator.
+	// (accounts.circuitBreakerPercent). Earlier failures no longer count. It requires the role operator.
 	ReleaseGroups(context.Context, *connect.Request[v1.ReleaseGroupsRequest]) (*connect.Response[v1.ReleaseGroupsResponse], error)
 	// SetGroup creates or updates a group at run time. It requires the role operator, or account-manager of the group's
 	// name and of all account patterns of the current and the new definition.
@@ -1277,7 +1277,7 @@ type AdminServiceHandler interface {
 	// ListGroupValues lists the values that the members of a group get for the placeholders in manifests.
 	ListGroupValues(context.Context, *connect.Request[v1.ListGroupValuesRequest]) (*connect.Response[v1.ListGroupValuesResponse], error)
 	// ReleaseGroups resets the circuit breaker that stops all groups when changes fail in too many accounts
-	// (accounts.groupBrake). Earlier failures no longer count. It requires the role operator.
+	// (accounts.circuitBreakerPercent). Earlier failures no longer count. It requires the role operator.
 	ReleaseGroups(context.Context, *connect.Request[v1.ReleaseGroupsRequest]) (*connect.Response[v1.ReleaseGroupsResponse], error)
 	// SetGroup creates or updates a group at run time. It requires the role operator, or account-manager of the group's
 	// name and of all account patterns of the current and the new definition.
