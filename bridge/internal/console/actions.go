@@ -113,7 +113,7 @@ var accountActions = []accountAction{
 		promptFormat: "Return %s to the built-in provider?",
 		Description: "Returns the account to Clouddriver's built-in Kubernetes provider. " +
 			"Agents cannot serve the account until it is resumed. The cluster is not modified.",
-		SuccessMessage: "Account released.", IsDestructive: true,
+		SuccessMessage: "Account returned to the built-in provider.", IsDestructive: true,
 		run: func(ctx context.Context, api adminclient.Client, account string) (int, error) {
 			r, err := api.ReleaseAccount(ctx, &adminv1.ReleaseAccountRequest{Name: account})
 			if err != nil {

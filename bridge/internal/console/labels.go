@@ -58,7 +58,7 @@ var auditActionLabels = map[string]string{
 	"account.approve":      "Allow replacement",
 	"account.freeze":       "Freeze",
 	"account.pause":        "Pause account",
-	"account.release":      "Release account",
+	"account.release":      "Return account to built-in provider",
 	"account.remove":       "Remove account",
 	"account.resume":       "Resume account",
 	"account.resync":       "Resync account",

@@ -78,7 +78,7 @@ func accountActionsForMode(isPolling bool) []accountAction {
 			a.Description = "Returns the account to Clouddriver's built-in Kubernetes provider. " +
 				"If Clouddriver's configuration has an account with the same name, that account takes effect. " +
 				"Agents cannot serve the account until it is resumed. The cluster is not modified."
-			a.SuccessMessage = "Account released."
+			a.SuccessMessage = "Account returned to the built-in provider."
 		case "remove":
 			a.SuccessMessage = "Account removed."
 		}

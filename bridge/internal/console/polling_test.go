@@ -57,7 +57,8 @@ func TestPollingMode_PagesSayWhatTheyLack(t *testing.T) {
 	operator := f.logIn(f.adminToken())
 	operator.expectPost("/console/accounts/prod-eu/pause", "", http.StatusOK, "Polling is paused.")
 	operator.expectGet("/console/", http.StatusOK, "Needs attention", "Polling mode", `!class="overview good"`)
-	operator.expectPost("/console/accounts/staging/release", "", http.StatusOK, "Account released.", "!rows deleted")
+	operator.expectPost("/console/accounts/staging/release", "", http.StatusOK,
+		"Account returned to the built-in provider.", "!rows deleted")
 }
 
 func TestPollingMode_FleetShowsFailedPolls(t *testing.T) {

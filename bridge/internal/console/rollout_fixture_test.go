@@ -30,6 +30,9 @@ import (
 type fakeFleet struct {
 	*fixture
 
+	// group is the group that deploy changes.
+	group string
+
 	mu sync.Mutex
 	// deployments has the Deployment of each account.
 	deployments map[string][]byte
@@ -43,7 +46,8 @@ func newFakeFleet(t *testing.T, settings string, accounts ...string) *fakeFleet 
 	d := storetest.Migrated(t)
 	c := bridgetest.NewConfig(t, d.DSN)
 	c.Deck.URL = "https://spinnaker.example.com/"
-	f := &fakeFleet{fixture: &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}, deployments: map[string][]byte{}}
+	f := &fakeFleet{fixture: &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}, group: "shops",
+		deployments: map[string][]byte{}}
 	f.WaitForReady()
 	f.ConnectFakePlugin()
 	f.ConnectAgent(bridgetest.NewHello("agent", accounts...)).HandleOperations(f.handle)
@@ -133,7 +137,7 @@ func (f *fakeFleet) deploy(id, manifest string) <-chan string {
 	secret, err := os.ReadFile(f.Config.Plugin.SecretFile)
 	must.NoError(f.t, err)
 	request := connect.NewRequest(&clouddriverv1.RolloutRequest{
-		Id: id, Account: "shops", Operation: "KubernetesDeployManifestOperation", User: "release@example.com",
+		Id: id, Account: f.group, Operation: "KubernetesDeployManifestOperation", User: "release@example.com",
 		Application: "checkout", Execution: executionOf(id) + ":stage:task", Task: id,
 		Commands: []*clouddriverv1.RolloutRequest_Command{
 			{Arguments: strings.Fields("apply -o json -f -"), Stdin: []byte(manifest)},
