@@ -28,12 +28,12 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Short: "Run a kubectl command on an account or group",
 		Long: `Run a kubectl command on an account, the same way that Clouddriver does. Only the commands and
 flags that Clouddriver uses are supported: get, apply, create, replace, delete, patch, scale, logs,
-top and rollout.
+top and rollout. In addition, "describe" prints an account's resources as YAML with their events.
 
 In a terminal, "get" prints tables. Elsewhere, resources are printed as JSON. To choose the format,
 use -o json, yaml, name, table or wide. -f takes a file, a directory, or "-" for standard input.
 "delete -f" deletes the resources one at a time, in reverse order, and stops at the first failure.
-Without -o, apply, create and replace omit the values of Secrets.
+Without -o, apply, create and replace omit the values of Secrets. "describe" always omits them.
 
 If ACCOUNT is a group, a change rolls out to all its member clusters in waves. A terminal shows the
 progress of each wave, and tables have a row for each cluster.
@@ -51,7 +51,11 @@ This command returns the exit code of the kubectl command.`,
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			return run(o, c, args[0], kubectl.SplitClientFlags(args[1:]), timeout)
+			command := kubectl.SplitClientFlags(args[1:])
+			if command.Verb == describeVerb {
+				return runDescribe(o, c, args[0], args[1:], timeout)
+			}
+			return run(o, c, args[0], command, timeout)
 		},
 	}
 	command.Flags().DurationVar(&timeout, "timeout", 0, "time limit for the command (default: the bridge's limit of 10 minutes)")
@@ -76,10 +80,7 @@ func run(o *cmdutil.Options, c *cobra.Command, account string, command kubectl.C
 	if err != nil {
 		return err
 	}
-	if err := o.PrintSelectedBridgeOnce(c.Context()); err != nil {
-		if o.KubeFlags.StandardFlags.Namespace != "" && o.ExitCode(err) != cmdutil.ExitInterrupted {
-			return fmt.Errorf("%w\nTo pass --namespace to kubectl, put it after \"--\"", err)
-		}
+	if err := printSelectedBridge(c.Context(), o); err != nil {
 		return err
 	}
 	op, isMutation, _ := kubectl.Parse(lines[0], manifests) // The bridge reports invalid commands.
@@ -113,6 +114,44 @@ func run(o *cmdutil.Options, c *cobra.Command, account string, command kubectl.C
 		fmt.Fprintln(c.ErrOrStderr(), `Note: the other manifests may have been applied. Check with "fairlead diff".`)
 	}
 	return o.ExplainErrorIfGroup(c.Context(), account, err)
+}
+
+func runDescribe(o *cmdutil.Options, c *cobra.Command, account string, args []string, timeout time.Duration) error {
+	get, err := describeAsGet(args)
+	if err != nil {
+		return err
+	}
+	client, err := o.Client()
+	if err != nil {
+		return err
+	}
+	lines, err := expandCommand(c.InOrStdin(), get)
+	if err != nil {
+		return err
+	}
+	if err := printSelectedBridge(c.Context(), o); err != nil {
+		return err
+	}
+	if o.TryGetGroup(c.Context(), account) != nil {
+		return cmdutil.UsageErrorf("describe needs an account, but %q is a group; specify one of its members", account)
+	}
+
+	d := describer{stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(), now: time.Now()}
+	d.execute = func(arguments []string, stdout io.Writer) error {
+		return Execute(c.Context(), o, client, &adminv1.ExecuteRequest{
+			Account: account, Arguments: arguments, TimeoutMs: uint64(max(timeout, 0).Milliseconds()),
+		}, stdout, c.ErrOrStderr())
+	}
+	return runEach(lines, false, c.ErrOrStderr(), d.describe)
+}
+
+// printSelectedBridge finds the bridge. If that fails, a --namespace before "--" was probably meant for kubectl.
+func printSelectedBridge(ctx context.Context, o *cmdutil.Options) error {
+	err := o.PrintSelectedBridgeOnce(ctx)
+	if err != nil && o.KubeFlags.StandardFlags.Namespace != "" && o.ExitCode(err) != cmdutil.ExitInterrupted {
+		return fmt.Errorf("%w\nTo pass --namespace to kubectl, put it after \"--\"", err)
+	}
+	return err
 }
 
 // runEach runs command lines in order. Only a read continues after kubectl has failed, so that a change that a canary
