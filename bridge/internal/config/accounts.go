@@ -111,6 +111,9 @@ func (r *decoder) decodeDisconnectedPeriod(n *yaml.Node, path string, minimum ti
 func (r *decoder) decodeLimits(n *yaml.Node, path string, l *AccountLimits) {
 	number := func(limit uint32, into *uint32) fieldDecoder {
 		return func(fieldPath string, n *yaml.Node) {
+			if yamltree.IsNull(n) {
+				return
+			}
 			r.decodeValue(n, fieldPath, "a positive integer", into)
 			if *into < 1 || *into > limit {
 				r.addProblem(

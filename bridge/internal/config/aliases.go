@@ -82,7 +82,7 @@ func (k Key) findVariable(lookupEnv func(string) (string, bool)) (name, value st
 	if isInstalledValue || strings.TrimSpace(earlierValue) == strings.TrimSpace(value) {
 		return name, value, nil
 	}
-	return "", "", fmt.Errorf("%s: %s", name, describeConflict(name, value, earlierName, earlierValue))
+	return "", "", fmt.Errorf("%s: %s", k.Path, describeConflict(name, value, earlierName, earlierValue))
 }
 
 // describeConflict returns the error message for a setting that has different values under its two names.

@@ -116,6 +116,15 @@ func TestParse_PrecedenceIsIndependentOfTheName(t *testing.T) {
 	}
 }
 
+func TestParse_AnEmptyLimitIsUnset(t *testing.T) {
+	const limits = "{requestsAtOnce: , maxConcurrentRequests: 5, maxConcurrentOperations: }"
+	c, err := parseWithVariables("accounts: {policies: [{accounts: [a], limits: " + limits + "}]}")
+	must.NoError(t, err)
+	if got := c.Accounts.Policies[0].Limits; got != (AccountLimits{RequestsAtOnce: 5}) {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestParse_ErrorsHaveTheCurrentNameAndTheSource(t *testing.T) {
 	for want, source := range map[string]settingSource{
 		"bridge.yml:1: accounts.circuitBreakerPercent: invalid": {file: "accounts: {groupBrake: 101}"},
