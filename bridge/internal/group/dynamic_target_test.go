@@ -150,6 +150,25 @@ func TestDynamicTarget_DoesNotScaleUpFailedVersion(t *testing.T) {
 	})
 }
 
+// Clouddriver numbers a version from the connected members, so it can reuse a name that a disconnected member has.
+func TestDynamicTarget_DoesNotScaleUpOtherReleaseWithSameName(t *testing.T) {
+	for name, c := range map[string]struct{ image, want string }{
+		"another release":  {"other", "shop-00: web-v002 is another release here"},
+		"the same release": {"2", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withVersions(t, func(t *testing.T, w *fixture) {
+				w.failStageIn(t, "shop-00", versionStage(2, 2))
+				again := versionStage(2, 2)
+				again.commands[0].stdin = strings.Replace(again.commands[0].stdin, `"image":"2"`, `"image":"`+c.image+`"`, 1)
+				w.without("shop-00", func() { w.mustRollOut(t, again) })
+				w.mustRollOut(t, versionStage(3, 2))
+				expectText(t, w.rollOut(t, dynamicStage("second_newest", 2, "5")), c.want)
+			})
+		})
+	}
+}
+
 func TestDynamicTarget_RejectsInvalidStage(t *testing.T) {
 	withVersions(t, func(t *testing.T, w *fixture) {
 		expectText(t, w.rollOut(t, dynamicStage("third_newest", 0, "")), `does not support the target "third_newest"`)

@@ -119,7 +119,8 @@ func (d *Deployer) listVersions(ctx context.Context, r *rolloutRequest,
 	return versions, failures
 }
 
-// refuseWithdrawnVersion keeps a stage from returning the members to a version whose deploy has not succeeded.
+// refuseWithdrawnVersion keeps a stage from returning the members to a version whose deploy has not succeeded, or
+// to different releases with the same name.
 func (d *Deployer) refuseWithdrawnVersion(ctx context.Context, r *rolloutRequest, stage dynamictarget.Stage,
 	resolution *dynamictarget.Resolution) error {
 	if !resolution.NeedsPreviousVersion() {
@@ -131,14 +132,20 @@ func (d *Deployer) refuseWithdrawnVersion(ctx context.Context, r *rolloutRequest
 	if err != nil {
 		return err
 	}
+
+	const advice = "select the version by name, or deploy the version that you want"
 	withdrawn := timeline.FindWithdrawnDeploy()
-	if withdrawn == nil {
-		return nil
-	}
+	otherReleases := timeline.FindOtherReleases()
 	for name, version := range resolution.Targets {
-		if version == ref.Name {
+		if version != ref.Name {
+			continue
+		}
+		if withdrawn != nil {
 			resolution.Refusals[name] = fmt.Sprintf("the second newest version is from %s, which has failed or was "+
-				"rolled back; select the version by name, or deploy the version that you want", withdrawn.Description)
+				"rolled back; %s", withdrawn.Description, advice)
+		} else if source := otherReleases[name]; source != nil {
+			resolution.Refusals[name] = fmt.Sprintf("%s is another release here than in the group, from %s; %s", version,
+				source.Description, advice)
 		}
 	}
 	return nil

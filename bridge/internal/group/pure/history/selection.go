@@ -54,11 +54,54 @@ func (r *Rerun) hasWorkLeft(e *Event) bool {
 	})
 }
 
-// FindWithdrawnDeploy returns the latest deploy of the timeline's object if it has failed or was rolled back, or nil.
-func (t Timeline) FindWithdrawnDeploy() *Event {
+func (t Timeline) latestDeploy() *Event {
 	i := slices.IndexFunc(t.Events, func(e *Event) bool { return e.Action == Deploy && e.HasStarted })
-	if i < 0 || t.Events[i].isStanding() {
+	if i < 0 {
 		return nil
 	}
 	return t.Events[i]
+}
+
+// FindWithdrawnDeploy returns the latest deploy of the timeline's object if it has failed or was rolled back, or nil.
+func (t Timeline) FindWithdrawnDeploy() *Event {
+	latest := t.latestDeploy()
+	if latest == nil || latest.isStanding() {
+		return nil
+	}
+	return latest
+}
+
+// FindOtherReleases returns, for each member whose object is another release than the latest deploy, the rollout that
+// it is from. Clouddriver numbers a version from the connected members, so it can reuse a name that another member has.
+func (t Timeline) FindOtherReleases() map[string]*Event {
+	latest := t.latestDeploy()
+	if latest == nil {
+		return nil
+	}
+	deployed := latest.Changes(t.Object)
+
+	others := map[string]*Event{}
+	isDecided := map[string]bool{} // No older event matters in these members.
+	for _, e := range t.Events {
+		if e.Action != Deploy && e.Action != Sync {
+			continue
+		}
+		for _, c := range e.Changes(t.Object) {
+			if isDecided[c.Member.Name] || !c.IsInEffect() {
+				continue
+			}
+			isDecided[c.Member.Name] = true
+			if !e.StartedAt.Before(latest.StartedAt) || slices.ContainsFunc(deployed, c.isSameRelease) {
+				continue
+			}
+			others[c.Member.Name] = e
+		}
+	}
+	return others
+}
+
+// isSameRelease reports whether two changes have the same manifest, or have resulted in the same pod template.
+func (c Change) isSameRelease(other Change) bool {
+	hasSameManifest := c.hasManifestDigest() && c.Digest == other.Digest
+	return hasSameManifest || isSameTemplate(c.result(), other.result())
 }
