@@ -1,0 +1,95 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/readiness"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+var errCrashed = errors.New("the bridge has crashed")
+
+// fakeBridge is one process's connection to the fixture. After a crash, it reaches neither members nor the database.
+type fakeBridge struct {
+	*fixture
+
+	// crashAfter is the number of the call after whose effect the bridge crashes, or 0.
+	calls, crashAfter int
+	dead              bool
+	cancel            func()
+}
+
+func (b *fakeBridge) countCall() {
+	if b.calls++; b.calls == b.crashAfter {
+		b.crash()
+	}
+}
+
+func (b *fakeBridge) crash() {
+	b.dead = true
+	b.cancel()
+}
+
+func (b *fakeBridge) crashErr() error {
+	if b.dead {
+		return errCrashed
+	}
+	return nil
+}
+
+// newCrashableBridge returns a bridge, and a context that is canceled when the bridge crashes.
+func (w *fixture) newCrashableBridge(t *testing.T) (*fakeBridge, context.Context) {
+	ctx, cancel := context.WithCancel(t.Context())
+	t.Cleanup(cancel)
+	return &fakeBridge{fixture: w, cancel: cancel}, ctx
+}
+
+// groups starts a new bridge.
+func (w *fixture) groups() *Groups { return (&fakeBridge{fixture: w}).groups() }
+
+func (b *fakeBridge) groups() *Groups {
+	return b.groupsWithMetrics(prometheus.NewRegistry())
+}
+
+func (b *fakeBridge) groupsWithMetrics(metrics *prometheus.Registry) *Groups {
+	log := slog.New(slog.DiscardHandler)
+	return New(Options{
+		Directory: &registry.Directory{
+			Accounts: b,
+			Specs:    b.currentSpecs,
+		},
+		Members: member.PoolOptions{
+			Runner: b,
+			AgentProcessIDs: func(account string) (processes []string) {
+				b.withLock(func() { processes = strings.Fields(b.clusters[account].process) })
+				return processes
+			},
+			AgentCapabilities: func(account string) (levels []link.Capability) {
+				b.withLock(func() { levels = b.clusters[account].capabilities })
+				return levels
+			},
+		},
+		Breaker:      registry.NewCircuitBreaker(b, func() int { return 20 }, metrics, log),
+		Journal:      b,
+		DesiredState: b,
+		Audit:        b,
+		Encrypter:    noopEncrypter{},
+		TaskLeases:   fakeTaskLeases{},
+		DescribeFreeze: func(name string) (freeze string) {
+			b.withLock(func() { freeze = b.frozen[name] })
+			return freeze
+		},
+		HealthPolicy: func(account string) readiness.Policy { return b.policies[account] },
+		BridgeName:   "bridge",
+		Metrics:      metrics,
+		Log:          log,
+	})
+}
