@@ -102,7 +102,7 @@ test-plugin: bin/prepare
 	$(maven) package
 
 fuzz-plugin: bin/prepare
-	$(maven) test -Dtest=FuzzTest -Dfuzz.seconds=60
+	$(maven) test -Dtest='*FuzzTest' -Dfuzz.seconds=60
 
 .PHONY: lint-deck
 lint-deck: bin/prepare ## Type-check and lint the Deck plugin (FIX=1 also formats it)

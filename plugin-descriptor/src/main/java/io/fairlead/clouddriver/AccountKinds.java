@@ -90,7 +90,7 @@ final class AccountKinds {
   Object wrapFactory(Object bean, Consumer<Object> listener) {
     return Subclasses.around(bean, "build", (arguments, original) -> {
       Object credentials = original.proceed();
-      if (String.valueOf(kubectlExecutable.get(credentials)).startsWith(AgentJobExecutor.SCHEME)) {
+      if (String.valueOf(kubectlExecutable.get(credentials)).startsWith(Clouddriver.AGENT_SCHEME)) {
         String account = (String) accountName.get(credentials);
         addHandlers(credentials, () -> findKinds.apply(account));
         addScopes(kindRegistry.get(credentials), () -> findKinds.apply(account));

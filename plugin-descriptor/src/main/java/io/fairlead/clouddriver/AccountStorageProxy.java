@@ -98,7 +98,7 @@ final class AccountStorageProxy implements BeanFactoryAware, SmartInitializingSi
   /** Returns a proxy for the repository bean. Methods are matched by name, because {@code save} was added in 1.29. */
   Object wrap(Object repository) {
     log.info("Fairlead: watching stored accounts ({})", repository.getClass().getSimpleName());
-    accountLookup = name -> QueryScope.withDeadline(() -> Clouddriver.storedAccount(repository, name));
+    accountLookup = name -> QueryScope.withDeadline(() -> ClouddriverAccounts.storedAccount(repository, name));
     return Proxy.newProxyInstance(repository.getClass().getClassLoader(), ClassUtils.getAllInterfaces(repository), (proxy, method, arguments) -> {
       int count = arguments == null ? 0 : arguments.length;
       switch (method.getName()) {

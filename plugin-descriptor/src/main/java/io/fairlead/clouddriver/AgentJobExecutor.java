@@ -37,13 +37,12 @@ import org.slf4j.LoggerFactory;
  * <ul>
  *   <li>Output and error are never null, and the consumer is always called.
  *   <li>A failure in a cluster, an agent or the bridge is a FAILURE result with a message, not an exception. Only a
- *       delete that was not started and an incomplete poll (see {@link Polls}) throw.
+ *       delete that was not started and an incomplete poll (see {@link PollScope}) throw.
  *   <li>{@code killed}, which lets Clouddriver retry, is set only for reads and for commands that provably did not
  *       start. It is never set for a namespace list.
  * </ul>
  */
 final class AgentJobExecutor implements JobExecutor {
-  static final String SCHEME = "agent://";
   private static final Logger log = LoggerFactory.getLogger(AgentJobExecutor.class);
   private static final Set<String> READ_VERBS = Set.of("get", "logs", "top", "rollout history");
   /** A test in the bridge's kubectl package compares this list with the flags that the bridge parses. */
@@ -130,7 +129,10 @@ final class AgentJobExecutor implements JobExecutor {
 
   private static boolean isAgentCommand(JobRequest request) {
     List<String> command = request.getTokenizedCommand();
-    return command != null && !command.isEmpty() && command.get(0) != null && command.get(0).startsWith(SCHEME);
+    if (command == null || command.isEmpty()) {
+      return false;
+    }
+    return command.get(0) != null && command.get(0).startsWith(Clouddriver.AGENT_SCHEME);
   }
 
   private static String readText(BufferedReader reader) throws IOException {
@@ -145,7 +147,7 @@ final class AgentJobExecutor implements JobExecutor {
           .error("No resources found").killed(false).build();
     }
     List<String> command = request.getTokenizedCommand();
-    String account = command.get(0).substring(SCHEME.length());
+    String account = command.get(0).substring(Clouddriver.AGENT_SCHEME.length());
     List<String> arguments = UnusableKubeconfig.removeFlags(command.subList(1, command.size()));
     OperationRun planned = OperationRun.currentFor(account);
     if (planned != null) {
@@ -153,7 +155,7 @@ final class AgentJobExecutor implements JobExecutor {
     }
     // A namespace list must not look up the user, because Fiat's own request for the accounts waits for it. A poll
     // caches the namespaces, so it needs more than their names.
-    if (isNamespaceList(arguments) && !Polls.isPolling()) {
+    if (isNamespaceList(arguments) && !PollScope.isActive()) {
       return toJobResult(namespaces.list(account, () -> runRead(account, buildRequest(account, arguments))), consumer);
     }
     return runOnBridge(account, arguments, request, consumer);
@@ -174,7 +176,7 @@ final class AgentJobExecutor implements JobExecutor {
     if (output == null) {
       output = emptyOutput(consumer);
     }
-    if (Polls.isPolling() && !success && (command.failure != null || !command.exit.path("denied").asBoolean())) {
+    if (PollScope.isActive() && !success && (command.failure != null || !command.exit.path("denied").asBoolean())) {
       throw new JobExecutionException("Fairlead: keeping the cached resources: " + command.error().trim(), null);
     }
     if (success && !readOnly) {
@@ -268,7 +270,7 @@ final class AgentJobExecutor implements JobExecutor {
     if (RequestContext.isFromDeck()) {
       message.put("fromDeck", true);
     }
-    if (Polls.isPolling()) {
+    if (PollScope.isActive()) {
       message.put("poll", true);
     }
     if (request.getInputStream() != null) {

@@ -100,7 +100,7 @@ final class BuiltInAccounts {
     }
     message.put("name", ((CredentialsDefinition) account).getName()).put("provider", Clouddriver.PROVIDER_NAME);
     try {
-      message.set("access", BridgeClient.JSON.valueToTree(Clouddriver.accessOf(account)));
+      message.set("access", BridgeClient.JSON.valueToTree(ClouddriverAccounts.accessOf(account)));
       ObjectNode properties = BridgeClient.JSON.valueToTree(account);
       CREDENTIAL_PROPERTIES.stream().filter(properties::has).forEach(properties::putNull);
       return message.set("properties", properties);

@@ -1,6 +1,8 @@
 package io.fairlead.clouddriver;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import com.netflix.spinnaker.cats.cache.CacheData;
+import com.netflix.spinnaker.cats.provider.ProviderCache;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -19,19 +21,26 @@ final class DeckStatus {
     this.cachedApplication = cachedApplication;
   }
 
+  /** Returns the application of a cached Kubernetes resource, or null if the resource is not cached. */
+  static String readApplication(ProviderCache cache, String type, String id) {
+    CacheData row = QueryScope.withDeadline(() -> cache.get(type, id));
+    Object moniker = row == null ? null : row.getAttributes().get("moniker");
+    return moniker == null ? null : BridgeClient.JSON.valueToTree(moniker).path("app").textValue();
+  }
+
   /** Like {@link ManifestStatus#apply}, but also adds the events. */
   @SuppressWarnings("unchecked")
   boolean apply(Object manifest, HealthResult health) throws ReflectiveOperationException {
-    Object status = Clouddriver.call(manifest, "getStatus");
+    Object status = Reflection.call(manifest, "getStatus");
     List<Object> events = new ArrayList<>();
     for (JsonNode notice : health.notices) {
       events.add(newEvent(notice.path("reason").asText(), notice.path("message").asText()));
     }
     events.addAll(reasonEvents(status, health));
     boolean pending = ManifestStatus.apply(manifest, health);
-    ((List<Object>) Clouddriver.call(manifest, "getEvents")).addAll(0, events);
+    ((List<Object>) Reflection.call(manifest, "getEvents")).addAll(0, events);
     if (health.notices.size() > 0) {
-      Clouddriver.call(status, "unavailable", DisplayText.format(health.notices.get(0).path("message").asText()));
+      Reflection.call(status, "unavailable", DisplayText.format(health.notices.get(0).path("message").asText()));
     }
     setApplication(manifest, health.applicationRow);
     return pending;
@@ -39,7 +48,7 @@ final class DeckStatus {
 
   /** Returns an event for each line of the bridge's reason, or else for Clouddriver's own message. */
   private static List<Object> reasonEvents(Object status, HealthResult health) throws ReflectiveOperationException {
-    Object stable = Clouddriver.call(status, "getStable"), failed = Clouddriver.call(status, "getFailed");
+    Object stable = Reflection.call(status, "getStable"), failed = Reflection.call(status, "getFailed");
     boolean isFailed = health.failed || ManifestStatus.isTrue(failed);
     List<Object> events = new ArrayList<>();
     if (isFailed || health.progressing || !ManifestStatus.isTrue(stable)) {
@@ -66,7 +75,7 @@ final class DeckStatus {
       return; // The manifest is from the cluster, so it stays readable without the database.
     }
     if (application != null) {
-      Clouddriver.call(Clouddriver.call(manifest, "getMoniker"), "setApp", application);
+      Reflection.call(Reflection.call(manifest, "getMoniker"), "setApp", application);
     }
   }
 }

@@ -1,5 +1,7 @@
 package io.fairlead.clouddriver;
 
+import static io.fairlead.clouddriver.Maps.asMap;
+
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.HashMap;
@@ -40,9 +42,9 @@ final class DeployHints {
   }
 
   private static Map<String, Object> reduce(Map<?, ?> manifest) {
-    Map<?, ?> metadata = ManifestValidation.asMap(manifest.get("metadata"));
+    Map<?, ?> metadata = asMap(manifest.get("metadata"));
     Map<String, Object> reducedMetadata = select(metadata, "name", "namespace");
-    reducedMetadata.put("annotations", select(ManifestValidation.asMap(metadata.get("annotations")),
+    reducedMetadata.put("annotations", select(asMap(metadata.get("annotations")),
         "strategy.spinnaker.io/versioned", "strategy.spinnaker.io/use-source-capacity"));
 
     Map<String, Object> reduced = select(manifest, "apiVersion", "kind");

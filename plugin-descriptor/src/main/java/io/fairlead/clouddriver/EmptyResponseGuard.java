@@ -1,5 +1,6 @@
 package io.fairlead.clouddriver;
 
+import java.util.Collection;
 import java.util.List;
 import org.springframework.util.ClassUtils;
 
@@ -31,7 +32,7 @@ final class EmptyResponseGuard {
           return method.invoke(guard, arguments);
       }
     });
-    Clouddriver.call(adapter, "setResponseBodyAdvice", List.of(advice)); // The setter appends.
+    Reflection.call(adapter, "setResponseBodyAdvice", List.of(advice)); // The setter appends.
   }
 
   /** Returns the body of a response, or throws the failure that has emptied it. */
@@ -44,6 +45,15 @@ final class EmptyResponseGuard {
   }
 
   private static boolean isEmpty(Object body) {
-    return body instanceof List && ((List<?>) body).stream().allMatch(Clouddriver::isEmptySearchResult);
+    return body instanceof List && ((List<?>) body).stream().allMatch(EmptyResponseGuard::isEmptySearchResult);
+  }
+
+  /** Reports whether an item of a response is a SearchResultSet without results. */
+  private static boolean isEmptySearchResult(Object item) {
+    if (item == null || !item.getClass().getName().equals(Clouddriver.SEARCH_RESULT_SET)) {
+      return false;
+    }
+    Collection<?> results = (Collection<?>) Reflection.callGetter(item, "getResults");
+    return results == null || results.isEmpty();
   }
 }

@@ -144,7 +144,7 @@ final class GroupOperation implements AtomicOperation<Object> {
   private Object run(List<Object> priorOutputs) {
     refreshAccess();
     Plans plans = new Plans(group, member -> operateFor(member, priorOutputs), this::read, task,
-        Clouddriver.deployedManifests(delegate), PlanningPool.SHARED);
+        ClouddriverOperations.deployedManifests(delegate), PlanningPool.SHARED);
     OperationRun sharedPlan = null;
     if (mayHaveStarted) {
       plans.restore(checkpoint);

@@ -72,7 +72,7 @@ final class GroupSearch {
     int pageSize = (Integer) arguments[PAGE_SIZE];
     arguments[PAGE_SIZE] = Integer.MAX_VALUE;
     Object resultSet = method.invoke(provider, arguments);
-    List<Map<String, Object>> matches = (List<Map<String, Object>>) Clouddriver.call(resultSet, "getResults");
+    List<Map<String, Object>> matches = (List<Map<String, Object>>) Reflection.call(resultSet, "getResults");
     List<Map<String, Object>> page = matches.stream().limit(Math.max(0, pageSize)).collect(Collectors.toList());
     Map<Object, List<Map<String, Object>>> byAccount = matches.stream()
         .filter(match -> arguments[QUERY].equals(match.get("namespace"))
@@ -85,9 +85,9 @@ final class GroupSearch {
         throw new InvocationTargetException(e); // The search was interrupted. An unavailable bridge lists no groups.
       }
     }
-    Clouddriver.call(resultSet, "setResults", page);
-    Clouddriver.call(resultSet, "setTotalMatches", page.size());
-    Clouddriver.call(resultSet, "setPageSize", pageSize);
+    Reflection.call(resultSet, "setResults", page);
+    Reflection.call(resultSet, "setTotalMatches", page.size());
+    Reflection.call(resultSet, "setPageSize", pageSize);
     return resultSet;
   }
 

@@ -27,7 +27,7 @@ final class HeaderReport implements ApplicationListener<ApplicationEvent> {
   @Override
   public void onApplicationEvent(ApplicationEvent event) {
     try {
-      Clouddriver.headerLimit(event).ifPresent(limit -> limitBytes = limit);
+      WebServer.headerLimit(event).ifPresent(limit -> limitBytes = limit);
     } catch (RuntimeException e) {
       log.warn("Fairlead: cannot read the web server's header limit, so \"fairlead doctor\" cannot check it: {}",
           e.toString());

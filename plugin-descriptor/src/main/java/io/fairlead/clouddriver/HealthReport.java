@@ -25,9 +25,12 @@ final class HealthReport {
     return report;
   }
 
-  /** Returns the report of an active plugin. It uses only cached state, so a probe never waits for the bridge. */
-  static HealthReport of(AccountWatcher accounts, SelfCheck selfCheck) {
-    String problem = accounts.problem(), error = selfCheck.error();
+  /**
+   * Returns the report of an active plugin. It uses only cached state, so a probe never waits for the bridge. The
+   * problem is null if the bridge is healthy, and the {@code GetStatusResponse} is null while it is disconnected.
+   */
+  static HealthReport of(String problem, int accountCount, JsonNode status, SelfCheck selfCheck) {
+    String error = selfCheck.error();
     HealthReport report = new HealthReport(problem == null && error == null);
     if (error != null) {
       report.details.put("error", error + "; " + SelfCheck.UNSUPPORTED_RELEASE_FIX);
@@ -36,8 +39,7 @@ final class HealthReport {
       report.details.put("warnings", selfCheck.warnings());
     }
     report.details.put("bridge", problem == null ? "connected" : problem);
-    report.details.put("accounts", accounts.listAccounts().size());
-    JsonNode status = accounts.status();
+    report.details.put("accounts", accountCount);
     if (status != null) {
       List<String> problems = new ArrayList<>();
       status.path("problems").forEach(text -> problems.add(text.asText()));

@@ -41,6 +41,6 @@ final class HealthResult {
       text.append("\nContainer log:");
       logLines.forEach(line -> text.append('\n').append(line.asText()));
     }
-    return DisplayText.format(text.toString()) + StageError.formatLink(rollout);
+    return DisplayText.format(text.toString()) + RolloutLink.format(rollout);
   }
 }

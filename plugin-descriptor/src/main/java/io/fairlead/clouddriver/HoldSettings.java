@@ -58,4 +58,19 @@ final class HoldSettings {
         + "ms to " + MAX_TIMEOUT.toSeconds() + "s, with the unit ms or s; using " + DEFAULT_TIMEOUT.toSeconds() + "s");
     return DEFAULT_TIMEOUT;
   }
+
+  /**
+   * Returns the shortest read timeout that Orca is likely to have. Orca shares the release's default, which is 20
+   * seconds up to Spinnaker 1.28, and may or may not share Clouddriver's setting.
+   */
+  static Duration orcaReadTimeout(Environment env) {
+    try {
+      Object defaults = Class.forName(Clouddriver.HTTP_SETTINGS).getConstructor().newInstance();
+      long defaultMs = (Long) Reflection.call(defaults, "getReadTimeoutMs");
+      long configuredMs = env.getProperty("ok-http-client.read-timeout-ms", Long.class, 0L);
+      return Duration.ofMillis(configuredMs > 0 ? Math.min(configuredMs, defaultMs) : defaultMs);
+    } catch (ReflectiveOperationException | RuntimeException | LinkageError e) {
+      return Duration.ofSeconds(20);
+    }
+  }
 }

@@ -92,7 +92,7 @@ final class Inspections implements SmartInitializingSingleton, DisposableBean, R
         message.put("pod", inCluster.toMessage());
       }
       return message;
-    } catch (IOException | Clouddriver.MissingMethodException e) {
+    } catch (IOException | Reflection.MissingMethodException e) {
       return Map.of("id", id, "problem", String.valueOf(e.getMessage()));
     } catch (RuntimeException | LinkageError e) { // The message could quote credentials.
       String type = (e.getCause() == null ? e : e.getCause()).getClass().getName();

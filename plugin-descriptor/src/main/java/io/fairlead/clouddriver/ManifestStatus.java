@@ -8,15 +8,15 @@ final class ManifestStatus {
 
   /** Adds the reason to the manifest's status, and never improves that status. Reports whether Orca keeps waiting. */
   static boolean apply(Object manifest, HealthResult health) throws ReflectiveOperationException {
-    Object status = Clouddriver.call(manifest, "getStatus");
-    Object stable = Clouddriver.call(status, "getStable"), failed = Clouddriver.call(status, "getFailed");
+    Object status = Reflection.call(manifest, "getStatus");
+    Object stable = Reflection.call(status, "getStable"), failed = Reflection.call(status, "getFailed");
     boolean isFailed = isTrue(failed) || health.failed;
     boolean isUnstable = !isTrue(stable) || health.progressing || health.failed;
     if (isFailed && !health.isEmpty()) {
-      Clouddriver.call(status, "failed", health.appendTo(isTrue(failed) ? messageOf(failed) : null));
+      Reflection.call(status, "failed", health.appendTo(isTrue(failed) ? messageOf(failed) : null));
     }
     if (isUnstable && !health.isEmpty()) {
-      Clouddriver.call(status, "unstable", health.appendTo(isTrue(stable) ? null : messageOf(stable)));
+      Reflection.call(status, "unstable", health.appendTo(isTrue(stable) ? null : messageOf(stable)));
     }
     return isUnstable && !isFailed;
   }
@@ -27,14 +27,14 @@ final class ManifestStatus {
    */
   @SuppressWarnings("unchecked")
   static void addWarning(Object manifest, String warning) throws ReflectiveOperationException {
-    ((List<Object>) Clouddriver.call(manifest, "getWarnings")).add(warning);
+    ((List<Object>) Reflection.call(manifest, "getWarnings")).add(warning);
   }
 
   static boolean isTrue(Object condition) throws ReflectiveOperationException {
-    return (Boolean) Clouddriver.call(condition, "isState");
+    return (Boolean) Reflection.call(condition, "isState");
   }
 
   static String messageOf(Object condition) throws ReflectiveOperationException {
-    return (String) Clouddriver.call(condition, "getMessage");
+    return (String) Reflection.call(condition, "getMessage");
   }
 }

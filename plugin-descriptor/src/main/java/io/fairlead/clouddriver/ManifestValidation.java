@@ -1,5 +1,7 @@
 package io.fairlead.clouddriver;
 
+import static io.fairlead.clouddriver.Maps.asMap;
+
 import com.fasterxml.jackson.databind.JsonNode;
 import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
 import com.netflix.spinnaker.clouddriver.orchestration.events.OperationEvent;
@@ -66,10 +68,6 @@ final class ManifestValidation {
       }
     });
     return selected;
-  }
-
-  static Map<?, ?> asMap(Object value) {
-    return value instanceof Map ? (Map<?, ?>) value : Map.of();
   }
 
   private static void putIfString(Map<String, Object> target, String key, Object value) {

@@ -32,13 +32,13 @@ final class ManifestViews {
       throws ReflectiveOperationException {
     Object builder = controller.getClass().getClassLoader().loadClass(Clouddriver.MANIFEST_CONTAINER)
         .getMethod("builder").invoke(null);
-    Object moniker = Clouddriver.newArgument(builder, "moniker");
-    Object manifest = Clouddriver.newArgument(builder, "manifest");
-    Clouddriver.call(moniker, "setApp", application);
-    Clouddriver.call(manifest, "putAll", content);
-    Clouddriver.call(builder, "account", account);
-    Clouddriver.call(builder, "moniker", moniker);
-    Clouddriver.call(builder, "manifest", manifest);
-    return Clouddriver.call(builder, "build");
+    Object moniker = Reflection.newArgument(builder, "moniker");
+    Object manifest = Reflection.newArgument(builder, "manifest");
+    Reflection.call(moniker, "setApp", application);
+    Reflection.call(manifest, "putAll", content);
+    Reflection.call(builder, "account", account);
+    Reflection.call(builder, "moniker", moniker);
+    Reflection.call(builder, "manifest", manifest);
+    return Reflection.call(builder, "build");
   }
 }

@@ -57,7 +57,7 @@ final class OperationInputs {
 
   @SuppressWarnings("unchecked")
   private Object record(String name, Object input, Object operation) {
-    String account = operation == null ? null : Clouddriver.accountOf(operation);
+    String account = operation == null ? null : ClouddriverOperations.accountOf(operation);
     if (account != null && isGroup.test(account)) {
       Checkpoint checkpoint = new Checkpoint();
       checkpoint.group = account;
@@ -80,7 +80,7 @@ final class OperationInputs {
   }
 
   private Object convert(String operation, Map<String, Object> input) throws ReflectiveOperationException {
-    return Clouddriver.call(Clouddriver.call(registry, FIND_CONVERTER, operation, Clouddriver.PROVIDER_NAME), CONVERT,
+    return Reflection.call(Reflection.call(registry, FIND_CONVERTER, operation, Clouddriver.PROVIDER_NAME), CONVERT,
         input);
   }
 

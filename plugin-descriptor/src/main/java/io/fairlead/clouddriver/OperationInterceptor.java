@@ -107,7 +107,7 @@ final class OperationInterceptor {
     for (int i = 0; arguments != null && i < arguments.length; i++) {
       if (arguments[i] instanceof List) {
         for (Object operation : (List<?>) arguments[i]) {
-          String account = Clouddriver.accountOf(operation);
+          String account = ClouddriverOperations.accountOf(operation);
           boolean isAgentOperation = account != null && isAgentAccount.test(account);
           // A resumed task would have to repeat or skip its other operations.
           Checkpoint checkpoint = ((List<?>) arguments[i]).size() == 1 ? inputs.take(operation) : null;
@@ -144,7 +144,7 @@ final class OperationInterceptor {
           checkpoint -> (GroupOperation) wrap(inputs.convert(checkpoint), checkpoint.group, lease, checkpoint)));
       log.info("Fairlead: resuming task {} of rollout {}", id, claim.path("rollout").asText());
       holds.startAgentTask(() -> leases.start(lease, () ->
-          Clouddriver.call(processor, "process", Clouddriver.PROVIDER_NAME, operations, UUID.randomUUID().toString())));
+          Reflection.call(processor, "process", Clouddriver.PROVIDER_NAME, operations, UUID.randomUUID().toString())));
     } catch (ReflectiveOperationException | RuntimeException e) {
       lease.state = TaskLease.State.RELEASED;
       log.warn("Fairlead: cannot resume task {}; releasing it for another Clouddriver: {}", id, e.getClass().getName());
@@ -154,10 +154,10 @@ final class OperationInterceptor {
   @SuppressWarnings("unchecked")
   private Object wrap(Object original, String account, TaskLease lease, Checkpoint checkpoint) {
     AtomicOperation<Object> operation = (AtomicOperation<Object>) original;
-    List<Map<?, ?>> manifests = Clouddriver.deployedManifests(operation);
+    List<Map<?, ?>> manifests = ClouddriverOperations.deployedManifests(operation);
     if (!isGroup.test(account)) {
       if (!manifests.isEmpty() && executor.get() != null) {
-        executor.get().deployHints.add(account, manifests, Clouddriver.versionedSetting(operation));
+        executor.get().deployHints.add(account, manifests, ClouddriverOperations.versionedSetting(operation));
       }
       return new ManifestValidation(bridge, BridgeRetry.DEFAULT, account, manifests).before(operation);
     }

@@ -20,18 +20,12 @@ import java.util.regex.Pattern;
  */
 final class Polls {
   private static final Pattern CUSTOM_KIND = Pattern.compile("/CustomKubernetes\\((.+)\\)\\[");
-  private static final ThreadLocal<Boolean> POLLING = ThreadLocal.withInitial(() -> false);
 
   /** Returns the protocol's {@code Account} message with a name, or null. */
   private final Function<String, JsonNode> findAccount;
 
   Polls(Function<String, JsonNode> findAccount) {
     this.findAccount = findAccount;
-  }
-
-  /** Reports whether this thread is polling an agent account. */
-  static boolean isPolling() {
-    return POLLING.get();
   }
 
   /** Returns a proxy for the bean that creates the caching agents of an account. The bean has no interface. */
@@ -75,13 +69,13 @@ final class Polls {
   private static Object poll(Credentials account, Object agent, Method loadData, Object[] arguments)
       throws ReflectiveOperationException {
     requireNamespaces(account);
-    POLLING.set(true);
+    PollScope.enter();
     try {
       Object result = loadData.invoke(agent, arguments);
       requireNamespaces(account); // Clouddriver refreshes the namespaces in the background.
       return result;
     } finally {
-      POLLING.remove();
+      PollScope.leave();
     }
   }
 

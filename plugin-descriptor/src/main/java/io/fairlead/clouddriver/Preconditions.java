@@ -8,14 +8,11 @@ import org.springframework.core.env.Environment;
 /** Checks the Clouddriver settings that the plugin requires. Each problem identifies the setting to change. */
 final class Preconditions {
   static final String INSTALL_GUIDE_URL = "https://github.com/fairlead/fairlead/blob/main/docs/install/README.md";
-  static final String IDENTITY_GUIDE_URL =
-      "https://github.com/fairlead/fairlead/blob/main/docs/secure/agent-identity.md#the-plugins-endpoint";
   /** The schemes that the bridge's package dsn accepts. */
   private static final Pattern SUPPORTED_URL =
       Pattern.compile("(?i)jdbc:(aws-wrapper:|p6spy:|otel:|tracing:)?(mysql|mariadb|postgresql):");
   /** Captures the start of a URL, which cannot contain credentials. */
   private static final Pattern SCHEME = Pattern.compile("(?s)(jdbc:(?:[\\w+-]+:){0,2}).*");
-  static final String SQL_CACHE = "sql";
 
   private Preconditions() {}
 
@@ -36,7 +33,8 @@ final class Preconditions {
     String url = env.getProperty("sql.connectionPools.default.jdbcUrl",
         env.getProperty("sql.connection-pools.default.jdbc-url", ""));
     // A value without the jdbc: prefix is a secret reference, which Clouddriver resolves later.
-    if (findCache(env).equals(SQL_CACHE) && url.startsWith("jdbc:") && !SUPPORTED_URL.matcher(url).lookingAt()) {
+    boolean usesSqlCache = findCache(env).equals(SelfCheck.SQL_CACHE);
+    if (usesSqlCache && url.startsWith("jdbc:") && !SUPPORTED_URL.matcher(url).lookingAt()) {
       problems.add("Clouddriver's database is not supported (sql.connectionPools.default.jdbcUrl begins with \""
           + SCHEME.matcher(url).replaceFirst("$1") + "\"); "
           + "the bridge supports only MySQL, MariaDB and PostgreSQL ("
@@ -49,7 +47,7 @@ final class Preconditions {
   static String findCache(Environment env) {
     // Clouddriver enables the SQL cache for any value of sql.cache.enabled other than false.
     if (isEnabled(env, "sql.enabled") && !isDisabled(env, "sql.cache.enabled", "false")) {
-      return SQL_CACHE;
+      return SelfCheck.SQL_CACHE;
     }
     return isDisabled(env, "redis.enabled", "true") || isDisabled(env, "redis.cache.enabled", "true") ? "memory"
         : "redis";

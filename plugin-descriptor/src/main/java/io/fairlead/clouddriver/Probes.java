@@ -1,12 +1,17 @@
 package io.fairlead.clouddriver;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import java.net.URISyntaxException;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.springframework.beans.factory.BeanFactory;
 import org.springframework.context.ApplicationEvent;
 import org.springframework.context.ApplicationListener;
 import org.springframework.core.env.Environment;
@@ -15,8 +20,8 @@ import org.springframework.core.env.Environment;
 final class Probes implements ApplicationListener<ApplicationEvent> {
   private static final Logger log = LoggerFactory.getLogger(Probes.class);
 
-  final CacheProbe cache = new CacheProbe(Probe::startThread, System::nanoTime);
-  final ServiceProbe tasks = new ServiceProbe(Probe::startThread, System::nanoTime);
+  private final CacheProbe cache = new CacheProbe(Probe::startThread, System::nanoTime);
+  private final ServiceProbe tasks = new ServiceProbe(Probe::startThread, System::nanoTime);
   private final ServiceProbe webServer = new ServiceProbe(Probe::startThread, System::nanoTime);
   private final Environment environment;
   private final Function<String, Object> httpClients;
@@ -32,20 +37,32 @@ final class Probes implements ApplicationListener<ApplicationEvent> {
   @Override
   public void onApplicationEvent(ApplicationEvent event) {
     // A stopping Clouddriver closes its port, and then waits up to ten minutes for its tasks.
-    if (Clouddriver.isShutdown(event, context)) {
+    if (WebServer.isShutdown(event, context)) {
       tasks.disable();
       webServer.disable();
       return;
     }
     try {
-      Object connector = Clouddriver.startedConnector(event);
+      Object connector = WebServer.startedConnector(event);
       if (connector != null) {
-        context = Clouddriver.call(event, "getApplicationContext");
-        webServer.enable(new WebServerCheck(Clouddriver.ownUrl(connector, environment), httpClients));
+        context = Reflection.call(event, "getApplicationContext");
+        webServer.enable(new WebServerCheck(WebServer.ownUrl(connector, environment), httpClients));
       }
     } catch (ReflectiveOperationException | URISyntaxException | RuntimeException | LinkageError e) {
       log.warn("Fairlead: cannot find the web server's address, so the bridge cannot check it: {}", e.toString());
     }
+  }
+
+  /** Enables the cache probe. {@code checkTables} throws if a table of one of the given types is unreadable. */
+  void enableCacheProbe(BeanFactory beans, Clouddriver clouddriver, Consumer<List<String>> checkTables) {
+    CacheSource source = clouddriver.hasCache() ? new CacheSource(beans, clouddriver, checkTables) : null;
+    cache.enable(source, environment.getProperty("sql.table-namespace", ""));
+  }
+
+  /** Enables the probe of the task repository. {@code warn} is called if the probe can only read. */
+  void enableTaskProbe(TaskRepository repository, BooleanSupplier hasReceivedOperation, Consumer<String> warn) {
+    BooleanSupplier isUsed = () -> SplitService.needsTasks(environment, hasReceivedOperation.getAsBoolean());
+    tasks.enable(new TaskRepositoryCheck(repository, isUsed, warn));
   }
 
   /** Starts the attempts that are due, after a {@code GetStatusResponse}. */

@@ -23,6 +23,7 @@ import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
 /** Routes Clouddriver's Kubernetes views to {@link FastReads}, and back to Clouddriver's code if those fail. */
@@ -83,7 +84,7 @@ final class ReadInterceptor implements AutoCloseable {
     Object result = bean;
     if (type.equals(cacheUtilsClass)) {
       cacheUtils = bean;
-    } else if (Clouddriver.isViewPostProcessor(bean)) {
+    } else if (isViewPostProcessor(bean)) {
       hasPostProcessors = true;
     } else if (providerClasses.contains(type) || type.equals(Clouddriver.SEARCH_PROVIDER)) {
       try {
@@ -96,6 +97,13 @@ final class ReadInterceptor implements AutoCloseable {
     }
     missingBeans.remove(type);
     return result;
+  }
+
+  /** Reports whether a bean is an extension that modifies clusters or server groups before they are returned. */
+  private static boolean isViewPostProcessor(Object bean) {
+    ClassLoader loader = bean.getClass().getClassLoader();
+    return ClassUtils.isPresent(Clouddriver.VIEW_POST_PROCESSOR, loader)
+        && ClassUtils.resolveClassName(Clouddriver.VIEW_POST_PROCESSOR, loader).isInstance(bean);
   }
 
   /** Enables fast reads. Call it after Clouddriver has created all beans. */

@@ -16,31 +16,31 @@ final class RunJobStatus {
   static boolean apply(Object result, HealthResult health) throws ReflectiveOperationException {
     JobStatus status = (JobStatus) result;
     if (status.getJobState() == JobState.Succeeded && (health.progressing || health.failed)) {
-      Clouddriver.call(kubernetesStatusOf(status), "setSucceeded", 0);
+      Reflection.call(kubernetesStatusOf(status), "setSucceeded", 0);
     }
     if (status.getJobState() != JobState.Failed && health.failed) {
       addFailedCondition(kubernetesStatusOf(status));
-      Clouddriver.call(status, "setReason", FAILURE_REASON);
+      Reflection.call(status, "setReason", FAILURE_REASON);
     }
     if (status.getJobState() != JobState.Succeeded && !health.isEmpty()) {
-      Clouddriver.call(status, "setMessage", health.appendTo((String) Clouddriver.call(status, "getMessage")));
+      Reflection.call(status, "setMessage", health.appendTo((String) Reflection.call(status, "getMessage")));
     }
     return status.getJobState() == JobState.Running;
   }
 
   /** Returns the V1JobStatus of the Job, after adding one if the Job has none. */
   private static Object kubernetesStatusOf(JobStatus status) throws ReflectiveOperationException {
-    Object job = Clouddriver.call(status, "getJob");
-    if (Clouddriver.call(job, "getStatus") == null) {
-      Clouddriver.call(job, "setStatus", Clouddriver.newArgument(job, "setStatus"));
+    Object job = Reflection.call(status, "getJob");
+    if (Reflection.call(job, "getStatus") == null) {
+      Reflection.call(job, "setStatus", Reflection.newArgument(job, "setStatus"));
     }
-    return Clouddriver.call(job, "getStatus");
+    return Reflection.call(job, "getStatus");
   }
 
   private static void addFailedCondition(Object kubernetesStatus) throws ReflectiveOperationException {
-    Object condition = Clouddriver.newArgument(kubernetesStatus, "addConditionsItem");
-    Clouddriver.call(condition, "setType", "Failed");
-    Clouddriver.call(condition, "setStatus", "True");
-    Clouddriver.call(kubernetesStatus, "addConditionsItem", condition);
+    Object condition = Reflection.newArgument(kubernetesStatus, "addConditionsItem");
+    Reflection.call(condition, "setType", "Failed");
+    Reflection.call(condition, "setStatus", "True");
+    Reflection.call(kubernetesStatus, "addConditionsItem", condition);
   }
 }

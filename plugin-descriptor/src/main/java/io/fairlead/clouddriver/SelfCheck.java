@@ -18,13 +18,16 @@ import org.slf4j.LoggerFactory;
  * "fairlead doctor".
  *
  * <p>To check the path of commands, it lists the namespaces of a temporary account that Clouddriver never stores.
- * {@link AgentJobExecutor} answers that command itself, so the result does not depend on the bridge.
+ * The plugin's executor answers that command itself, so the result does not depend on the bridge.
  */
 final class SelfCheck {
   static final String UNSUPPORTED_RELEASE_FIX =
       "upgrade Fairlead, or use a Spinnaker release that docs/reference/support-matrix.md lists";
+  /** The value of the protocol's {@code SelfCheck.cache} for the SQL cache. */
+  static final String SQL_CACHE = "sql";
+
   /** No account can have this executable, because account names cannot contain a slash. */
-  private static final String EXECUTABLE = AgentJobExecutor.SCHEME + "fairlead/self-check";
+  private static final String EXECUTABLE = Clouddriver.AGENT_SCHEME + "fairlead/self-check";
   /** The temporary account has the fields that the bridge sets for every account. */
   static final Map<String, Object> ACCOUNT_DEFINITION = Map.of("name", "fairlead-self-check",
       "kubectlExecutable", EXECUTABLE, "cacheThreads", 0, "checkPermissionsOnStartup", false, "metrics", false);
@@ -67,7 +70,7 @@ final class SelfCheck {
     Throwable failure = null;
     try {
       listNamespaces.accept(account);
-    } catch (Clouddriver.MissingMethodException e) {
+    } catch (Reflection.MissingMethodException e) {
       return reportUnknown(e);
     } catch (RuntimeException | LinkageError e) {
       failure = e;
@@ -119,13 +122,13 @@ final class SelfCheck {
     this.orcaError = orcaError;
   }
 
-  /** Records which code reads cached views, and why fast reads do not. */
-  void setReadPath(ReadInterceptor.ReadPath path, String reason) {
+  /** Records the protocol's {@code ReadPath}, without its prefix, and why fast reads are inactive. */
+  void setReadPath(String path, String reason) {
     readPath = Map.of("readPath", "READ_PATH_" + path, "readPathError", reason);
   }
 
   boolean usesSqlCache() {
-    return cache.equals(Preconditions.SQL_CACHE);
+    return cache.equals(SQL_CACHE);
   }
 
   /** Returns why agent accounts do not work, or null. */

@@ -19,6 +19,8 @@ final class Settings {
   static final String PREFIX = "spinnaker.extensibility.plugins.Fairlead.Bridge.config.";
   private static final List<String> KEYS = List.of("bridge", "secretFile", "certificateFile", "keyFile", "caFile",
       "stateDir", "startTimeoutSeconds", "fastReads", "holds.enabled", "holds.timeout", "holds.max-concurrent");
+  private static final String IDENTITY_GUIDE_URL =
+      "https://github.com/fairlead/fairlead/blob/main/docs/secure/agent-identity.md#the-plugins-endpoint";
   private static final String DEFAULT_BRIDGE = "http://127.0.0.1:9092";
 
   /** Base URL of the bridge's plugin endpoint. */
@@ -89,14 +91,16 @@ final class Settings {
     if (!https) {
       return isLoopback(address.getHost()) ? List.of()
           : List.of(PREFIX + "bridge: \"" + bridge + "\" is outside this pod and requires mutual TLS. "
-          + "Use https://, set plugin.mutualTLS on the bridge, and set certificateFile, keyFile, and caFile on the plugin (" + Preconditions.IDENTITY_GUIDE_URL + ")");
+          + "Use https://, set plugin.mutualTLS on the bridge, "
+          + "and set certificateFile, keyFile, and caFile on the plugin ("
+          + IDENTITY_GUIDE_URL + ")");
     }
     List<String> problems = new ArrayList<>();
     for (String name : List.of("certificateFile", "keyFile", "caFile")) {
       if (optionalPath(env, name) == null) {
         problems.add(PREFIX + name + ": required when the bridge address uses https; "
             + "run \"fairlead plugin certificate\" to create the certificate, key, and CA files ("
-            + Preconditions.IDENTITY_GUIDE_URL + ")");
+            + IDENTITY_GUIDE_URL + ")");
       }
     }
     return problems;

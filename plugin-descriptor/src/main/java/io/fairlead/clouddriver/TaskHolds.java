@@ -157,7 +157,7 @@ final class TaskHolds {
     if (signals.containsKey(task.getId()) || GroupOperation.isRollout(task)) {
       return true;
     }
-    Set<String> accounts = Clouddriver.accountsInLog(task);
+    Set<String> accounts = ClouddriverOperations.accountsInLog(task);
     return !accounts.isEmpty() && accounts.stream().allMatch(isAgentAccount);
   }
 }

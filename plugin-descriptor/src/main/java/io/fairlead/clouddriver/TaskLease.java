@@ -69,7 +69,7 @@ final class TaskLease {
     resumeEntry = "resuming the rollout, because its Clouddriver stopped or was disconnected (lease "
         + UUID.randomUUID().toString().substring(0, 8) + ")";
     task.updateStatus(RESUME_PHASE, resumeEntry);
-    Clouddriver.takeOwnership(task, GroupOperation.PHASE);
+    ClouddriverOperations.takeOwnership(task, GroupOperation.PHASE);
     return earlier;
   }
 

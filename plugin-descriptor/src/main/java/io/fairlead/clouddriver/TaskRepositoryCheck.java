@@ -61,19 +61,19 @@ final class TaskRepositoryCheck implements Callable<Answer> {
   private static Runnable findWrite(Object repository) throws ReflectiveOperationException {
     switch (repository.getClass().getSimpleName()) {
       case "DualTaskRepository":
-        return findWrite(Clouddriver.readField(repository, "primary"));
+        return findWrite(Reflection.readField(repository, "primary"));
       case "SqlTaskRepository":
         return findSqlWrite(repository);
       case "RedisTaskRepository":
-        return findRedisWrite(Clouddriver.readField(repository, "redisClientDelegate"));
+        return findRedisWrite(Reflection.readField(repository, "redisClientDelegate"));
       default:
         return () -> {}; // The tasks are in memory, or in the store of another plugin.
     }
   }
 
   private static Runnable findSqlWrite(Object repository) throws ReflectiveOperationException {
-    DSLContext jooq = (DSLContext) Clouddriver.readField(repository, "jooq");
-    Object pool = Clouddriver.readField(repository, "poolName");
+    DSLContext jooq = (DSLContext) Reflection.readField(repository, "jooq");
+    Object pool = Reflection.readField(repository, "poolName");
     Class<?> selectorType = Class.forName(Clouddriver.POOL_SELECTOR, true, repository.getClass().getClassLoader());
     Object selector = selectorType.getField("INSTANCE").get(null);
     Method selectPool = selectorType.getMethod("set", String.class);

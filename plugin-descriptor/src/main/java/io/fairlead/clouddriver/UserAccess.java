@@ -61,7 +61,7 @@ final class UserAccess {
 
   private boolean readStatus(String getter) {
     try {
-      return fiatStatus != null && (Boolean) Clouddriver.call(fiatStatus, getter);
+      return fiatStatus != null && (Boolean) Reflection.call(fiatStatus, getter);
     } catch (ReflectiveOperationException e) {
       return false;
     }
@@ -78,7 +78,7 @@ final class UserAccess {
       return UNKNOWN;
     }
     try {
-      if ((Boolean) Clouddriver.call(fiatStatus, "isEnabled")) {
+      if ((Boolean) Reflection.call(fiatStatus, "isEnabled")) {
         return lookUpInFiat(currentUser());
       }
       return Map.of("source", "SOURCE_ACCOUNTS_HEADER",
@@ -100,15 +100,15 @@ final class UserAccess {
     if (user.equals(ANONYMOUS)) {
       return Map.of("source", "SOURCE_FIAT"); // Clouddriver's background threads must not wait for Fiat.
     }
-    Object view = Clouddriver.call(fiatEvaluator, "getPermission", user);
-    if (view == null || (Boolean) Clouddriver.call(view, "isLegacyFallback")) {
+    Object view = Reflection.call(fiatEvaluator, "getPermission", user);
+    if (view == null || (Boolean) Reflection.call(view, "isLegacyFallback")) {
       return UNKNOWN;
     }
     Set<String> roles = new TreeSet<>();
-    for (Object role : (Collection<?>) Clouddriver.call(view, "getRoles")) {
-      roles.add((String) Clouddriver.call(role, "getName"));
+    for (Object role : (Collection<?>) Reflection.call(view, "getRoles")) {
+      roles.add((String) Reflection.call(role, "getName"));
     }
-    return Map.of("source", "SOURCE_FIAT", "admin", Clouddriver.call(view, "isAdmin"), "roles", roles);
+    return Map.of("source", "SOURCE_FIAT", "admin", Reflection.call(view, "isAdmin"), "roles", roles);
   }
 
   private String currentUser() {

@@ -7,7 +7,6 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import com.netflix.spinnaker.cats.agent.Agent;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,11 +14,8 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collection;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterEach;
@@ -284,13 +280,12 @@ class AccountSourceTest {
     bridge.stop();
     eventually(() -> accounts.problem() != null);
     assertEquals("a", names(source));
-    assertFalse(HealthReport.of(accounts, new SelfCheck()).up);
     bridge.start();
     bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
     eventually(() -> names(source).equals("a b"));
     eventually(() -> accounts.status() != null);
-    assertTrue(HealthReport.of(accounts, new SelfCheck()).up);
-    assertEquals(3, HealthReport.of(accounts, new SelfCheck()).details.get("agents"));
+    assertNull(accounts.problem());
+    assertEquals(3, accounts.status().path("agents").asInt());
   }
 
   @Test
@@ -329,46 +324,5 @@ class AccountSourceTest {
     bridge.start();
     bridge.accountLists.add(FakeBridge.list(true, "a"));
     eventually(() -> names(source).equals("a stock"));
-  }
-
-  public interface Cleanup {
-    void run();
-
-    String getAgentType();
-  }
-
-  @Test
-  void cleanupSeesPlaceholdersAndRequiresFreshCompleteList() throws Exception {
-    CleanupGuard guard = new CleanupGuard(new BridgeClient(bridge.settings()));
-    List<String> seen = new ArrayList<>();
-    Cleanup cleanup = (Cleanup) guard.wrap(new Cleanup() {
-      @Override
-      public void run() {
-        Collection<Agent> agents = guard.getAgents();
-        seen.add(agents.stream().map(Agent::getAgentType).collect(Collectors.joining(" ")));
-        assertEquals(1, bridge.holdReleased.getCount(), "new accounts are held as long as it runs");
-      }
-
-      @Override
-      public String getAgentType() {
-        return "cleanup";
-      }
-    });
-    assertEquals("cleanup", cleanup.getAgentType());
-    bridge.heldList = FakeBridge.list(false, "a");
-    cleanup.run();
-    assertEquals(List.of(), seen);
-    assertTrue(bridge.holdReleased.await(10, TimeUnit.SECONDS), "new accounts are let go");
-    bridge.holdReleased = new CountDownLatch(1);
-    bridge.heldList = FakeBridge.list(true, "a", "b");
-    // The cleanup must not reuse an earlier list, but request a new one from the bridge.
-    bridge.status = 503;
-    cleanup.run();
-    assertEquals(List.of(), seen);
-    bridge.status = 200;
-    cleanup.run();
-    assertEquals(List.of("a/Core b/Core"), seen);
-    assertEquals(Set.of(), guard.getAgents(), "schedulers would schedule them");
-    assertTrue(bridge.holdReleased.await(10, TimeUnit.SECONDS), "new accounts are let go");
   }
 }

@@ -2,11 +2,9 @@ package io.fairlead.clouddriver;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.fasterxml.jackson.databind.JsonNode;
-import io.fairlead.clouddriver.reads.TableCheck;
 import java.sql.SQLException;
 import java.util.List;
 import java.util.Map;
@@ -102,15 +100,5 @@ class CacheProbeTest implements CacheProbe.Source {
     assertEquals("false", exchange(ROW).at("/cacheProbeResult/found").asText());
     onLookup = () -> {};
     assertEquals("true", exchange(ROW).at("/cacheProbeResult/found").asText());
-  }
-
-  @Test
-  void tableCheckFailsForOneUnreadableTable() throws SQLException {
-    try (FakeSqlCache sql = new FakeSqlCache()) {
-      List<String> types = List.of("clusters", "pod");
-      TableCheck.run(sql.database(), types);
-      sql.execute("DROP TABLE pod_rel");
-      assertThrows(RuntimeException.class, () -> TableCheck.run(sql.database(), types));
-    }
   }
 }

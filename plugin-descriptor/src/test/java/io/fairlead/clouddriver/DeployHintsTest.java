@@ -10,6 +10,10 @@ import org.junit.jupiter.api.Test;
 import org.slf4j.MDC;
 
 class DeployHintsTest {
+  static final Map<?, ?> SECRET = Map.of("apiVersion", "v1", "kind", "Secret", "data", Map.of("key", "secret"),
+      "metadata", Map.of("name", "db", "namespace", "shop", "labels", Map.of("a", "b"),
+          "annotations", Map.of("fairlead.io/wait", true, "example.com/copy", "secret")));
+
   final DeployHints hints = new DeployHints();
 
   @AfterEach
@@ -20,7 +24,7 @@ class DeployHintsTest {
   @Test
   void passesOnlyNamesOnceToTheSameTask() {
     MDC.put(RequestContext.EXECUTION, "execution:stage:2");
-    hints.add("prod", List.of(ManifestValidationTest.ANNOTATED), false);
+    hints.add("prod", List.of(SECRET), false);
     assertNull(hints.take("staging"));
     MDC.put(RequestContext.EXECUTION, "execution:other:2");
     assertNull(hints.take("prod"));
@@ -34,7 +38,7 @@ class DeployHintsTest {
 
   @Test
   void ignoresRequestsWithoutAnExecution() {
-    hints.add("prod", List.of(ManifestValidationTest.ANNOTATED), null);
+    hints.add("prod", List.of(SECRET), null);
     assertNull(hints.take("prod"));
   }
 }

@@ -129,7 +129,7 @@ final class FakeSqlCache implements ConnectionProvider, AutoCloseable {
       }
       if (expectsFastReads && method.getName().equals("prepareStatement")) {
         assertTrue(currentTimeout() > 0, "a query has no timeout");
-        assertFalse((Boolean) Clouddriver.call(connection, "getAutoCommit"), "a query runs outside a transaction");
+        assertFalse((Boolean) Reflection.call(connection, "getAutoCommit"), "a query runs outside a transaction");
         queries.add((String) arguments[0]);
         onQuery.accept((String) arguments[0]);
       }

@@ -50,7 +50,7 @@ class HoldSettingsTest {
       env.getPropertySources()
           .addFirst(new MapPropertySource("test", Map.of("ok-http-client.read-timeout-ms", configuredMs)));
       assertEquals(Duration.ofSeconds(seconds),
-          HoldSettings.read(env, Clouddriver.orcaReadTimeout(env), errors::add).rolloutTimeout);
+          HoldSettings.read(env, HoldSettings.orcaReadTimeout(env), errors::add).rolloutTimeout);
     });
   }
 }

@@ -1,13 +1,9 @@
 package io.fairlead.clouddriver;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.netflix.spinnaker.cats.cache.Cache;
-import com.netflix.spinnaker.cats.cache.DefaultCacheData;
-import com.netflix.spinnaker.cats.provider.ProviderCache;
-import com.netflix.spinnaker.cats.provider.ProviderRegistry;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.PrintWriter;
@@ -20,7 +16,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
@@ -32,7 +27,6 @@ import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
-import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 import org.springframework.util.ReflectionUtils;
 
 /** Runs the compiled plugin with a Cache interface that is recompiled to return sets instead of collections. */
@@ -58,7 +52,7 @@ class NarrowedCacheTest {
   @Test
   void linksToNoSpinnakerMethodThatReturnsACollection() throws Exception {
     List<String> arguments = new ArrayList<>(List.of("-v", "-p"));
-    try (Stream<Path> files = Files.walk(locationOf(Hooks.class))) {
+    try (Stream<Path> files = Files.walk(locationOf(ReadInterceptor.class))) {
       files.map(Path::toString).filter(name -> name.endsWith(".class")).forEach(arguments::add);
     }
     String constants = runTool("javap", arguments);
@@ -109,25 +103,6 @@ class NarrowedCacheTest {
         interceptor.check();
         assertEquals(List.of("FAST", "FAST"), paths);
       }
-    }
-  }
-
-  public static class ProbeScenario implements Executable {
-    @Override
-    public void execute() throws Exception {
-      ProviderCache cache = Proxies.wrap(ProviderCache.class, (method, arguments) -> {
-        if (method.getName().equals("getAll")) {
-          return Set.of(new DefaultCacheData("marker", Map.of("sequence", 7), Map.of()));
-        }
-        return ((Collection<?>) arguments[1]).stream().filter("stored"::equals).collect(Collectors.toSet());
-      });
-      DefaultListableBeanFactory beans = new DefaultListableBeanFactory();
-      beans.registerSingleton("registry", Proxies.wrap(ProviderRegistry.class, (method, arguments) -> cache));
-      Clouddriver clouddriver = new Clouddriver(beans);
-
-      assertTrue(clouddriver.hasCacheRow("pod", "stored"));
-      assertFalse(clouddriver.hasCacheRow("pod", "missing"));
-      assertEquals(Map.of("marker", 7L), clouddriver.readMarkers("probe", List.of()));
     }
   }
 

@@ -136,11 +136,11 @@ class OperationInterceptorTest {
 
   @Test
   void findsTheAccountOfKubernetesOperationsOnly() {
-    assertEquals("demo", Clouddriver.accountOf(new FakeOperation("demo", null)));
-    assertEquals("demo", Clouddriver.accountOf(new FakeOperation.Subclass("demo")));
-    assertNull(Clouddriver.accountOf(new FakeOperation(null, null)));
-    assertNull(Clouddriver.accountOf(new FakeOperation.Description()), "it has no field \"description\"");
-    assertNull(Clouddriver.accountOf(new OtherProviderOperation()));
+    assertEquals("demo", ClouddriverOperations.accountOf(new FakeOperation("demo", null)));
+    assertEquals("demo", ClouddriverOperations.accountOf(new FakeOperation.Subclass("demo")));
+    assertNull(ClouddriverOperations.accountOf(new FakeOperation(null, null)));
+    assertNull(ClouddriverOperations.accountOf(new FakeOperation.Description()), "it has no field \"description\"");
+    assertNull(ClouddriverOperations.accountOf(new OtherProviderOperation()));
   }
 
   @Test

@@ -18,7 +18,8 @@ class SelfCheckTest {
   final SelfCheck check = new SelfCheck();
 
   boolean run(Consumer<Credentials> listNamespaces) {
-    return check.checkCommands(() -> AccountReloaderTest.credentials("temporary"), listNamespaces);
+    Credentials account = Proxies.wrap(Credentials.class, (method, arguments) -> "temporary");
+    return check.checkCommands(() -> account, listNamespaces);
   }
 
   JsonNode message() {

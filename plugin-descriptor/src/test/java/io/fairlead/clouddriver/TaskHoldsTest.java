@@ -164,7 +164,7 @@ class TaskHoldsTest {
   void readsAccountNamesWithSpacesFromTheTaskLog() {
     for (String line : List.of("Beginning deployment of manifests in account Prod EU Inc. ...",
         "Starting scale operation in account Prod EU Inc....")) {
-      assertEquals(Set.of("Prod EU Inc."), Clouddriver.accountsInLog(remoteTask("OPERATION", line)), line);
+      assertEquals(Set.of("Prod EU Inc."), ClouddriverOperations.accountsInLog(remoteTask("OPERATION", line)), line);
     }
   }
 

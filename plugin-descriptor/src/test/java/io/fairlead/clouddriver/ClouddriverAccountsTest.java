@@ -11,18 +11,18 @@ import org.junit.jupiter.api.Test;
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 
 /** Uses fakes of the types that are specific to Clouddriver 1.26. */
-class ClouddriverTest {
+class ClouddriverAccountsTest {
   @Test
   void findsAndParsesAccountsInOldReleases() throws Exception {
     DefaultListableBeanFactory beans = new DefaultListableBeanFactory();
     beans.registerSingleton("properties", new KubernetesConfigurationProperties());
     beans.registerSingleton("factory", new KubernetesCredentials.Factory());
-    Clouddriver clouddriver = new Clouddriver(beans);
-    CredentialsDefinition account = (CredentialsDefinition) clouddriver.configuredAccounts().get(0);
-    assertEquals("stock", clouddriver.parser().parse(account).getName());
+    ClouddriverAccounts accounts = new ClouddriverAccounts(beans, new Clouddriver(beans));
+    CredentialsDefinition account = (CredentialsDefinition) accounts.configuredAccounts().get(0);
+    assertEquals("stock", accounts.parser().parse(account).getName());
     ManagedAccount nameless = new ManagedAccount();
     nameless.name = "";
     assertEquals("Account name for Kubernetes provider missing.",
-        assertThrows(IllegalStateException.class, () -> clouddriver.parser().parse(nameless)).getMessage());
+        assertThrows(IllegalStateException.class, () -> accounts.parser().parse(nameless)).getMessage());
   }
 }
