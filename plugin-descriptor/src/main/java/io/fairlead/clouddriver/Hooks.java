@@ -2,6 +2,35 @@ package io.fairlead.clouddriver;
 
 import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import com.netflix.spinnaker.clouddriver.jobs.JobExecutor;
+import io.fairlead.clouddriver.accounts.AccountHooks;
+import io.fairlead.clouddriver.accounts.AccountWatcher;
+import io.fairlead.clouddriver.caching.CleanupGuard;
+import io.fairlead.clouddriver.caching.Polls;
+import io.fairlead.clouddriver.checks.HeaderReport;
+import io.fairlead.clouddriver.checks.HealthIndicators;
+import io.fairlead.clouddriver.checks.HealthReport;
+import io.fairlead.clouddriver.checks.Probes;
+import io.fairlead.clouddriver.core.Beans;
+import io.fairlead.clouddriver.core.BridgeClient;
+import io.fairlead.clouddriver.core.BridgeRetry;
+import io.fairlead.clouddriver.core.Clouddriver;
+import io.fairlead.clouddriver.core.SelfCheck;
+import io.fairlead.clouddriver.core.Settings;
+import io.fairlead.clouddriver.core.UserAccess;
+import io.fairlead.clouddriver.deck.DeckViews;
+import io.fairlead.clouddriver.deck.GroupSearch;
+import io.fairlead.clouddriver.execute.AgentJobExecutor;
+import io.fairlead.clouddriver.fiat.FiatClient;
+import io.fairlead.clouddriver.fiat.FiatMonitor;
+import io.fairlead.clouddriver.health.DeckStatus;
+import io.fairlead.clouddriver.health.StatusInterceptor;
+import io.fairlead.clouddriver.holds.HoldLimiter;
+import io.fairlead.clouddriver.holds.HoldSettings;
+import io.fairlead.clouddriver.reads.ReadHooks;
+import io.fairlead.clouddriver.rollout.RolloutHooks;
+import io.fairlead.clouddriver.sql.QueryListener;
+import io.fairlead.clouddriver.sql.SqlSyntax;
+import io.fairlead.clouddriver.sql.TaskOrder;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -74,7 +103,7 @@ final class Hooks implements BeanPostProcessor {
     Beans.register(beans, "fairleadControllerCheck", SmartInitializingSingleton.class, () -> this::reportMissingHooks);
     Beans.register(beans, "fairleadProbes", Probes.class, () -> probes);
     // Probes start after Clouddriver has created all beans, so that they cannot interfere with its startup.
-    Beans.register(beans, "fairleadProbeStarter", SmartInitializingSingleton.class, () -> this::enableProbes);
+    Beans.register(beans, "fairleadCacheProbe", SmartInitializingSingleton.class, () -> this::enableProbes);
     readHooks.registerBeans(() -> accounts().snapshot()::isAgentAccount, isAgentAccount.or(accountHooks::isLoaded));
 
     // Add the post-processor directly, not as a bean, so that it sees every bean.

@@ -4,6 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.netflix.spinnaker.kork.plugins.api.spring.PrivilegedSpringPlugin;
+import io.fairlead.clouddriver.core.FakeBridge;
+import io.fairlead.clouddriver.core.Settings;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.net.URL;
@@ -90,6 +92,15 @@ class FairleadPluginTest {
     List<String> beans =
         List.of(start(name -> name.startsWith("org.springframework.boot."), SQL_CACHE).getBeanDefinitionNames());
     assertTrue(beans.contains("fairleadAccounts") && !beans.contains("fairleadHealthIndicator"), beans.toString());
+  }
+
+  @Test
+  void keepsTheReleasedBeanNames() throws Exception {
+    Set<String> released = Set.of("fairleadAccounts", "fairleadAccountSource", "fairleadAnchors",
+        "fairleadBuiltInReporter", "fairleadControllerCheck", "fairleadFiatMonitor", "fairleadHeaderReport",
+        "fairleadHealthIndicator", "fairleadInspections", "fairleadProbes", "fairleadCacheProbe", "fairleadReads",
+        "fairleadReadsStarter", "fairleadReloader", "fairleadStageReporter", "fairleadStorage", "fairleadTaskLeases");
+    assertEquals(released, Set.of(start(name -> false, SQL_CACHE).getBeanDefinitionNames()));
   }
 
   @Test

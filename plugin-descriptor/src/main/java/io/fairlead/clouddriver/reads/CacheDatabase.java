@@ -6,7 +6,7 @@ import java.util.function.UnaryOperator;
 import org.jooq.ConnectionProvider;
 
 /** The database of Clouddriver's SQL cache, reached through Clouddriver's own connection pool. */
-public final class CacheDatabase {
+final class CacheDatabase {
   private static final String MYSQL_MISSING_TABLE_STATE = "42S02";
 
   final ConnectionProvider connections;
@@ -16,7 +16,7 @@ public final class CacheDatabase {
   private final Set<String> typesWithTable = ConcurrentHashMap.newKeySet();
 
   /** rowTables and linkTables return Clouddriver's table name for a type. */
-  public CacheDatabase(ConnectionProvider connections, boolean isPostgres, UnaryOperator<String> rowTables,
+  CacheDatabase(ConnectionProvider connections, boolean isPostgres, UnaryOperator<String> rowTables,
       UnaryOperator<String> linkTables) {
     this.connections = connections;
     this.isPostgres = isPostgres;

@@ -15,7 +15,7 @@ import java.util.function.Predicate;
 import java.util.function.Supplier;
 
 /** Serves the calls of Clouddriver's view providers, and the reads that those providers make. */
-public final class FastReads {
+final class FastReads {
   private static final long MAX_MODEL_BYTES = 384L << 20;
   private static final int HEAP_FRACTION = 8;
   private static final String SCHEMA_OR_ACCESS_STATE_CLASS = "42";
@@ -40,7 +40,7 @@ public final class FastReads {
   private volatile boolean sharesServerGroups = true;
 
   /** clouddriverSearch is the original Cache.filterIdentifiers. */
-  public FastReads(CacheDatabase database, Supplier<Predicate<String>> agentAccounts, LongSupplier clockMillis,
+  FastReads(CacheDatabase database, Supplier<Predicate<String>> agentAccounts, LongSupplier clockMillis,
       BiFunction<String, String, Collection<String>> clouddriverSearch) {
     this.database = database;
     this.agentAccounts = agentAccounts;
@@ -49,12 +49,12 @@ public final class FastReads {
   }
 
   /** Reports whether {@link #callProvider} serves a provider's method. */
-  public static boolean serves(String method) {
+  static boolean serves(String method) {
     return BYTES_PER_ROW.containsKey(method) || method.equals(LIST_APPLICATIONS) || SEARCHES.contains(method);
   }
 
   /** Returns why Clouddriver cannot read revisions, or nothing. Throws if the failure may be transient. */
-  public Optional<String> checkDatabase() {
+  Optional<String> checkDatabase() {
     Optional<String> problem = Optional.empty();
     try (SqlSession session = new SqlSession(database)) {
       Revisions.checkAccess(session);
@@ -69,12 +69,12 @@ public final class FastReads {
   }
 
   /** Stops requests from sharing the models of server groups, because an extension may modify them for one user. */
-  public void stopSharingServerGroups() {
+  void stopSharingServerGroups() {
     sharesServerGroups = false;
   }
 
   /** Returns the result of a provider's method. It may run the original method several times. */
-  public Object callProvider(String method, List<Object> arguments, Supplier<Object> original) {
+  Object callProvider(String method, List<Object> arguments, Supplier<Object> original) {
     Function<RowSource, Object> provider = source -> {
       currentSource.set(source);
       try {
@@ -99,7 +99,7 @@ public final class FastReads {
 
   /** Returns the result of a method of Clouddriver's Cache interface. */
   @SuppressWarnings("unchecked")
-  public Object callCache(String method, Object[] arguments, Supplier<Object> original) {
+  Object callCache(String method, Object[] arguments, Supplier<Object> original) {
     RowSource source = currentSource.get();
     if (source == null) {
       // Clouddriver returns nothing for a missing table too, but only after it has retried the query with delays.
@@ -128,7 +128,7 @@ public final class FastReads {
   }
 
   /** Reports whether a type is known to have no table. */
-  public boolean isTableMissing(String type) {
+  boolean isTableMissing(String type) {
     try (SqlSession session = new SqlSession(database)) {
       return !session.hasTable(type);
     } catch (RuntimeException e) {

@@ -1,5 +1,6 @@
 package io.fairlead.clouddriver.reads;
 
+import io.fairlead.clouddriver.sql.NetworkTimeout;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;

@@ -1,5 +1,6 @@
 package io.fairlead.clouddriver.reads;
 
+import io.fairlead.clouddriver.sql.NetworkTimeout;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;

@@ -4,11 +4,11 @@ import java.util.List;
 import java.util.StringJoiner;
 
 /** Tests cache tables with one statement that reads no rows. Clouddriver's own reads hide their errors. */
-public final class TableCheck {
+final class TableCheck {
   private TableCheck() {}
 
   /** Throws unless Clouddriver can read the rows and the links of all types. The list must not be empty. */
-  public static void run(CacheDatabase database, List<String> types) {
+  static void run(CacheDatabase database, List<String> types) {
     StringJoiner query = new StringJoiner(" UNION ALL ");
     for (String type : types) {
       query.add("SELECT 1 FROM " + database.rowTable(type) + " WHERE 1 = 0 AND id = '' AND body = ''");

@@ -1,5 +1,6 @@
 /**
  * Fast reads: runs Clouddriver's own Kubernetes view providers, but only on the rows that have changed.
+ * {@link io.fairlead.clouddriver.reads.ReadHooks} is the entry point.
  *
  * <p>Invariants:
  * <ul>

@@ -1,0 +1,32 @@
+package io.fairlead.clouddriver.accounts;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+
+/**
+ * The state of agent accounts at one moment.
+ *
+ * <p>Clouddriver's loader reads two complementary lists: stored accounts and the bridge's accounts. An account that
+ * moves between them during a load could be missing from both, and pipelines would not find it. Each load therefore
+ * uses one snapshot ({@link AccountWatcher#runLoad}).
+ */
+public final class AccountSnapshot {
+  /** The protocol's {@code Account} messages, by name. */
+  public final Map<String, JsonNode> accounts;
+  private final Capture capture;
+  private final Set<String> pending;
+
+  AccountSnapshot(Map<String, JsonNode> accounts, Capture capture, Set<String> pending) {
+    this.accounts = accounts;
+    this.capture = capture;
+    this.pending = new TreeSet<>(pending);
+  }
+
+  /** Reports whether agents serve this built-in account or are about to. */
+  public boolean isAgentAccount(String name) {
+    return accounts.containsKey(name) && !BuiltInAccounts.isTentative(accounts.get(name))
+        || capture.isClaimed(name) || pending.contains(name);
+  }
+}

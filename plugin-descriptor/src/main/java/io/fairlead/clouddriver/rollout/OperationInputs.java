@@ -1,0 +1,103 @@
+package io.fairlead.clouddriver.rollout;
+
+import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
+import io.fairlead.clouddriver.core.Clouddriver;
+import io.fairlead.clouddriver.core.Proxies;
+import io.fairlead.clouddriver.core.Reflection;
+import io.fairlead.clouddriver.core.RequestContext;
+import io.fairlead.clouddriver.core.Subclasses;
+import java.lang.reflect.Field;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.WeakHashMap;
+import java.util.function.Predicate;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import org.springframework.util.ReflectionUtils;
+
+/**
+ * Records the input from which Clouddriver converts each operation on a group, and converts that input again in another
+ * process. The input has passed Clouddriver's preprocessors, validation and authorization, so these do not run again.
+ * The bridge still checks the user's current permissions before it changes each member.
+ */
+final class OperationInputs {
+  private static final String FIND_CONVERTER = "getAtomicOperationConverter", CONVERT = "convertOperation";
+  private static final Logger log = LoggerFactory.getLogger(OperationInputs.class);
+
+  private final Predicate<String> isGroup;
+  private final Map<Object, Checkpoint> checkpoints = Collections.synchronizedMap(new WeakHashMap<>());
+  private volatile Object registry;
+
+  OperationInputs(Predicate<String> isGroup) {
+    this.isGroup = isGroup;
+  }
+
+  /** Wraps the converters of Clouddriver's OperationsService. Returns false if the service has no registry. */
+  boolean install(Object service) {
+    Field field = ReflectionUtils.findField(service.getClass(), "atomicOperationsRegistry");
+    if (field == null || !field.getType().isInterface()) {
+      return false;
+    }
+    ReflectionUtils.makeAccessible(field);
+    registry = ReflectionUtils.getField(field, service);
+    ReflectionUtils.setField(field, service, Proxies.wrap(field.getType(), (method, arguments) -> {
+      Object result = method.invoke(registry, arguments);
+      return method.getName().equals(FIND_CONVERTER) && Clouddriver.isKubernetesClass(result.getClass())
+          ? wrap(result, (String) arguments[0]) : result;
+    }));
+    return true;
+  }
+
+  /** Returns a subclass of the converter, because Clouddriver selects preprocessors by its declared return types. */
+  private Object wrap(Object converter, String name) {
+    try {
+      return Subclasses.afterCall(converter, CONVERT, (arguments, operation) -> record(name, arguments[0], operation));
+    } catch (LinkageError | RuntimeException e) {
+      log.warn("Fairlead: cannot extend {}, so its rollouts fail when Clouddriver restarts: {}", converter.getClass(),
+          e.toString());
+      return converter;
+    }
+  }
+
+  @SuppressWarnings("unchecked")
+  private Object record(String name, Object input, Object operation) {
+    String account = operation == null ? null : ClouddriverOperations.accountOf(operation);
+    if (account != null && isGroup.test(account)) {
+      Checkpoint checkpoint = new Checkpoint();
+      checkpoint.group = account;
+      checkpoint.operation = name;
+      checkpoint.input = (Map<String, Object>) input;
+      checkpoint.headers = RequestContext.headers();
+      checkpoints.put(operation, checkpoint);
+    }
+    return operation;
+  }
+
+  /** Returns the first checkpoint of an operation, or null if its input is unknown. */
+  Checkpoint take(Object operation) {
+    return checkpoints.remove(operation);
+  }
+
+  /** Returns a new operation for a checkpoint. */
+  Object convert(Checkpoint checkpoint) throws ReflectiveOperationException {
+    return convert(checkpoint.operation, checkpoint.input);
+  }
+
+  private Object convert(String operation, Map<String, Object> input) throws ReflectiveOperationException {
+    return Reflection.call(Reflection.call(registry, FIND_CONVERTER, operation, Clouddriver.PROVIDER_NAME), CONVERT,
+        input);
+  }
+
+  /** Returns the operation of a checkpoint for another resource, such as "replicaSet web-v001". */
+  @SuppressWarnings("unchecked")
+  AtomicOperation<Object> retarget(Checkpoint checkpoint, String manifestName) {
+    Map<String, Object> input = new HashMap<>(checkpoint.input);
+    input.put("manifestName", manifestName);
+    try {
+      return (AtomicOperation<Object>) convert(checkpoint.operation, input);
+    } catch (ReflectiveOperationException e) {
+      throw new IllegalStateException("Clouddriver cannot create the operation for " + manifestName, e);
+    }
+  }
+}

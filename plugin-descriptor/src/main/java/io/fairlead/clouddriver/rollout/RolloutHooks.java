@@ -1,0 +1,77 @@
+package io.fairlead.clouddriver.rollout;
+
+import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
+import io.fairlead.clouddriver.core.Beans;
+import io.fairlead.clouddriver.core.BridgeClient;
+import io.fairlead.clouddriver.core.Clouddriver;
+import io.fairlead.clouddriver.core.SelfCheck;
+import io.fairlead.clouddriver.core.SplitService;
+import io.fairlead.clouddriver.execute.AgentJobExecutor;
+import io.fairlead.clouddriver.holds.HoldLimiter;
+import java.io.IOException;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import org.springframework.beans.factory.support.DefaultListableBeanFactory;
+import org.springframework.core.env.Environment;
+
+/** Connects this package to Clouddriver's OperationsController and OperationsService. */
+public final class RolloutHooks {
+  private final DefaultListableBeanFactory beans;
+  private final Clouddriver clouddriver;
+  private final BridgeClient bridge;
+  private final SelfCheck selfCheck;
+  private final Predicate<String> isAgentAccount;
+  private final Predicate<String> isGroup;
+  private final TaskLeases leases;
+  private final StageReporter stages;
+  private final OperationInputs inputs;
+  private volatile OperationInterceptor operations;
+
+  public RolloutHooks(DefaultListableBeanFactory beans, Clouddriver clouddriver, BridgeClient bridge,
+      SelfCheck selfCheck, Predicate<String> isAgentAccount, Predicate<String> isGroup) {
+    this.beans = beans;
+    this.clouddriver = clouddriver;
+    this.bridge = bridge;
+    this.selfCheck = selfCheck;
+    this.isAgentAccount = isAgentAccount;
+    this.isGroup = isGroup;
+    this.leases = new TaskLeases(bridge, SplitService.runsOperations(beans.getBean(Environment.class)));
+    this.stages =
+        new StageReporter(bridge, this::createOrcaClient, selfCheck::setOrcaError, StageReporter.LIST_INTERVAL);
+    this.inputs = new OperationInputs(isGroup);
+  }
+
+  public void registerBeans() {
+    Beans.register(beans, "fairleadTaskLeases", TaskLeases.class, () -> leases);
+    Beans.register(beans, "fairleadStageReporter", StageReporter.class, () -> stages);
+  }
+
+  /** Intercepts the operations and task reads of OperationsController. The executor can be created later. */
+  public void extendController(Object controller, Supplier<AgentJobExecutor> executor, HoldLimiter limiter) {
+    TaskHolds holds = new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL, stages);
+    operations = new OperationInterceptor(bridge, isAgentAccount, isGroup, executor, holds, leases, inputs);
+    operations.install(controller);
+  }
+
+  /** Records the inputs that OperationsService converts, so that another process can resume a rollout. */
+  public void extendService(Object service) {
+    if (!inputs.install(service)) {
+      selfCheck.addWarning("the plugin cannot extend " + Clouddriver.OPERATIONS_SERVICE
+          + ", so rollouts fail when Clouddriver restarts");
+    }
+  }
+
+  /** Returns Clouddriver's task repository, or null if the controller is missing or unsupported. */
+  public TaskRepository taskRepository() {
+    return operations == null ? null : operations.repository();
+  }
+
+  public boolean hasReceivedOperation() {
+    return operations != null && operations.hasReceivedOperation();
+  }
+
+  private OrcaClient createOrcaClient() throws IOException {
+    return new OrcaClient(beans.getBean(Environment.class).getProperty(OrcaClient.ADDRESS_SETTING, ""),
+        address -> clouddriver.httpClient("orca", address));
+  }
+}
