@@ -75,8 +75,8 @@ import org.springframework.util.ClassUtils;
  *                       OkHttpClientConfigurationProperties (getReadTimeoutMs), BasicCredentialsLoader (its parser),
  *                       NamedDatabaseContextHolder (set), RedisClientDelegate (withCommandsClient), Jedis (rpushx)
  *          Spring       WebServerInitializedEvent, and through it the address and header limit of Tomcat's connector;
- *                       ContextClosedEvent, HealthIndicator, Health, RequestMappingHandlerAdapter and
- *                       ResponseBodyAdvice
+ *                       ContextClosedEvent, HealthIndicator, Health, RequestMappingHandlerAdapter,
+ *                       ResponseBodyAdvice, Authentication, and the request attributes of HandlerMapping
  * </pre>
  */
 public final class Clouddriver {
