@@ -57,6 +57,7 @@ func TestAgent_InstallsOnRealAPIServer(t *testing.T) {
 	t.Run("cache fields", x.testChartCacheFields)
 	t.Run("account removal", x.testAccountRemoval)
 	t.Run("identities", x.testIdentities)
+	t.Run("identity Secret", x.testIdentitySecretIsKept)
 	t.Run("kustomize", x.testKustomization)
 	t.Run("client certificates", func(t *testing.T) { x.testClientCertificates(t, team) })
 	t.Run("one file", x.testSingleFileManifest)
@@ -272,6 +273,25 @@ func (x *fixture) testReleaseLifecycle(t *testing.T) {
 		if n > 0 {
 			t.Errorf("%d %s are left after the uninstall", n, what)
 		}
+	}
+}
+
+// testIdentitySecretIsKept moves the token out of the values, so that the chart no longer renders the agent's Secret.
+func (x *fixture) testIdentitySecretIsKept(t *testing.T) {
+	const namespace, secret = "fairlead-kept", "agent-fairlead-agent-token"
+	x.installChart(t, namespace, chartValues(t, "token: {value: t, certificateSecret: "+secret+"}"))
+	x.shell(t, "kubectl -n "+namespace+" patch secret "+secret+" -p 'stringData: {certificate.pem: key}'")
+
+	upgrade := action.NewUpgrade(x.helmConfig(t, namespace))
+	upgrade.Namespace = namespace
+	_, err := upgrade.RunWithContext(t.Context(), "agent", loadChart(t),
+		chartValues(t, "token: {secretName: "+secret+", certificateSecret: "+secret+"}"))
+	must.NoError(t, err)
+
+	kept, err := x.kube.CoreV1().Secrets(namespace).Get(t.Context(), secret, metav1.GetOptions{})
+	must.NoError(t, err)
+	if string(kept.Data["certificate.pem"]) != "key" {
+		t.Error("the Secret has lost the agent's key")
 	}
 }
 

@@ -240,7 +240,7 @@ spec:
           args: [--config, /opt/fairlead/config/fairlead-agent.yml]
           env:
             - name: POD_NAMESPACE
-              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+              valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.namespace}}
             - {name: HTTP_PROXY, value: "http://p:3128"}
             - {name: HTTPS_PROXY, value: "http://p:3128"}
             # Kubernetes substitutes the in-cluster API server address, which must bypass the proxy.

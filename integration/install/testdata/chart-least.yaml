@@ -204,7 +204,7 @@ spec:
           args: [--config, /opt/fairlead/config/fairlead-agent.yml]
           env:
             - name: POD_NAMESPACE
-              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+              valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.namespace}}
           ports:
             - {name: health, containerPort: 8082}
             - {name: metrics, containerPort: 8008}

@@ -33,6 +33,7 @@ spec:
         - name: POD_NAMESPACE
           valueFrom:
             fieldRef:
+              apiVersion: v1
               fieldPath: metadata.namespace
         image: ghcr.io/fairlead/fairlead-agent:0.0.0-dev
         livenessProbe:

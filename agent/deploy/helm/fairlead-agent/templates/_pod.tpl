@@ -31,7 +31,7 @@ true
 
 {{- define "fairlead-agent.env" -}}
 - name: POD_NAMESPACE
-  valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+  valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.namespace}}
 {{- with .Values.proxy.http }}
 - {name: HTTP_PROXY, value: {{ . | quote }}}
 {{- end }}
