@@ -218,9 +218,10 @@ const (
 	halyardTestPattern    = "^TestRealHalyard$"
 	operatorTestPattern   = "^TestRealOperator$"
 	guideTestPattern      = "^Test(Quickstart_|Join_OnNode$)"
+	lifecycleTestPattern  = "^TestLifecycle_OnNode$"
 
 	separateInstallTestsPattern = quickstartTestPattern + "|" + halyardTestPattern + "|" + operatorTestPattern + "|" +
-		guideTestPattern
+		guideTestPattern + "|" + lifecycleTestPattern
 )
 
 // installStep runs the tests of the install suite that match pattern.
