@@ -128,7 +128,7 @@ func TestBehind_CountsMissedScalePatchAndDelete(t *testing.T) {
 		w.expectBehind(t, "- Behind -")
 		w.sync(t)
 		w.rollOutWithout(t, "shop-02", patchLiveObject("x"))
-		w.expectBehind(t, "- - Outdated", "missed a patch of")
+		w.expectBehind(t, "- - Outdated", "missed a change to")
 		w.rollOutWithout(t, "shop-01", newStage("Delete", inNamespace("delete deployment/web")))
 		w.addMember()
 		time.Sleep(24 * time.Hour)

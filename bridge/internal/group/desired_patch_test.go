@@ -122,7 +122,7 @@ func TestDesiredState_FollowsPatch(t *testing.T) {
 		w.mustRollOut(t, patchTemplate(`{"debug":"on"}`))
 		w.rollOutWithout(t, "shop-01", patchTemplate(`{"debug":null}`))
 		w.expectSync(t, "- Outdated -")
-		w.expectBehind(t, "- Outdated -", "missed a patch of")
+		w.expectBehind(t, "- Outdated -", "missed a change to")
 	})
 }
 

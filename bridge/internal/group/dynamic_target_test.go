@@ -178,3 +178,16 @@ func TestDynamicTarget_RejectsInvalidStage(t *testing.T) {
 		w.expect(t, versionKey(0), "3 3 3", replicasField)
 	})
 }
+
+func TestDynamicTarget_ReportsMemberThatMissedScaleOfEarlierVersion(t *testing.T) {
+	withVersions(t, func(t *testing.T, w *fixture) {
+		w.without("shop-02", func() { w.mustRollOut(t, dynamicStage("largest", 0, "0")) })
+		w.expectBehind(t, "- - Outdated", "missed a change to", "web-v000")
+		w.mustRollOut(t, dynamicStage("largest", 0, "0"))
+		w.expectBehind(t, "- - -")
+
+		w.without("shop-02", func() { w.mustRollOut(t, dynamicStage("oldest", 0, "1")) })
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 2 of 2")
+		w.expectBehind(t, "- - -")
+	})
+}

@@ -303,3 +303,28 @@ func TestUndo_SupersedesRunningDeploy(t *testing.T) {
 		w.expect(t, webKey, "2 2 2", imageField)
 	})
 }
+
+func TestUndo_RerunCatchesUpSkippedMember(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.release(t, "1", "2")
+		w.without("shop-02", func() { w.mustRollOut(t, w.undoStage(1)) })
+		w.expectBehind(t, "- - Outdated", "run the Undo Rollout stage again")
+		w.mustRollOut(t, w.undoStage(1))
+		w.expectBehind(t, "- - -")
+	})
+}
+
+func TestUndo_ChangesNothingForZeroRevisions(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.release(t, "1", "2")
+		w.mustRollOut(t, w.undoStage(0))
+		w.expect(t, webKey, "2 2 2", imageField)
+	})
+}
+
+func TestUndo_RefusesFirstRelease(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.release(t, "1")
+		expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), "no release to return to")
+	})
+}

@@ -71,7 +71,7 @@ func (u *undoRequest) countReleasesBack(members map[string]history.LiveWorkload)
 	if len(counts) == 0 {
 		return 1
 	}
-	return max(1, slices.Min(counts))
+	return slices.Min(counts)
 }
 
 // resolveUndo sets the plans of a new undo. It returns the members that take part, and messages for the caller.
@@ -174,9 +174,8 @@ func (c *coordinator) describeUndo(p history.UndoPlan) (notes []string) {
 	switch {
 	case p.Target == "":
 	case len(p.Steps) == 0:
-		notes = append(notes, fmt.Sprintf("%snothing was rolled back, because the latest release of %s has failed or "+
-			"was withdrawn, and no cluster has its pod template. To restore replicas or other resources, or to go "+
-			"further back, deploy again", prefix, c.undo.workload))
+		notes = append(notes, fmt.Sprintf("%snothing was rolled back, because no cluster runs a release of %s that is "+
+			"newer than %s. To go further back, increase the number of revisions", prefix, c.undo.workload, p.Target))
 	default:
 		notes = append(notes, fmt.Sprintf("%sreturning %d of %d clusters to the pod template of %s", prefix, len(p.Steps),
 			len(c.Members), p.Target))

@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// This file applies scales and patches to stored objects. The result of an undo depends on each cluster's revisions, so
+// This file applies scales and patches to stored objects. An undo restores a pod template without its manifest, so
 // it leaves the object outdated.
 
 // storeChange stores what a rollout without manifests has done to a stored object.
@@ -27,6 +27,9 @@ func (c commit) storeChange(tx transaction, key string) error {
 	}
 
 	op := variants[0][0].Op
+	if op.GetScale() != nil {
+		tx.record.RecordVersionScale(c.delivery, key)
+	}
 	switch {
 	case op.GetScale() != nil && isCommon:
 		tx.edit(key, func(row *store.GroupObject) { row.Replicas = new(op.GetScale().GetReplicas()) })
@@ -70,7 +73,7 @@ func (c commit) storePatch(tx transaction, key string, variants [][]plan.Step, i
 		r, canStore = c.withPatchValues(r, steps)
 	}
 	if !canStore {
-		tx.record.RecordPatch(c.delivery, key)
+		c.recordUnstoredChange(tx, key)
 		return c.storeWrittenPaths(tx, row, steps)
 	}
 
@@ -89,6 +92,14 @@ func (c commit) storePatch(tx transaction, key string, variants [][]plan.Step, i
 	err = cmp.Or(err, tx.putRelease(row, r))
 	tx.record.RecordStoredPatch(c.delivery, key, tx.UpdatedAt)
 	return err
+}
+
+func (c commit) recordUnstoredChange(tx transaction, key string) {
+	if c.Action == history.Undo {
+		tx.record.RecordUndo(c.delivery, key)
+		return
+	}
+	tx.record.RecordPatch(c.delivery, key)
 }
 
 // serverSideReplicas returns the replicas that a patch adds to the manifest of a server-side apply, or nil. They are

@@ -82,7 +82,7 @@ func explanationRank(gap delivery.Gap) int {
 func describeGap(gap delivery.Gap) string {
 	switch {
 	case gap.Kind == delivery.MissedPatch:
-		return "missed a patch of "
+		return "missed a change to "
 	case gap.Kind == delivery.MissedDelete:
 		return "missed the deletion of "
 	case gap.Kind == delivery.Unknown:
@@ -115,6 +115,11 @@ func (a advisor) explainPendingSync(ctx context.Context, record *cachedRecord, a
 }
 
 func (a advisor) explainOutdated(gap delivery.Gap) Lag {
+	if gap.IsUndo {
+		return Lag{Code: reasoncode.Outdated, Reason: "a sync cannot repeat an undo",
+			Fix: "run the Undo Rollout stage again, or deploy the version that you want"}
+	}
+
 	reason := "a sync cannot repeat the resource's last change"
 	if delivery.IsFailedVerification(gap.Blocker.Code) {
 		reason = fmt.Sprintf("the last attempt did not succeed (%s), and %s", gap.Blocker.Code, reason)

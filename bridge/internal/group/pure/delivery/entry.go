@@ -12,7 +12,7 @@ const (
 	hasManifest byte = 1 << iota
 	lacksManifest
 	missedScale
-	// stranded means that the member has the object, and missed a patch or a delete, which no sync can repeat.
+	// stranded means that the member has the object, and missed a change that no sync can repeat, such as a delete.
 	stranded
 	// received means that the member may have had some version of the object.
 	received
@@ -41,6 +41,8 @@ type Entry struct {
 	Blockers []blockedSlots `json:"holds,omitempty"`
 	// WrittenAt is when the group last wrote the object in a member, by slot, if that time is not DeployedAt.
 	WrittenAt map[int]int64 `json:"writtenAt,omitempty"`
+	// MissedUndo is the set of slots that are stranded only because they missed an undo, which another run completes.
+	MissedUndo map[int]bool `json:"missedUndo,omitempty"`
 }
 
 func (e *Entry) isAbsent() bool { return e != nil && !e.AbsentSince.IsZero() }
@@ -114,6 +116,7 @@ func (e *Entry) markBehind(slot int, b Blocker) {
 func (e *Entry) forget(slot int) {
 	e.set(slot, ^byte(0), false)
 	delete(e.WrittenAt, slot)
+	delete(e.MissedUndo, slot)
 	e.setBlocker(slot, Blocker{})
 }
 
@@ -121,6 +124,7 @@ func (e *Entry) clone() *Entry {
 	c := *e
 	c.Flags = slices.Clone(e.Flags)
 	c.WrittenAt = maps.Clone(e.WrittenAt)
+	c.MissedUndo = maps.Clone(e.MissedUndo)
 	c.Blockers = slices.Clone(e.Blockers)
 	for i := range c.Blockers {
 		c.Blockers[i].Slots = slices.Clone(c.Blockers[i].Slots)

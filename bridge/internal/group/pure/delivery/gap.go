@@ -27,6 +27,8 @@ type Gap struct {
 	WasReceived bool
 	// WrittenAt is when the group last wrote the object in the member, in Unix milliseconds, or 0.
 	WrittenAt int64
+	// IsUndo is true for a MissedPatch that is only an undo.
+	IsUndo bool
 	// HasOtherVersion is true if the object is a version of a workload, and the member has only other versions.
 	HasOtherVersion bool
 }
@@ -68,6 +70,7 @@ func (r *Record) findGap(slot int, key string, isInUse bool) (Gap, bool) {
 		gap.DeployedAt = e.DeployedAt
 	case isStranded:
 		gap.Kind = MissedPatch
+		gap.IsUndo = e.MissedUndo[slot]
 	case isAbsent:
 		return Gap{}, false
 	case r.isEarlierVersion(key) && !isInUse:

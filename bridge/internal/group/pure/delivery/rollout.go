@@ -123,6 +123,7 @@ func (r *Record) RecordPatch(c Rollout, key string) {
 		}
 		if !m.HasSucceeded() {
 			e.set(slot, stranded, true)
+			delete(e.MissedUndo, slot)
 			return
 		}
 		// Each blue/green deployment disables the earlier versions again, which makes up for a missed patch.
@@ -130,6 +131,33 @@ func (r *Record) RecordPatch(c Rollout, key string) {
 			e.set(slot, stranded, false)
 		}
 	})
+}
+
+// RecordUndo records that a rollout has returned an object to an earlier revision.
+func (r *Record) RecordUndo(c Rollout, key string) {
+	e := r.Entries[key]
+	r.forEachMember(c, func(slot int, m rollout.Member) {
+		switch {
+		case !e.has(slot, received):
+		case m.HasSucceeded() && e.MissedUndo[slot]:
+			e.set(slot, stranded, false)
+			delete(e.MissedUndo, slot)
+		case !m.HasSucceeded() && !e.has(slot, stranded):
+			e.set(slot, stranded, true)
+			if e.MissedUndo == nil {
+				e.MissedUndo = map[int]bool{}
+			}
+			e.MissedUndo[slot] = true
+		}
+	})
+}
+
+// RecordVersionScale records a scale if the object is an earlier version. No sync applies such a version, so a member
+// that misses the scale keeps running it.
+func (r *Record) RecordVersionScale(c Rollout, key string) {
+	if r.isEarlierVersion(key) {
+		r.RecordPatch(c, key)
+	}
 }
 
 // RecordStoredPatch records that a rollout has patched the stored manifest.

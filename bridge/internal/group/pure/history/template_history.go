@@ -230,6 +230,11 @@ func (h *TemplateHistory) addUndo(e *Event, written []Change) {
 	}
 }
 
+// startsWithCreation reports whether no member had the workload before the oldest standing release.
+func (h *TemplateHistory) startsWithCreation() bool {
+	return len(h.standing[0].byMember) == 0 && len(h.isDisputed) == 0
+}
+
 // HasWithdrawn reports whether the last release that a member has received is withdrawn.
 func (h *TemplateHistory) HasWithdrawn(member string) bool {
 	return slices.Contains(h.withdrawn, h.lastReceived[member])

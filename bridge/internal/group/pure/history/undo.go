@@ -41,7 +41,8 @@ type UndoPlan struct {
 func (h *TemplateHistory) PlanUndo(releasesBack int, members map[string]LiveWorkload) UndoPlan {
 	stepsLeft := max(0, releasesBack-h.stepsTaken)
 	index := len(h.standing) - 1 - stepsLeft
-	if index < 0 {
+	wasCreatedByRelease := index == 0 && stepsLeft > 0 && h.startsWithCreation()
+	if index < 0 || wasCreatedByRelease {
 		return refuseAll(members, rollout.Problemf(reasoncode.PreviousStateMissing,
 			"the group's rollouts of the last seven days show no release to return to (set a revision number, or %s)",
 			deployInstead))
