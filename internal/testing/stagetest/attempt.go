@@ -73,7 +73,7 @@ func (s *sequence) runDuring(st stage, f fault, wait func()) *attempt {
 	s.last = a
 
 	s.requireOnlyChanged(a.before, a.connected)
-	if !st.crashes {
+	if st.verb != deployVerb { // checkDeploy knows which deploys must fail.
 		s.checkFailure(a)
 	}
 	return a

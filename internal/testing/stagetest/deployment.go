@@ -12,7 +12,7 @@ func featuredDeploymentEpisodes() [][]step {
 		{deployStep, crashingDeployStep, deployStep, undoStep},
 		{deployStep, autoscaledDeployStep, partialUndoStep, undoStep},
 		{deployStep, autoscaledDeployStep, rollbackStep, redeployStep, undoStep},
-		{removeMemberStep, patchStep, deployStep, addAllMembersStep, syncStep},
+		{keepOneOutStep, patchStep, deployStep, addAllMembersStep, syncStep},
 		{partialDeployStep, deployStep, undoStep, undoStep},
 	}
 }
@@ -30,7 +30,7 @@ func ordinaryDeploymentEpisodes() [][]step {
 // startDeployment often leaves one cluster empty, so that it can join as a new member.
 func startDeployment(s *sequence) {
 	createAutoscalers(s)
-	if s.chance(40) {
+	if s.chance(60) {
 		removeMemberStep(s)
 	}
 	deployStep(s)
@@ -61,9 +61,7 @@ func newDeployStage(s *sequence, image string) stage {
 		replicas = 0
 	}
 	manifest := renderWorkload(deploymentKind, s.name, deploymentName, image, replicas)
-	st := newFixedStage("Deploy", fmt.Sprintf("deploy %s, replicas: %d", image, replicas), applyCommand(manifest))
-	st.crashes = isCrashing(image)
-	return st
+	return newFixedStage(deployVerb, fmt.Sprintf("deploy %s, replicas: %d", image, replicas), applyCommand(manifest))
 }
 
 func (s *sequence) allMembersHaveDeployment() bool {

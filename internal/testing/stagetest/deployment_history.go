@@ -52,6 +52,9 @@ type deploymentHistory struct {
 	lastDeploy *attempt
 	// goodSetting is the value of the latest patch if it has succeeded, and was not rolled back.
 	goodSetting string
+	// hasUnstoredPatch is true once a patch has failed or has not directly followed a successful deploy. The group may
+	// then be unable to store its result, so that a sync refuses the Deployment.
+	hasUnstoredPatch bool
 }
 
 func (h *deploymentHistory) latest() *release { return h.releases[len(h.releases)-1] }
@@ -68,6 +71,9 @@ func (h *deploymentHistory) recordDeploy(a *attempt, image string) {
 }
 
 func (h *deploymentHistory) recordPatch(a *attempt, setting string) {
+	if a.err != nil || h.lastDeploy == nil {
+		h.hasUnstoredPatch = true
+	}
 	h.record(a, true)
 	h.goodSetting = ""
 	if a.err == nil {
@@ -106,11 +112,11 @@ func (h *deploymentHistory) record(a *attempt, isNew bool) {
 	}
 }
 
-// recordRepetition records a deploy that has changed no template. If it succeeds and does not repeat a good latest
-// release, as after a rollback, a user may or may not count it as a release.
+// recordRepetition records a deploy that has changed no template. Unless it repeats a good latest release and succeeds,
+// the next undo may mean either this deploy or that release.
 func (h *deploymentHistory) recordRepetition(r *release) {
 	repeatsLatest := h.latest().isGood() && h.latest().sharesTemplateWith(r)
-	if !r.hasSucceeded || repeatsLatest {
+	if r.hasSucceeded && repeatsLatest {
 		return
 	}
 	r.isDoubtful = true

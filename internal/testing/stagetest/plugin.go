@@ -15,6 +15,8 @@ import (
 
 type command = clouddriverv1.RolloutRequest_Command
 
+const deployVerb = "Deploy"
+
 // stage is a pipeline stage, which can run more than once.
 type stage struct {
 	// verb is the part of the name of Clouddriver's operation that identifies the stage, such as "Deploy".
@@ -24,8 +26,6 @@ type stage struct {
 	plan func(planner) ([]*command, error)
 	// hasSharedPlan is true if plan reads nothing from a member.
 	hasSharedPlan bool
-	// crashes is true for a deploy whose containers crash.
-	crashes bool
 	// selection is nil unless the stage has a dynamic target.
 	selection *selection
 }

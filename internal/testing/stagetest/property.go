@@ -24,7 +24,7 @@ const (
 	// After a successful undo, the latest release is gone.
 	undoRemovesLatestRelease property = "UndoRemovesLatestRelease"
 
-	// A member that a sync changes runs what its peers run, including their patches.
+	// A sync gives a new member, and any member that it changes, what its peers run, including their patches.
 	syncedMemberMatchesPeers property = "SyncedMemberMatchesPeers"
 	// The group does not report "no drift" while a member lacks a release or a patch.
 	driftIsReported property = "DriftIsReported"

@@ -144,6 +144,13 @@ func removeMemberStep(s *sequence) {
 	s.setMembers(without(s.allClusters(), pick(s, s.allClusters()...)))
 }
 
+// keepOneOutStep removes a member only if all clusters are members, so that an empty cluster stays empty.
+func keepOneOutStep(s *sequence) {
+	if len(s.group.Members) == len(s.accounts) {
+		removeMemberStep(s)
+	}
+}
+
 func addAllMembersStep(s *sequence) { s.setMembers(s.allClusters()) }
 
 // requireOnlyChanged fails if any other cluster has changed.

@@ -1,6 +1,9 @@
 package stagetest
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // peerTemplate returns what every member should run, and reports whether that is certain: the latest stage that set a
 // template is a successful deploy, and it has left the same template in all members that it reached.
@@ -55,11 +58,30 @@ func runSync(s *sequence) (before snapshot, err error) {
 	return before, err
 }
 
-// syncStep syncs the Deployment. A sync may refuse, but must then not report success.
+// hasOnlyNewMembers reports whether the members that lack the last deploy are all empty, and some other member has it.
+func (s *sequence) hasOnlyNewMembers(state snapshot, want template) bool {
+	hasPeer := false
+	for _, n := range s.group.Members {
+		if len(state[n]) == 0 {
+			continue
+		}
+		if !maps.Equal(state[n], s.deployment.lastDeploy.after[n]) || state[n].template() != want {
+			return false
+		}
+		hasPeer = true
+	}
+	return hasPeer
+}
+
+// syncStep syncs the Deployment. A sync must fill a new member. It may refuse to update others, but must then fail.
 func syncStep(s *sequence) {
 	checkDrift(s)
 	before, err := runSync(s)
 	want, isCertain := s.deployment.peerTemplate()
+	mustSucceed := isCertain && !s.deployment.hasUnstoredPatch && s.hasOnlyNewMembers(before, want)
+	if err != nil && mustSucceed {
+		s.fail(syncedMemberMatchesPeers, "the sync failed: %v", err)
+	}
 	for _, n := range s.group.Members {
 		got := s.live[n].template()
 		if got.image != before[n].template().image && !s.deployment.isGoodImage(got.image) {

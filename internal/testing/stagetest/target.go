@@ -118,5 +118,8 @@ func runTargetStage(s *sequence, act action, c criteria, f fault) targetAttempt 
 	checkLastRunningVersion(s, a)
 	checkPreviousVersion(s, a)
 	s.versions.record(st.description, a)
+	if act.deletes() && a.wasAborted && s.group.AutoRollback {
+		s.versions.wasRecreated = true
+	}
 	return a
 }

@@ -45,8 +45,8 @@ func crashingVersionStep(s *sequence) { deployVersion(s, s.newImage(crashingTag)
 
 func deployVersion(s *sequence, image string, f fault) {
 	replicas := pick(s, 1, 2, 3)
-	st := stage{verb: "Deploy", description: fmt.Sprintf("deploy a version with %s, replicas: %d", image, replicas),
-		plan: planVersion(image, replicas), hasSharedPlan: true, crashes: isCrashing(image)}
+	st := stage{verb: deployVerb, description: fmt.Sprintf("deploy a version with %s, replicas: %d", image, replicas),
+		plan: planVersion(image, replicas), hasSharedPlan: true}
 	a := s.run(st, f)
 	s.checkDeploy(a, image, unambiguousStageSucceeds)
 
