@@ -160,10 +160,33 @@ func (h *TemplateHistory) addSync(changes []Change) {
 	}
 }
 
+// findBases returns what a patch has modified in each member. A patch keeps the rest of a pod template, so its results
+// are one release only if the members ran one release before.
+func (h *TemplateHistory) findBases(e *Event, written []Change) map[string]templateBase {
+	bases := map[string]templateBase{}
+	if e.Action != Modify {
+		return bases
+	}
+	for _, c := range written {
+		if !c.changesVersion() || c.FingerprintBefore == nil {
+			continue
+		}
+		member := c.Member.Name
+		if r := h.findRelease(member, c.FingerprintBefore); r != nil {
+			bases[member] = r.baseIn(member)
+		} else {
+			bases[member] = templateBase{version: versionOf(c.FingerprintBefore)}
+		}
+	}
+	return bases
+}
+
 func (h *TemplateHistory) addSuccess(e *Event, written []Change) {
+	bases := h.findBases(e, written)
 	if !h.latest().isRepeatedBy(written) {
 		h.standing = append(h.standing, newTemplateRelease(e.Description))
 	}
+	h.latest().addBases(bases)
 	h.deliver(h.latest(), written)
 	h.stepsTaken = 0
 	clear(h.isUnverified)
@@ -180,6 +203,7 @@ func (h *TemplateHistory) deliver(r *templateRelease, written []Change) {
 
 func (h *TemplateHistory) addFailure(e *Event, written []Change) {
 	r := newTemplateRelease(e.Description)
+	r.addBases(h.findBases(e, written))
 	for _, c := range written {
 		if !c.changesVersion() {
 			continue

@@ -2,6 +2,7 @@ package history
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/kube"
@@ -18,10 +19,23 @@ type templateRelease struct {
 	common []kube.Fingerprint
 	// isRestored has the members in which a rollback has reverted the release.
 	isRestored map[string]bool
+	// bases has the deploy that a patch has modified in each member. It is empty for a deploy.
+	bases map[string]templateBase
+	// commonBase is the base of most members, or else the release itself.
+	commonBase templateBase
+}
+
+// templateBase identifies what a member ran before any patches: a release, or else the version of an outside edit.
+type templateBase struct {
+	release *templateRelease
+	version string
 }
 
 func newTemplateRelease(name string) *templateRelease {
-	return &templateRelease{name: name, byMember: map[string][]kube.Fingerprint{}, isRestored: map[string]bool{}}
+	r := &templateRelease{name: name, byMember: map[string][]kube.Fingerprint{}, isRestored: map[string]bool{},
+		bases: map[string]templateBase{}}
+	r.commonBase = templateBase{release: r}
+	return r
 }
 
 // isSameTemplate reports whether two workloads have the same pod template, apart from restarts.
@@ -93,6 +107,27 @@ func (r *templateRelease) updateCommon() {
 	}
 	r.common = common
 }
+
+// addBases records what a patch has modified in more members.
+func (r *templateRelease) addBases(bases map[string]templateBase) {
+	maps.Copy(r.bases, bases)
+	agreeing := maps.Clone(r.bases)
+	for _, member := range findOutliers(r.bases) {
+		delete(agreeing, member)
+	}
+	r.commonBase = templateBase{release: r}
+	for _, base := range agreeing {
+		r.commonBase = base
+	}
+}
+
+// baseIn returns the base of the release in a member. A member that got a patch from a sync has the common base.
+func (r *templateRelease) baseIn(member string) templateBase {
+	return cmp.Or(r.bases[member], r.commonBase)
+}
+
+// hasOtherBaseIn reports whether a patch has modified another release in a member than in most members.
+func (r *templateRelease) hasOtherBaseIn(member string) bool { return r.baseIn(member) != r.commonBase }
 
 // findOutliers returns the members whose value is not shared by more than half of all members.
 func findOutliers[V comparable](valueByMember map[string]V) (outliers []string) {

@@ -94,6 +94,10 @@ func (h *TemplateHistory) returnTo(target *templateRelease, member string, live 
 			`the members ran different pod templates before the release (use "fairlead group rollback", or %s)`,
 			deployInstead)
 	}
+	if target.hasOtherBaseIn(member) {
+		return refuse(reasoncode.MembersDisagree, "the member ran another release than the others before %s (%s)",
+			target.name, deployInstead)
+	}
 	revision, found := live.findRevision(func(r kube.Revision) bool { return target.hasRevision(member, r) })
 	if !found {
 		return refuse(reasoncode.PreviousStateMissing, "no revision has the pod template of %s (%s)", target.name,
