@@ -44,7 +44,8 @@ func (s *fakeAPIServer) run(op *linkv1.Operation) (*linkv1.Outcome, string) {
 	case *linkv1.Operation_Apply:
 		return s.apply(o.Apply.GetManifests())
 	case *linkv1.Operation_Create:
-		return s.create(decodeUnstructured(o.Create.GetManifests()), cmp.Or(o.Create.GetFieldManager(), "kubectl-create"))
+		manager := cmp.Or(o.Create.GetFieldManager(), "kubectl-create")
+		return s.create(decodeUnstructured(o.Create.GetManifests()), manager)
 	}
 
 	target := targetOf(op)
@@ -103,7 +104,8 @@ func (s *fakeAPIServer) patch(live *unstructured.Unstructured, patch *linkv1.Pat
 	content := []byte(toJSON(live.Object))
 	var err error
 	if cmp.Or(patch.GetType(), "strategic") == "strategic" {
-		content, err = strategicpatch.StrategicMergePatchUsingLookupPatchMeta(content, patch.GetPatch(), patchSchema(live))
+		schema := patchSchema(live)
+		content, err = strategicpatch.StrategicMergePatchUsingLookupPatchMeta(content, patch.GetPatch(), schema)
 	} else {
 		content, err = applyPatch(content, patch)
 	}

@@ -40,7 +40,8 @@ func setWorkloadStatus(o *unstructured.Unstructured) {
 		ready = int64(0)
 	}
 	o.Object["status"] = map[string]any{
-		"observedGeneration": o.GetGeneration(), "replicas": replicas, "readyReplicas": ready, "availableReplicas": ready,
+		"observedGeneration": o.GetGeneration(), "replicas": replicas,
+		"readyReplicas": ready, "availableReplicas": ready,
 	}
 	if o.GetKind() == "Deployment" {
 		setNested(o, replicas, "status", "updatedReplicas")

@@ -79,7 +79,8 @@ func (s *fakeAPIServer) list(kind, selector string) (list []*unstructured.Unstru
 	parsed, err := labels.Parse(selector)
 	mustSucceed(err)
 	for _, key := range slices.Sorted(maps.Keys(s.objects)) {
-		if o := s.objects[key]; strings.HasPrefix(key, storageKey(kind, "")) && parsed.Matches(labels.Set(o.GetLabels())) {
+		o := s.objects[key]
+		if strings.HasPrefix(key, storageKey(kind, "")) && parsed.Matches(labels.Set(o.GetLabels())) {
 			list = append(list, o)
 		}
 	}

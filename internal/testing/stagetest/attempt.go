@@ -31,7 +31,7 @@ type attempt struct {
 	shownTarget string
 	// connected lists the members that the stage could reach.
 	connected []int
-	// before and after surround the stage and its automatic rollback. peak precedes that rollback if there was an abort.
+	// before and after surround the stage and its automatic rollback. After an abort, peak precedes the rollback.
 	before, peak, after snapshot
 
 	wasAborted, hasSkipped bool

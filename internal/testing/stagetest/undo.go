@@ -94,9 +94,12 @@ func checkUndoneMembers(s *sequence, a *attempt) {
 	}
 }
 
+// requireReleaseGone fails if a member keeps a withdrawn release, unless that release repeated a good one and stopped.
 func requireReleaseGone(s *sequence, a *attempt, r *release) {
 	for _, n := range a.connected {
-		if t, gotRelease := r.templates[n]; gotRelease && a.after[n].template() == t {
+		t, gotRelease := r.templates[n]
+		repeatsGoodRelease := !r.hasSucceeded && s.deployment.isGood(t)
+		if gotRelease && !repeatsGoodRelease && a.after[n].template() == t {
 			s.fail(undoRemovesLatestRelease, "cluster %d still runs %s", n, t)
 		}
 	}
