@@ -3,6 +3,7 @@ package stagetest
 import (
 	"fmt"
 	"maps"
+	"strconv"
 )
 
 // action is what a stage does to its dynamic target.
@@ -41,7 +42,7 @@ func deleteAction() action {
 
 func scaleAction(replicas int) action {
 	return action{verb: "Scale", description: fmt.Sprint("scale to ", replicas), replicas: &replicas,
-		plan:   planCommand(fmt.Sprint("scale replicaSet/%s --replicas=", replicas)),
+		plan:   planCommand("scale replicaSet/%s --replicas=" + strconv.Itoa(replicas)),
 		change: func(w *workload) { w.replicas = replicas }}
 }
 
