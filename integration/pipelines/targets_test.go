@@ -38,7 +38,7 @@ func targetAfterMissedRelease(c *testCase) {
 
 	e = c.runToFailure(c.onReplicaSet("enableManifest", "second_newest"))
 	c.expectMemberNamed(e, second)
-	c.expectError(e, "(?s)nothing was changed.*web-v000 here, but web-v001 in the group")
+	c.expectError(e, "(?s)nothing was changed.*web-v000 here, but the stage shows web-v001")
 	c.expectVersions(canary, "2", "0", "1")
 
 	c.runToSuccess(c.deployWithTraffic("highlander", c.replicaSet("web:3")))

@@ -191,3 +191,36 @@ func TestDynamicTarget_ReportsMemberThatMissedScaleOfEarlierVersion(t *testing.T
 		w.expectBehind(t, "- - -")
 	})
 }
+
+func TestDynamicTarget_KeepsLastEnabledVersion(t *testing.T) {
+	const disable = `--type merge --patch {"spec":{"template":{"metadata":{"labels":{"front":null}}}}}`
+	withVersions(t, func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyCommand(`{"apiVersion":"v1","kind":"Service","metadata":{"name":"front","namespace":"n"},`+
+			`"spec":{"selector":{"front":"on"}}}`))
+		for _, name := range []string{"web-v000", "web-v001"} {
+			w.kubectl("*", inNamespace("patch replicaSet "+name+` --type merge --patch {"metadata":{"annotations":`+
+				`{"traffic.spinnaker.io/load-balancers":"[\"service\u0020front\"]"}},`+
+				`"spec":{"template":{"metadata":{"labels":{"front":"on"}}}}}`))
+		}
+		w.kubectl("shop-01", inNamespace("patch replicaSet web-v001 "+disable))
+		expectText(t, w.rollOut(t, dynamicStage("largest", 0, "0")), "nothing was changed",
+			"shop-01: replicaSet web-v000 is the last running version here")
+
+		w.kubectl("*", inNamespace("patch replicaSet web-v001 "+disable))
+		w.mustRollOut(t, dynamicStage("largest", 0, "0"))
+	})
+}
+
+// A rollback gives a deleted version a new creation time, so Orca selects it as the newest.
+func TestDynamicTarget_KeepsAgeOfRecreatedVersion(t *testing.T) {
+	withVersions(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, dynamicStage("oldest", 0, ""))
+		time.Sleep(time.Minute)
+		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
+
+		expectText(t, w.rollOut(t, dynamicStage("newest", 0, "")), "nothing was changed", "web-v001 is the newest")
+		w.mustRollOut(t, dynamicStage("oldest", 1, ""))
+		w.expect(t, versionKey(0), "- - -", replicasField)
+		w.expect(t, versionKey(1), "2 2 2", replicasField)
+	})
+}

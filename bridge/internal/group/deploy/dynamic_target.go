@@ -98,13 +98,7 @@ func (d *Deployer) listVersions(ctx context.Context, r *rolloutRequest,
 	lists := make([][]dynamictarget.Version, len(r.Members))
 	results := make([]member.Result, len(r.Members))
 	member.ForEach(r.Members, func(i int, name string) {
-		query := rollback.Query{Kind: stage.Shown.Kind}
-		results[i] = client.VisitObjects(ctx, name, stage.Shown.Namespace, query, func(o kube.Object) {
-			if version, found := stage.VersionOf(o); found {
-				lists[i] = append(lists[i], version)
-			}
-		})
-		results[i].Output = nil
+		lists[i], results[i] = readVersions(ctx, client, name, stage)
 	})
 
 	versions, failures := map[string][]dynamictarget.Version{}, memberTargets{}
@@ -117,6 +111,36 @@ func (d *Deployer) listVersions(ctx context.Context, r *rolloutRequest,
 			Error: "cannot list the versions of " + stage.Cluster + ": " + results[i].ToProblem(nil, false).Reason}
 	}
 	return versions, failures
+}
+
+// readVersions reads the versions in one member, and whether their Services select them.
+func readVersions(ctx context.Context, client member.Client, account string,
+	stage dynamictarget.Stage) (versions []dynamictarget.Version, result member.Result) {
+	namespace := stage.Shown.Namespace
+	result = client.VisitObjects(ctx, account, namespace, rollback.Query{Kind: stage.Shown.Kind}, func(o kube.Object) {
+		if version, found := stage.VersionOf(o); found {
+			versions = append(versions, version)
+		}
+	})
+	if !result.OK() {
+		return nil, result
+	}
+
+	services := map[string]kube.Object{}
+	for i := range versions {
+		for _, name := range versions[i].Services {
+			if _, isRead := services[name]; isRead {
+				continue
+			}
+			service, read := client.Get(ctx, account, kube.Ref{Kind: "service", Namespace: namespace, Name: name})
+			if !read.OK() {
+				return nil, read
+			}
+			services[name] = service
+		}
+		versions[i].CheckTraffic(services)
+	}
+	return versions, result
 }
 
 // refuseWithdrawnVersion keeps a stage from returning the members to a version whose deploy has not succeeded, or

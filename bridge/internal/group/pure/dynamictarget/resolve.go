@@ -40,7 +40,8 @@ func (s Stage) Resolve(members map[string][]Version, unfinished *history.Selecti
 			r.resolveIn(member, versions)
 		}
 	}
-	r.requireRunningVersion()
+	r.requireRunningVersion(Version.hasReplicas)
+	r.requireRunningVersion(Version.servesTraffic)
 	r.requireOnePreviousVersion()
 	return r
 }
@@ -59,8 +60,7 @@ func hasNewVersion(members map[string][]Version, earlier *history.Selection) boo
 func (r *Resolution) startSelection() {
 	r.Selection = history.Selection{Key: r.stage.Key(), Versions: orderByAge(r.members), Shown: r.stage.Shown.Name,
 		Retires: r.stage.retiresTarget(r.members), Targets: map[string]string{}}
-	r.Newest = r.Shown
-	if r.stage.Criteria != Newest && len(r.Versions) > 0 {
+	if len(r.Versions) > 0 {
 		r.Newest = r.Versions[len(r.Versions)-1]
 	}
 }
@@ -76,27 +76,16 @@ func (r *Resolution) continueSelection(earlier *history.Selection) {
 	r.Versions = slices.Concat(slices.DeleteFunc(orderByAge(r.members), isKnown), earlier.Versions)
 }
 
-// orderByAge returns the names of all versions, oldest first. A version's age counts from its first creation in any
-// member, because a sync or a rollback creates versions out of order.
-func orderByAge(members map[string][]Version) []string {
-	createdAt := map[string]string{}
-	for _, versions := range members {
-		for _, v := range versions {
-			if first, found := createdAt[v.Name]; !found || v.CreatedAt < first {
-				createdAt[v.Name] = v.CreatedAt
-			}
-		}
-	}
-	return slices.SortedFunc(maps.Keys(createdAt), func(a, b string) int {
-		return cmp.Or(cmp.Compare(createdAt[a], createdAt[b]), cmp.Compare(a, b))
-	})
-}
-
 func (r *Resolution) resolveIn(member string, versions []Version) {
 	kind := r.stage.Shown.Kind
 	if !slices.Contains(r.Versions, r.Shown) {
 		r.Refusals[member] = fmt.Sprintf("cannot find %s %s in any member that responded; run the stage again", kind,
 			r.Shown)
+		return
+	}
+	if r.stage.Criteria == Newest && r.Shown != r.Newest {
+		r.Refusals[member] = fmt.Sprintf("the stage shows %s, but %s is the newest version; select the version by name",
+			r.Shown, r.Newest)
 		return
 	}
 
@@ -158,7 +147,7 @@ func (r *Resolution) meansEarlierRelease(versions []Version) bool {
 }
 
 // requireRunningVersion refuses the members that would lose their last running version, unless all members would.
-func (r *Resolution) requireRunningVersion() {
+func (r *Resolution) requireRunningVersion(isRunning func(Version) bool) {
 	if !r.stage.stopsTarget() {
 		return
 	}
@@ -166,7 +155,7 @@ func (r *Resolution) requireRunningVersion() {
 	var losing []string
 	isKeptAnywhere := false
 	for member, versions := range r.members {
-		running := slices.DeleteFunc(slices.Clone(versions), func(v Version) bool { return v.Replicas == 0 })
+		running := slices.DeleteFunc(slices.Clone(versions), func(v Version) bool { return !isRunning(v) })
 		losesLast := len(running) == 1 && running[0].Name == r.Targets[member]
 		if losesLast {
 			losing = append(losing, member)
@@ -195,7 +184,7 @@ func (r *Resolution) requireOnePreviousVersion() {
 	}
 	for member := range r.members {
 		if name := r.Targets[member]; name != "" && name != r.Shown {
-			r.Refusals[member] = fmt.Sprintf("the second newest version is %s here, but %s in the group; "+
+			r.Refusals[member] = fmt.Sprintf("the second newest version is %s here, but the stage shows %s; "+
 				"select the version by name, or deploy the version that you want", name, r.Shown)
 		}
 	}

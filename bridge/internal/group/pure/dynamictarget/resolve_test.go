@@ -17,7 +17,7 @@ const nothing, refused = "nothing", "refused"
 func parseVersions(list string) (versions []Version) {
 	for text := range strings.FieldsSeq(list) {
 		parts := strings.Split(text, ":")
-		v := Version{Name: parts[0], CreatedAt: parts[0], Replicas: 2}
+		v := Version{Name: parts[0], Number: noNumber, CreatedAt: parts[0], Replicas: 2}
 		if len(parts) > 1 {
 			v.Replicas, _ = strconv.ParseInt(parts[1], 10, 64)
 		}

@@ -36,17 +36,6 @@ type Stage struct {
 	Replicas int64
 }
 
-// Version is one version in one member.
-type Version struct {
-	Name string
-	// CreatedAt is in RFC 3339 format.
-	CreatedAt string
-	// Replicas is noReplicas for a kind without that field.
-	Replicas int64
-}
-
-const noReplicas = -1
-
 // Validate returns an error if a group cannot resolve the stage's target.
 func (s Stage) Validate() error {
 	if !slices.Contains([]Criteria{Newest, SecondNewest, Oldest, Smallest, Largest}, s.Criteria) {
@@ -66,22 +55,6 @@ func (s Stage) actionName() string {
 	names := map[history.Action]string{history.Enable: "enable", history.Disable: "disable", history.Delete: "delete",
 		history.Scale: "scale", history.Modify: "patch"}
 	return names[s.Action]
-}
-
-// VersionOf returns the version that an object is. It reports false if the object has another moniker.
-func (s Stage) VersionOf(o kube.Object) (Version, bool) {
-	isInCluster := o.Annotation("moniker.spinnaker.io/cluster") == s.Cluster
-	isInApplication := o.Annotation("moniker.spinnaker.io/application") == s.Application
-	if !isInCluster || !isInApplication {
-		return Version{}, false
-	}
-
-	replicas, found := o.NestedObject("spec").LookupInt("replicas")
-	if !found {
-		replicas = noReplicas
-	}
-	createdAt := o.NestedObject("metadata").StringField("creationTimestamp")
-	return Version{Name: o.Ref().Name, CreatedAt: createdAt, Replicas: replicas}, true
 }
 
 // stopsTarget reports whether the target serves no traffic after the stage.
@@ -115,12 +88,4 @@ func (s Stage) retiresTarget(members map[string][]Version) bool {
 		}
 	}
 	return shrinks
-}
-
-func findVersion(versions []Version, name string) (Version, bool) {
-	i := slices.IndexFunc(versions, func(v Version) bool { return v.Name == name })
-	if i < 0 {
-		return Version{}, false
-	}
-	return versions[i], true
 }
