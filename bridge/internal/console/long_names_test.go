@@ -82,7 +82,8 @@ const layoutFaultsExpr = `(() => {
 		range.selectNodeContents(text);
 		const right = range.getBoundingClientRect().right;
 		for (let box = parent; box && getComputedStyle(box).overflowX === "visible"; box = box.parentElement) {
-			if (box.clientWidth > 0 && right > box.getBoundingClientRect().right + 1) faults.add("spills: " + text.data);
+			const spills = box.clientWidth > 0 && right > box.getBoundingClientRect().right + 1;
+			if (spills) faults.add("spills: " + text.data);
 		}
 		for (const word of text.data.matchAll(/(?<!\S)\w{2,14}(?!\S)/g)) {
 			range.setStart(text, word.index);

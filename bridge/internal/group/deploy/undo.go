@@ -25,7 +25,7 @@ type undoRequest struct {
 	workload kube.Ref
 	// plans has the caller's plan for each member.
 	plans map[string]planset.MemberPlan
-	// revision is the number that the caller has set for all members, or 0 if the undo goes back from the latest release.
+	// revision is the number that the caller has set for all members, or 0 for an undo of the latest release.
 	revision int64
 	// isPlannedByMember is true if Clouddriver has turned a number of revisions into a revision of each member.
 	isPlannedByMember bool
@@ -65,7 +65,8 @@ func (u *undoRequest) countReleasesBack(members map[string]history.LiveWorkload)
 		if planned == 0 {
 			continue
 		}
-		newer := slices.DeleteFunc(slices.Clone(live.Revisions), func(r kube.Revision) bool { return r.Number <= planned })
+		isNotNewer := func(r kube.Revision) bool { return r.Number <= planned }
+		newer := slices.DeleteFunc(slices.Clone(live.Revisions), isNotNewer)
 		counts = append(counts, len(newer))
 	}
 	if len(counts) == 0 {

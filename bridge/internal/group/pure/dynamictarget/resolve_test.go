@@ -59,7 +59,8 @@ func scaleTo(replicas int64) Stage { return Stage{Action: history.Scale, Replica
 
 func TestResolve_RetiresEachMembersPreviousVersionButNeverItsLatest(t *testing.T) {
 	for _, s := range []Stage{{Action: history.Disable}, {Action: history.Delete}, scaleTo(0), scaleTo(1)} {
-		expectTargets(t, s, SecondNewest, "1", map[string]string{"0 1 2": "1", "0 2": "0", "2": nothing, "0 1": refused})
+		expectTargets(t, s, SecondNewest, "1",
+			map[string]string{"0 1 2": "1", "0 2": "0", "2": nothing, "0 1": refused})
 		expectTargets(t, s, Oldest, "0", map[string]string{"0 1 2": "0", "1 2": "1", "2": nothing, "0": refused})
 		expectTargets(t, s, Newest, "2", map[string]string{"0 1 2": "2", "0 1": nothing})
 	}
@@ -67,7 +68,8 @@ func TestResolve_RetiresEachMembersPreviousVersionButNeverItsLatest(t *testing.T
 
 func TestResolve_RefusesMembersThatLackVersionThatStageNeeds(t *testing.T) {
 	for _, s := range []Stage{{Action: history.Enable}, {Action: history.Modify}, scaleTo(2)} {
-		expectTargets(t, s, SecondNewest, "1", map[string]string{"0 1 2": "1", "0 2": refused, "2": refused, "0 1": "1"})
+		expectTargets(t, s, SecondNewest, "1",
+			map[string]string{"0 1 2": "1", "0 2": refused, "2": refused, "0 1": "1"})
 		expectTargets(t, s, Oldest, "0", map[string]string{"0 1 2": "0", "1 2": "1", "2": refused})
 		expectTargets(t, s, Newest, "2", map[string]string{"0 1 2": "2", "0 1": refused})
 	}

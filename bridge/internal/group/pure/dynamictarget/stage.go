@@ -46,8 +46,8 @@ func (s Stage) Validate() error {
 
 // Key returns the stage's history.Selection.Key. It cannot be the key of an object.
 func (s Stage) Key() string {
-	return "selection:" + kube.HashJSON([]any{s.actionName(), s.Criteria, strings.ToLower(s.Shown.Kind), s.Shown.Namespace,
-		s.Cluster, s.Application, s.Replicas})
+	return "selection:" + kube.HashJSON([]any{s.actionName(), s.Criteria, strings.ToLower(s.Shown.Kind),
+		s.Shown.Namespace, s.Cluster, s.Application, s.Replicas})
 }
 
 // actionName returns a name for the action that is the same in all releases.

@@ -22,8 +22,8 @@ type Selection struct {
 	Targets map[string]string `json:"targets"`
 }
 
-// Rerun finds the rollout that a stage with a dynamic target finishes. A change alters what "largest" or "oldest" is, so
-// resolving the target again would change a second version in the members that are already finished.
+// Rerun finds the rollout that a stage with a dynamic target finishes. A change alters what "largest" or "oldest" is,
+// so resolving the target again would change a second version in the members that are already finished.
 type Rerun struct {
 	// Members lists the group's members. Pipeline and Stage identify the caller's stage, if there is one.
 	Members         []string

@@ -67,7 +67,9 @@ func (r *templateRelease) includes(member string, f *kube.Fingerprint) bool {
 	if r == nil {
 		return false
 	}
-	return slices.ContainsFunc(r.templatesIn(member), func(own kube.Fingerprint) bool { return isSameTemplate(&own, f) })
+	return slices.ContainsFunc(r.templatesIn(member), func(own kube.Fingerprint) bool {
+		return isSameTemplate(&own, f)
+	})
 }
 
 // hasRevision reports whether a revision in a member has the release's template.
@@ -101,7 +103,8 @@ func (r *templateRelease) updateCommon() {
 			r.common = nil
 			return
 		}
-		if !slices.ContainsFunc(common, func(f kube.Fingerprint) bool { return f.PodTemplateHash == own[0].PodTemplateHash }) {
+		isListed := func(f kube.Fingerprint) bool { return f.PodTemplateHash == own[0].PodTemplateHash }
+		if !slices.ContainsFunc(common, isListed) {
 			common = append(common, own[0])
 		}
 	}
