@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 )
 
@@ -79,10 +80,26 @@ func (k Key) findVariable(lookupEnv func(string) (string, bool)) (name, value st
 		return earlierName, earlierValue, nil
 	}
 	isInstalledValue := earlierValue != "" && earlierValue == k.alias().installedValue
-	if isInstalledValue || strings.TrimSpace(earlierValue) == strings.TrimSpace(value) {
+	if isInstalledValue || isSameValue(k.Path, earlierValue, value) {
 		return name, value, nil
 	}
 	return "", "", fmt.Errorf("%s: %s", k.Path, describeConflict(name, value, earlierName, earlierValue))
+}
+
+// isSameValue reports whether two texts are the same value of the setting at path, such as 60s and 1m.
+func isSameValue(path, text, otherText string) bool {
+	if strings.TrimSpace(text) == strings.TrimSpace(otherText) {
+		return true
+	}
+	k := findKey(path)
+	if k == nil {
+		return false
+	}
+	value, otherValue := k.field(&Config{}), k.field(&Config{})
+	if setFromString(value, text) != nil || setFromString(otherValue, otherText) != nil {
+		return false
+	}
+	return reflect.DeepEqual(value, otherValue)
 }
 
 // describeConflict returns the error message for a setting that has different values under its two names.

@@ -98,6 +98,16 @@ func TestParse_RejectsDifferentValuesForBothNames(t *testing.T) {
 	}
 }
 
+func TestParse_AcceptsEqualDurationsForBothNames(t *testing.T) {
+	for _, source := range sourcesOf("plugin", "outlive", "60s", "shutdownTimeout", "1m") {
+		if c, err := parseWithVariables(source.file, source.variables...); err != nil {
+			t.Errorf("%v: %v", source, err)
+		} else if c.Plugin.Outlive != time.Minute {
+			t.Errorf("%v: got %s, want 1m", source, c.Plugin.Outlive)
+		}
+	}
+}
+
 func TestParse_PrecedenceIsIndependentOfTheName(t *testing.T) {
 	const earlier, current = "FAIRLEAD_PLUGIN_OUTLIVE=", "FAIRLEAD_PLUGIN_SHUTDOWN_TIMEOUT="
 	for name, source := range map[string]settingSource{
@@ -127,9 +137,12 @@ func TestParse_AnEmptyLimitIsUnset(t *testing.T) {
 
 func TestParse_ErrorsHaveTheCurrentNameAndTheSource(t *testing.T) {
 	for want, source := range map[string]settingSource{
-		"bridge.yml:1: accounts.circuitBreakerPercent: invalid": {file: "accounts: {groupBrake: 101}"},
-		"FAIRLEAD_AGENTS_OWN: agents.directAddress: ":           {variables: []string{"FAIRLEAD_AGENTS_OWN=a"}},
-		"bridge.yml:1: cache.groupBrake: unknown setting":       {file: "cache: {groupBrake: 1}"},
+		"bridge.yml:1: groupBrake: accounts.circuitBreakerPercent: invalid": {file: "accounts: {groupBrake: 101}"},
+		"bridge.yml:1: outlive: plugin.shutdownTimeout: ":                   {file: "plugin: {outlive: soon}"},
+		"bridge.yml:1: accounts.maximum: ":                                  {file: "accounts: {groupBrake: 1, maximum: a}"},
+
+		"FAIRLEAD_AGENTS_OWN: agents.directAddress: ":     {variables: []string{"FAIRLEAD_AGENTS_OWN=a"}},
+		"bridge.yml:1: cache.groupBrake: unknown setting": {file: "cache: {groupBrake: 1}"},
 	} {
 		if _, err := parseWithVariables(source.file, source.variables...); !strings.HasPrefix(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %s", err, want)

@@ -22,6 +22,16 @@ type decoder struct {
 	sources  valueSources
 	// omittedPrefix is left out of the paths in problems.
 	omittedPrefix string
+	// earlierName is the name of the key that is being decoded, if the key has been renamed since.
+	earlierName string
+}
+
+// sourceOf returns FILE:LINE for a node, followed by the setting's earlier name if the file uses that name.
+func (r *decoder) sourceOf(node *yaml.Node) string {
+	if r.earlierName != "" {
+		return fmt.Sprintf("%s:%d: %s", r.file, node.Line, r.earlierName)
+	}
+	return fmt.Sprintf("%s:%d", r.file, node.Line)
 }
 
 // maxProblems limits the reported problems, because a few bytes of input can cause a long message.
@@ -31,7 +41,7 @@ func (r *decoder) addProblem(node *yaml.Node, path, format string, args ...any) 
 	if len(r.problems) >= maxProblems {
 		return
 	}
-	r.problems = append(r.problems, fmt.Errorf("%s:%d: %w", r.file, node.Line, &groupspec.FieldError{
+	r.problems = append(r.problems, fmt.Errorf("%s: %w", r.sourceOf(node), &groupspec.FieldError{
 		Field: strings.TrimPrefix(path, r.omittedPrefix), Description: fmt.Sprintf(format, args...)}))
 }
 
@@ -62,7 +72,11 @@ func (r *decoder) forEachKey(
 			r.checkSameValue(first, k, fullPath)
 		default:
 			seen[fullPath] = k
+			if currentName(path, k.Key.Value) != k.Key.Value {
+				r.earlierName = k.Key.Value
+			}
 			visit(k.Key, k.Value, fullPath)
+			r.earlierName = ""
 		}
 	}
 }
@@ -73,7 +87,7 @@ func (r *decoder) checkSameValue(first, second yamltree.MappingEntry, path strin
 	if yamltree.IsNull(second.Value) {
 		return
 	}
-	if first.Value.Kind != second.Value.Kind || first.Value.Value != second.Value.Value {
+	if first.Value.Kind != second.Value.Kind || !isSameValue(path, first.Value.Value, second.Value.Value) {
 		r.addProblem(second.Key, path, "%s",
 			describeConflict(first.Key.Value, first.Value.Value, second.Key.Value, second.Value.Value))
 	}

@@ -64,7 +64,7 @@ func (r *decoder) decodeSetting(k *Key, n *yaml.Node) {
 	if yamltree.IsNull(n) {
 		return
 	}
-	r.sources[k.Path] = fmt.Sprintf("%s:%d", r.file, n.Line)
+	r.sources[k.Path] = r.sourceOf(n)
 	field := k.field(r.cfg)
 	list, isList := field.(*[]string)
 	policies, isPolicies := field.(*[]CachePolicy)
