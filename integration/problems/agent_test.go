@@ -91,9 +91,11 @@ func (a *agent) createKubeconfig() {
 	writeFile(a.t, a.file("kubeconfig"), kubeconfig)
 }
 
+// createIdentitySecret creates a Secret that also has a token, as with Helm, so the agent cannot recreate it.
 func (a *agent) createIdentitySecret() {
 	_, err := a.kube.CoreV1().Secrets("default").Patch(a.t.Context(), a.name, types.ApplyPatchType,
-		fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": %q}}`, a.name),
+		fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": %q},
+			"stringData": {"token": "unused"}}`, a.name),
 		metav1.PatchOptions{FieldManager: "kubectl"})
 	must.NoError(a.t, err)
 }

@@ -3,8 +3,10 @@ package identity
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -53,8 +55,7 @@ func (c *Credential) verifyOrRestore(ctx context.Context, stored []byte) (repair
 		}
 	}
 	if _, err := certfile.Parse(current, stored, nil); err != nil {
-		return false, reasoncode.Mismatch.Wrap(
-			fmt.Errorf("%s: the stored key is not this agent's; delete it to store the agent's key again", c.store))
+		return false, reasoncode.Mismatch.Wrap(fmt.Errorf("%s: %w", c.store, describeOtherKey(stored)))
 	}
 
 	c.mu.Lock()
@@ -63,14 +64,58 @@ func (c *Credential) verifyOrRestore(ctx context.Context, stored []byte) (repair
 	return repaired, nil
 }
 
-// restore is like Store.SaveIfAbsent, but does not create a Secret. A deleted Secret may have held the token too,
-// and an agent that is being uninstalled must not leave its key behind.
+// describeOtherKey returns the error for stored data that lacks the agent's key. Several pods can report it in turn,
+// so it never advises deleting a key that a pod has enrolled with.
+func describeOtherKey(stored []byte) error {
+	if _, err := certfile.Parse(stored, stored, nil); err != nil {
+		return errors.New("the stored key is not this agent's, and has no certificate; " +
+			"delete it to store the agent's key again")
+	}
+	return errors.New("another agent has enrolled with the stored key; keep the stored key, and restart this agent " +
+		"(delete its pod), so that the agents with that key take over")
+}
+
+// restore is like Store.SaveIfAbsent, for a store that has lost its data.
 func restore(ctx context.Context, store Store, data []byte) ([]byte, error) {
 	if s, isSecret := store.(*SecretStore); isSecret {
-		if _, err := s.secrets.Get(ctx, s.name, metav1.GetOptions{}); apierrors.IsNotFound(err) {
-			return nil, reasoncode.Missing.Wrap(fmt.Errorf(
-				`the Secret was deleted; create it with "kubectl -n %s create secret generic %s"`, s.namespace, s.name))
+		if err := s.recreateIfDeleted(ctx, data); err != nil {
+			return nil, err
 		}
 	}
 	return store.SaveIfAbsent(ctx, data)
+}
+
+// recreateIfDeleted creates the Secret with data and its last labels and annotations, unless the Secret exists. An
+// uninstall leaves no key behind, because it also removes the agent's permissions.
+func (s *SecretStore) recreateIfDeleted(ctx context.Context, data []byte) error {
+	if _, err := s.get(ctx); !apierrors.IsNotFound(err) {
+		return s.explainError(err)
+	}
+
+	secret := s.newSecret(data)
+	if last := s.lastSeen.Load(); last != nil {
+		if hasOtherData(last) {
+			// A Secret with only the key would hide the loss of a token.
+			return reasoncode.Missing.Wrap(errors.New(
+				"the Secret was deleted, and also held other data, such as the token; restore the Secret"))
+		}
+		secret.Labels = last.Labels
+		secret.Annotations = last.Annotations
+	}
+
+	_, err := s.secrets.Create(ctx, secret, metav1.CreateOptions{})
+	if err == nil || apierrors.IsAlreadyExists(err) {
+		return nil
+	}
+	return reasoncode.Missing.Wrap(fmt.Errorf(`the Secret was deleted, and the agent cannot create it (%w); `+
+		`create it with "kubectl -n %s create secret generic %s"`, err, s.namespace, s.name))
+}
+
+func hasOtherData(secret *corev1.Secret) bool {
+	for key := range secret.Data {
+		if key != secretDataKey {
+			return true
+		}
+	}
+	return false
 }

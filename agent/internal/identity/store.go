@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -92,6 +93,8 @@ const secretDataKey = "certificate.pem"
 type SecretStore struct {
 	secrets         typedv1.SecretInterface
 	namespace, name string
+	// lastSeen is the Secret as it was last read, or nil. It must not be modified.
+	lastSeen atomic.Pointer[corev1.Secret]
 }
 
 // NewSecretStore returns a Store backed by the named Secret.
@@ -110,7 +113,7 @@ func (s *SecretStore) String() string {
 
 // Load implements Store.
 func (s *SecretStore) Load(ctx context.Context) ([]byte, error) {
-	secret, err := s.secrets.Get(ctx, s.name, metav1.GetOptions{})
+	secret, err := s.get(ctx)
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
@@ -143,11 +146,9 @@ func (s *SecretStore) update(ctx context.Context, mutate func(current []byte) []
 		return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err)
 	}
 	return s.explainError(retry.OnError(retry.DefaultBackoff, isRetryable, func() error {
-		secret, err := s.secrets.Get(ctx, s.name, metav1.GetOptions{})
+		secret, err := s.get(ctx)
 		if apierrors.IsNotFound(err) {
-			secret = &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: s.name, Namespace: s.namespace},
-				Data: map[string][]byte{secretDataKey: mutate(nil)}}
-			_, err = s.secrets.Create(ctx, secret, metav1.CreateOptions{})
+			_, err = s.secrets.Create(ctx, s.newSecret(mutate(nil)), metav1.CreateOptions{})
 			return err
 		}
 		if err != nil {
@@ -160,6 +161,21 @@ func (s *SecretStore) update(ctx context.Context, mutate func(current []byte) []
 		_, err = s.secrets.Update(ctx, secret, metav1.UpdateOptions{})
 		return err
 	}))
+}
+
+// get reads the Secret, and records it in lastSeen.
+func (s *SecretStore) get(ctx context.Context) (*corev1.Secret, error) {
+	secret, err := s.secrets.Get(ctx, s.name, metav1.GetOptions{})
+	if err != nil {
+		return nil, err
+	}
+	s.lastSeen.Store(secret.DeepCopy())
+	return secret, nil
+}
+
+func (s *SecretStore) newSecret(data []byte) *corev1.Secret {
+	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: s.name, Namespace: s.namespace},
+		Data: map[string][]byte{secretDataKey: data}}
 }
 
 func (s *SecretStore) explainError(err error) error {

@@ -105,8 +105,8 @@ func TestSecretStore_WorksWithDocumentedRBAC(t *testing.T) {
 	}
 	checkRepair(t, c, store)
 	check(kube.CoreV1().Secrets(namespace).Delete(ctx, "certificate", metav1.DeleteOptions{}))
-	if _, err := c.RepairStore(ctx); reasoncode.FromError(err) != reasoncode.Missing {
-		t.Errorf("deleted Secret: got %v", err)
+	if repaired, err := c.RepairStore(ctx); !repaired || err != nil {
+		t.Errorf("deleted Secret: got %t and %v", repaired, err)
 	}
 	if err := identity.NewCredential(storeFor("stranger"), "agent").Load(ctx); err == nil ||
 		!strings.Contains(err.Error(),
