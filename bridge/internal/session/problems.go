@@ -45,12 +45,12 @@ func (s *Service) Problems() (list []problem.Finding) {
 		}
 	}
 	for _, problemType := range slices.Sorted(maps.Keys(byType)) {
-		f := describeProblemType(problemType)
+		subjects := slices.Sorted(maps.Keys(byType[problemType]))
+		first := byType[problemType][subjects[0]]
+		f := describeProblem(first)
 		if f.Check == "" {
 			continue
 		}
-		subjects := slices.Sorted(maps.Keys(byType[problemType]))
-		first := byType[problemType][subjects[0]]
 		f.Text = subjects[0] + ": " + first.GetMessage()
 		if len(subjects) > 1 {
 			f.Text += " (also affected: " + english.List(subjects[1:], maxListedSubjects) + ")"
@@ -70,9 +70,9 @@ func (sess *session) reportedProblems() []*linkv1.Problem {
 	return sess.problems
 }
 
-// describeProblemType returns the constant fields of a type's finding, or the zero value for a type without one.
-func describeProblemType(t linkv1.Problem_Type) problem.Finding {
-	switch t {
+// describeProblem returns the constant fields of a problem's finding, or the zero value for a type without one.
+func describeProblem(p *linkv1.Problem) problem.Finding {
+	switch p.GetType() {
 	case linkv1.Problem_TYPE_ACCOUNT_CERTIFICATE:
 		return problem.Finding{Check: "accounts-certificate",
 			Summary: "the cluster's client certificate expires soon or has expired",
@@ -83,6 +83,12 @@ func describeProblemType(t linkv1.Problem_Type) problem.Finding {
 			Fix:     "fix the agent configuration before the agent restarts, and validate it in the agent's container",
 			Command: "fairlead-agent config check"}
 	case linkv1.Problem_TYPE_STORED_IDENTITY:
+		if reasoncode.Code(p.GetReasonCode()) == reasoncode.Mismatch {
+			return problem.Finding{Check: "agents-identity",
+				Summary: "the stored key is not the agent's key",
+				Fix: "if another pod has enrolled with the stored key, keep the key and delete the pod that reports " +
+					"this problem; if the stored key has no certificate, delete the key"}
+		}
 		return problem.Finding{Check: "agents-identity",
 			Summary: "the agent's stored identity is lost",
 			Fix: "restore the agent's Secret or file and its permissions before the pod restarts, " +
