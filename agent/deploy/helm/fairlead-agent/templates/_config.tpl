@@ -28,6 +28,7 @@
 {{- fail "config.server.host must not be set, because the kubelet sends health probes to the pod IP" -}}
 {{- end -}}
 {{- include "fairlead-agent.checkNamespaces" . -}}
+{{- include "fairlead-agent.checkAccounts" . -}}
 {{- $names := dict -}}
 {{- range .Values.accounts -}}
 {{- if hasKey $names .name -}}{{- fail (printf "accounts: duplicate account %q" .name) -}}{{- end -}}
