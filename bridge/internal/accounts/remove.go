@@ -3,9 +3,11 @@ package accounts
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/shell"
 )
 
 // Remove removes an account. If a built-in account takes the name, Remove waits for the return and deletes no rows; see
@@ -22,6 +24,27 @@ func (r *Registry) Remove(ctx context.Context, name string) (deleted int, found 
 		return 0, true, r.returnAccount(ctx, name, store.CauseRemoval)
 	}
 	return r.removeImmediately(ctx, name)
+}
+
+// CheckRemoval returns the reason why a user must not remove an account now, or "". The removal of an account that is
+// bound to an agent's key would give the name, and its deploys, to any other agent that is waiting for it.
+func (r *Registry) CheckRemoval(ctx context.Context, name string) (reason string, err error) {
+	if r.policyFor(name).ReplaceAfter == 0 {
+		return "", nil
+	}
+	if _, err := r.refreshLiveness(ctx); err != nil { // The agent may have just connected to another bridge.
+		return "", err
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	existing := r.accounts[name]
+	if existing == nil || existing.agent.Key == "" || r.accountWithSessions(existing).IsDisconnected() {
+		return "", nil
+	}
+	return fmt.Sprintf(`cannot remove account %q: its agent %s is connected, and another agent could take the name. `+
+		`Stop that agent and retry after %s, or move the account with "fairlead account allow-replacement %s --cluster ID"`,
+		name, existing.DeclaringAgent, ReconnectTimeout, shell.Quote(name)), nil
 }
 
 // RemoveDynamic is like Remove for a dynamic account. Connected agents finish Clouddriver's running tasks even if no

@@ -44,6 +44,8 @@ type Registry interface {
 	ReleasedAccounts() map[string]time.Time
 	// CheckTeamTakeover returns the reason why a team role must not remove an account, or "".
 	CheckTeamTakeover(name string) string
+	// CheckRemoval returns the reason why no user may remove an account now, or "".
+	CheckRemoval(ctx context.Context, name string) (reason string, err error)
 	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
 	ReturnOutcome(name string) store.ReturnOutcome
 	Acknowledge(ctx context.Context, name string) (found bool, err error)
@@ -356,7 +358,8 @@ func markLockedOut(a *adminv1.Account, lastSeen time.Time, lockouts *identity.Lo
 	}
 }
 
-// RemoveAccount removes an account and its cached rows. It rejects dynamic accounts.
+// RemoveAccount removes an account and its cached rows. It rejects dynamic accounts, and accounts that are bound to a
+// connected agent.
 func (l *AccountsHandler) RemoveAccount(ctx context.Context,
 	r *connect.Request[adminv1.RemoveAccountRequest]) (*connect.Response[adminv1.RemoveAccountResponse], error) {
 	name := r.Msg.GetName()
@@ -369,6 +372,14 @@ func (l *AccountsHandler) RemoveAccount(ctx context.Context,
 	if reason := l.Registry.CheckTeamTakeover(name); reason != "" && caller.ActsForTeam() {
 		return nil, caller.PermissionError(reason)
 	}
+	reason, err := l.Registry.CheckRemoval(ctx, name)
+	if err != nil {
+		return nil, removalError(err)
+	}
+	if reason != "" {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(reason))
+	}
+
 	deleted, found, err := l.Registry.Remove(ctx, name)
 	if err != nil {
 		return nil, removalError(err)

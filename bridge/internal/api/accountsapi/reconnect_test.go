@@ -26,14 +26,24 @@ type noDynamicAccounts struct{ DynamicAccounts }
 
 func (noDynamicAccounts) List() ([]store.DynamicAccount, bool) { return nil, true }
 
+type emptyCache struct{ accounts.Cache }
+
+func (emptyCache) SetCustomResources(string, []string)                {}
+func (emptyCache) RemoveAccount(context.Context, string) (int, error) { return 0, nil }
+
 // newHandlerWithAccount returns a handler whose registry has loaded the account "prod" and has stopped polling.
 func newHandlerWithAccount(t *testing.T) (*AccountsHandler, *directory.Directory) {
+	return newHandlerWithPolicy(t, accounts.Policy{})
+}
+
+func newHandlerWithPolicy(t *testing.T, policy accounts.Policy) (*AccountsHandler, *directory.Directory) {
 	database := storetest.Migrated(t)
 	database.Exec(t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
- VALUES ('prod', 'prod', '{}', '{}', 'agent', 1, FALSE, 1)`)
+ VALUES ('prod', 'prod', '{"@agent":{"key":"k"}}', '{}', 'edge-host', 1, FALSE, 1)`)
 	log := slog.New(slog.DiscardHandler)
 	sessions := directory.New(directory.Options{Store: database.Open(t), BridgeName: "bridge", Log: log})
-	registry := accounts.New(accounts.Options{Store: database.Open(t), Directory: sessions, Log: log})
+	registry := accounts.New(accounts.Options{Store: database.Open(t), Directory: sessions, Log: log,
+		Cache: emptyCache{}, PolicyFor: func(string) accounts.Policy { return policy }})
 
 	ctx, stop := context.WithCancel(t.Context())
 	stopped := make(chan error, 1)

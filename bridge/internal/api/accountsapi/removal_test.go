@@ -1,0 +1,46 @@
+package accountsapi
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+func (noDynamicAccounts) Get(string) (store.DynamicAccount, bool) {
+	return store.DynamicAccount{}, false
+}
+
+func TestRemoveAccount_RejectsBoundAccountUntilItsAgentHasStopped(t *testing.T) {
+	handler, sessions := newHandlerWithPolicy(t, accounts.Policy{ReplaceAfter: time.Hour})
+	ctx := admin.WithCaller(t.Context(), admin.Caller{Identity: identity.Identity{Role: identity.RoleOperator}})
+	remove := func() error {
+		_, err := handler.RemoveAccount(ctx, connect.NewRequest(&adminv1.RemoveAccountRequest{Name: "prod"}))
+		return err
+	}
+	expectRejected := func() {
+		t.Helper()
+		err := remove()
+		if connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "agent edge-host") {
+			t.Fatalf("got %v, want a rejection that names the agent", err)
+		}
+	}
+
+	sessions.AddSession("1", &linkv1.Agent{}, identity.Identity{}, func(string) {})
+	sessions.AddSessionAccount("1", "prod")
+	expectRejected()
+	sessions.RemoveSession("1")
+	expectRejected() // The agent may only be between two sessions.
+
+	handler, _ = newHandlerWithPolicy(t, accounts.Policy{ReplaceAfter: time.Hour})
+	must.NoError(t, remove())
+}
