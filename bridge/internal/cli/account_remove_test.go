@@ -44,6 +44,7 @@ VALUES ('`+name+`', '`+name+`', '{"name":"`+name+`"}', '{}', 'agent-2', 1000, FA
 	expectOutput(t, "account remove a-dynamic", cmdutil.ExitUsage, "add --yes to confirm")
 	expectOutput(t, "account remove a-gone a-dynamic --dry-run --yes", 0, "Would remove account a-gone",
 		"Would remove 1 dynamic account")
+	expectOutput(t, "account remove a-live --dry-run", 0, "agent agent-1 is still connected")
 	expectOutput(t, "account remove nobody --dry-run", cmdutil.ExitNotFound)
 	expectOutput(t, "account remove none-* --yes", cmdutil.ExitNotFound, "no disconnected account matches none-*")
 	expectOutput(t, "account delete a-gone --yes", cmdutil.ExitNotFound, `run "fairlead account remove ACCOUNT --yes"`)
@@ -56,6 +57,7 @@ VALUES ('`+name+`', '`+name+`', '{"name":"`+name+`"}', '{}', 'agent-2', 1000, FA
 	expectOutput(t, "account remove a-* --include-dynamic --yes", 0, "a-dynamic changed deleted")
 	expectOutput(t, "account delete c-dynamic --yes", 0)
 	awaitAccounts("a-live")
+	expectOutput(t, "account remove a-live --yes", 0, "agent agent-1 is still connected", "Removed account a-live")
 }
 
 func TestAccountRemove_ShowsConsequences(t *testing.T) {

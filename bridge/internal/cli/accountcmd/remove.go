@@ -69,6 +69,7 @@ func removeAccounts(o *cmdutil.Options, c *cobra.Command, args []string, f remov
 	if err != nil {
 		return err
 	}
+	warnAboutConnectedAgents(o, c, args, dynamic)
 	impacts, err := loadImpacts(o, c, slices.Concat(declared, dynamic))
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -45,6 +46,7 @@ func printImpactsBeforeConfirmation(o *cmdutil.Options, c *cobra.Command, args [
 	if err != nil {
 		return
 	}
+	warnAboutConnectedAgents(o, c, args, dynamic)
 	if impacts, err := loadImpacts(o, c, slices.Concat(declared, dynamic)); err == nil {
 		printImpacts(c.ErrOrStderr(), impacts)
 	}
@@ -86,4 +88,27 @@ func printWithImpacts(o *cmdutil.Options, c *cobra.Command, result proto.Message
 		maps.Copy(document.Fields, part.GetFields())
 	}
 	return o.Print(c.OutOrStdout(), document, table)
+}
+
+// warnAboutConnectedAgents names the agents that still serve the accounts in args. It ignores patterns.
+// It reports no error, because the removal reports a missing account or an unavailable bridge.
+func warnAboutConnectedAgents(o *cmdutil.Options, c *cobra.Command, args, dynamic []string) {
+	if !slices.ContainsFunc(args, func(arg string) bool { return !isPattern(arg) }) {
+		return
+	}
+	response, _ := cmdutil.CallWithShortTimeout(c.Context(), o, cmdutil.AdminClient.ListAccounts,
+		&adminv1.ListAccountsRequest{})
+	for _, a := range response.GetAccounts() {
+		isConnected := a.GetState() == "connected" || a.GetState() == "paused" || accounthealth.IsReconnecting(a)
+		if !isConnected || !slices.Contains(args, a.GetName()) {
+			continue
+		}
+		advice := ". Stop that agent first, or keep the account. While the agent is connected, it adds the account " +
+			"again, or the bridge rejects the removal if the account's policy has replaceAfter"
+		if slices.Contains(dynamic, a.GetName()) {
+			advice = ""
+		}
+		cmdutil.Warnf(c, "agent %s is still connected for account %s%s", output.OneLine(a.GetAgent()),
+			output.OneLine(a.GetName()), advice)
+	}
 }
