@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/fairlead/fairlead/internal/accountname"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
@@ -24,7 +26,8 @@ type AccountPolicy struct {
 	Limits   AccountLimits
 	Health   AccountHealth
 	// ReplaceAfter is how long an account must be disconnected before another agent may take it. Zero means never.
-	ReplaceAfter time.Duration
+	// It is nil if the policy does not set it. See AccountPolicies.LifeCycleOf.
+	ReplaceAfter *time.Duration
 	// RemoveAfter overrides accounts.removeAfter, unless it is nil.
 	RemoveAfter *time.Duration
 }
@@ -45,7 +48,8 @@ type AccountLimits struct {
 	InventoryRequestsPerSecond, InventoryRequestBurst uint32
 }
 
-// AccountPolicies is the setting accounts.policies. The first policy that matches an account applies.
+// AccountPolicies is the setting accounts.policies. The first policy that matches an account applies, except for the
+// settings that LifeCycleOf returns.
 type AccountPolicies []AccountPolicy
 
 // Of returns the first policy that matches an account, or nil if none does.
@@ -56,6 +60,19 @@ func (list AccountPolicies) Of(account string, matches func(pattern, name string
 		}
 	}
 	return nil
+}
+
+// LifeCycleOf returns each setting from the first matching policy that sets it, so that a policy for another purpose
+// cannot turn off the agent binding. removeAfter is nil if no policy sets it.
+func (list AccountPolicies) LifeCycleOf(account string) (replaceAfter time.Duration, removeAfter *time.Duration) {
+	var replace *time.Duration
+	for i := range list {
+		if p := &list[i]; glob.MatchAny(p.Accounts, account) {
+			replace = cmp.Or(replace, p.ReplaceAfter)
+			removeAfter = cmp.Or(removeAfter, p.RemoveAfter)
+		}
+	}
+	return ptr.Deref(replace, 0), removeAfter
 }
 
 func (*AccountPolicies) describeType() string { return "a list of policies" }
@@ -75,20 +92,31 @@ func (list *AccountPolicies) decode(r *decoder, n *yaml.Node, path string) {
 			"limits": func(fieldPath string, n *yaml.Node) { r.decodeLimits(n, fieldPath, &p.Limits) },
 			"health": func(fieldPath string, n *yaml.Node) { r.decodeAccountHealth(n, fieldPath, &p.Health) },
 			"replaceAfter": func(fieldPath string, n *yaml.Node) {
-				p.ReplaceAfter = ptr.Deref(r.decodeDisconnectedPeriod(n, fieldPath, minReplaceAfter), 0)
+				p.ReplaceAfter = r.decodeDisconnectedPeriod(n, fieldPath, minReplaceAfter)
 			},
 			"removeAfter": func(fieldPath string, n *yaml.Node) {
 				p.RemoveAfter = r.decodeDisconnectedPeriod(n, fieldPath, minPolicyRemoveAfter)
 			},
 		})
-		if removeAfter := ptr.Deref(p.RemoveAfter, 0); removeAfter > 0 && removeAfter < p.ReplaceAfter {
-			r.addProblem(item, fieldPath+".removeAfter",
-				"invalid value %s: must be at least replaceAfter (%s), because a removal frees the name for any agent",
-				removeAfter, p.ReplaceAfter)
-		}
 		r.validateAccountPatterns(item, fieldPath+".accounts", p.Accounts)
 		return p
 	})
+	list.validateLifeCycles(r, n, path)
+}
+
+// validateLifeCycles checks the effective settings of each pattern, which can come from different policies. Where
+// patterns overlap only partly, the registry delays the removal instead.
+func (list AccountPolicies) validateLifeCycles(r *decoder, n *yaml.Node, path string) {
+	for i, p := range list {
+		for _, pattern := range p.Accounts {
+			replaceAfter, setting := list.LifeCycleOf(pattern)
+			if removeAfter := ptr.Deref(setting, 0); removeAfter > 0 && removeAfter < replaceAfter {
+				r.addProblem(n, fmt.Sprintf("%s[%d]", path, i), "removeAfter (%s) of accounts %q must be at least "+
+					"replaceAfter (%s), because a removal frees the name for any agent", removeAfter, pattern, replaceAfter)
+				break
+			}
+		}
+	}
 }
 
 // decodeDisconnectedPeriod returns a duration that is zero or at least minimum. It returns nil if there is none.

@@ -48,7 +48,7 @@ Use ~cache.policies~ to change this per account. The first policy that matches t
 
 ## Account policies
 
-Use ~accounts.policies~ to set the log level, limits, health settings and life cycle per account. The first matching policy applies. Request limits are per API server: if several of an agent's accounts use the same API server, they share the strictest limits.
+Use ~accounts.policies~ to set the log level, limits, health settings and life cycle per account. The first matching policy applies, except that ~replaceAfter~ and ~removeAfter~ each come from the first matching policy that sets them. Request limits are per API server: if several of an agent's accounts use the same API server, they share the strictest limits.
 
     accounts:
       policies:
@@ -66,7 +66,7 @@ Use ~accounts.policies~ to set the log level, limits, health settings and life c
 | ~limits.inventoryRequestsPerSecond~, ~.inventoryRequestBurst~ | 40, 80 | Rate limit and burst for list and watch requests. |
 | ~health.failAfter~ | the top-level ~health.failAfter~ | How long a cause may last before the stage [fails](../deploy/health.md#fail-early). ~0s~ means never. |
 | ~health.logLines~ | 0 | Number of [container log lines](../deploy/health.md#log-lines) that a stage shows, up to 50. |
-| ~replaceAfter~ | never | Bind each account to one agent, and let a [rebuilt cluster](account-rules.md#rebuilt-and-deleted-clusters) take the name after the account has been disconnected for this long. At least ~30s~. |
+| ~replaceAfter~ | never | Bind each account to one agent, and let a [rebuilt cluster](account-rules.md#rebuilt-and-deleted-clusters) take the name after the account has been disconnected for this long. At least ~30s~. ~0s~ turns off the binding. |
 | ~removeAfter~ | ~accounts.removeAfter~ | Remove an account after it has been disconnected for this long. At least ~1m~, and at least ~replaceAfter~. ~0s~ means never. |
 
 ## Changing policies

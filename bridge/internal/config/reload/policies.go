@@ -96,9 +96,8 @@ func (p *policySet) healthPolicy(account string) readiness.Policy {
 func (p *policySet) forAccount(account string) accounts.Policy {
 	policy := cachePolicyFor(&p.cache, account)
 	policy.Settings = &linkv1.AccountSettings{}
+	policy.ReplaceAfter, policy.RemoveAfter = p.accounts.LifeCycleOf(account)
 	if s := p.accounts.Of(account, glob.Match); s != nil {
-		policy.ReplaceAfter = s.ReplaceAfter
-		policy.RemoveAfter = s.RemoveAfter
 		policy.Settings = &linkv1.AccountSettings{
 			LogLevel:         s.LogLevel,
 			RequestRate:      s.Limits.RequestsPerSecond,
