@@ -2,10 +2,15 @@ package accounts
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"k8s.io/utils/ptr"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 const (
@@ -50,15 +55,30 @@ func (r *Registry) removeExpired(ctx context.Context) error {
 	}
 	expired := slices.DeleteFunc(r.expiredAccounts(now), r.isAwaitingApproval)
 	return forEach(ctx, expired, func(ctx context.Context, name string) error {
-		if r.opts.Directory.IsServed(name) {
-			return nil // The agent has returned while other accounts were being removed.
+		if r.opts.Directory.IsServed(name) || !r.Has(name) {
+			return nil // Meanwhile, the agent has returned, or another bridge has removed the account.
 		}
 		keptReason, err := r.RemoveUnlessShared(ctx, name)
-		if keptReason == "" && err == nil {
-			r.opts.Log.Warn("removed account: disconnected for longer than removeAfter",
-				"account", name, "after", r.retentionOf(name).String())
+		if keptReason != "" || r.Has(name) {
+			return err
 		}
-		return err
+		// After an error, the account is gone nevertheless, and resumeRemovals deletes the remaining rows.
+		return errors.Join(err, r.recordExpiry(ctx, name))
+	})
+}
+
+// recordExpiry logs and audits the removal of an expired account.
+func (r *Registry) recordExpiry(ctx context.Context, name string) error {
+	retention := r.retentionOf(name).String()
+	r.opts.Log.Warn("removed account: disconnected for longer than removeAfter", "account", name, "after", retention)
+	return r.opts.Store.AddAuditEntry(ctx, store.AuditEntry{
+		Actor:       "fairlead",
+		Bridge:      truncate.Text(r.opts.BridgeName, 190),
+		Action:      "account.expire",
+		Target:      name,
+		Detail:      "removeAfter=" + retention,
+		Outcome:     "ok",
+		OutcomeCode: reasoncode.Succeeded,
 	})
 }
 

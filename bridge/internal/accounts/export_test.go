@@ -50,3 +50,13 @@ func (r *Registry) FakeConfirmation(wait func(context.Context) error) {
 func (r *Registry) WriteObservations(ctx context.Context) error { return r.writeObservations(ctx) }
 
 func (r *Registry) ObserveRecoveries(now time.Time) { r.observeRecoveries(now) }
+
+// settledDirectory has polled without interruption for a week.
+type settledDirectory struct{ Directory }
+
+func (settledDirectory) PollingSince() time.Time { return time.Now().Add(-7 * 24 * time.Hour) }
+
+// SkipExpiryWarmup lets accounts expire immediately. Call it before Run.
+func (r *Registry) SkipExpiryWarmup() { r.opts.Directory = settledDirectory{r.opts.Directory} }
+
+func (r *Registry) RemoveExpired(ctx context.Context) error { return r.removeExpired(ctx) }

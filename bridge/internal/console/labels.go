@@ -56,6 +56,7 @@ var auditActionLabels = map[string]string{
 	"account.allow-move":   "Allow move",
 	"account.move":         "Move to another cluster",
 	"account.approve":      "Allow replacement",
+	"account.expire":       "Remove expired account",
 	"account.freeze":       "Freeze",
 	"account.pause":        "Pause account",
 	"account.release":      "Return account to built-in provider",
