@@ -39,6 +39,12 @@ func (r *Registry) CoversReplaceableAccounts(patterns []string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool { return r.policyFor(pattern).ReplaceAfter > 0 })
 }
 
+// CoversOnlyReplaceableAccounts is like CoversReplaceableAccounts, but every pattern must fall under such a policy.
+func (r *Registry) CoversOnlyReplaceableAccounts(patterns []string) bool {
+	isUnbound := func(pattern string) bool { return r.policyFor(pattern).ReplaceAfter == 0 }
+	return len(patterns) > 0 && !slices.ContainsFunc(patterns, isUnbound)
+}
+
 // ApplyPolicy returns a declaration with the settings that the bridge configuration adds to it.
 func (r *Registry) ApplyPolicy(d *linkv1.Account) *linkv1.Account {
 	return r.policyFor(d.GetName()).applyTo(d)

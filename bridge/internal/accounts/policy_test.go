@@ -79,3 +79,17 @@ func TestPolicy_DoesNotOverrideDeclaration(t *testing.T) {
 		t.Error("a policy that adds nothing copied the declaration")
 	}
 }
+
+func TestCoversOnlyReplaceableAccounts_RequiresEveryPattern(t *testing.T) {
+	r := New(Options{PolicyFor: func(name string) Policy {
+		return map[string]Policy{"edge-*": {ReplaceAfter: 1}}[name]
+	}})
+	if !r.CoversOnlyReplaceableAccounts([]string{"edge-*"}) {
+		t.Error("the pattern of the policy does not count")
+	}
+	for _, patterns := range [][]string{nil, {"*"}, {"edge-*", "prod"}} {
+		if r.CoversOnlyReplaceableAccounts(patterns) {
+			t.Errorf("the patterns %q count", patterns)
+		}
+	}
+}

@@ -31,6 +31,8 @@ type TokensStatus struct {
 	List []*adminv1.Token
 	// Shared lists the join tokens with which too many agents have enrolled, or may have.
 	Shared []identity.SharedToken
+	// IsFleetToken has the IDs of the tokens whose patterns are all under replaceAfter. They are meant to be permanent.
+	IsFleetToken map[string]bool
 	// Ownership is nil until the bridge has read the audit log.
 	Ownership *ownership.Report
 	// LastRestore is when a restore of the database was last detected, or zero.
@@ -40,8 +42,9 @@ type TokensStatus struct {
 
 func tokenChecks() []check {
 	return []check{{
-		name:           "agents-tokens",
-		successMessage: "no agent token is permanent, and no agent has presented an expired or used join token",
+		name: "agents-tokens",
+		successMessage: "only shared tokens under replaceAfter are permanent, " +
+			"and no agent has presented an expired or used join token",
 		skipReason: func(env *checkInput) string {
 			switch {
 			case env.Tokens == nil:
@@ -65,6 +68,9 @@ func checkTokens(_ context.Context, env *checkInput) (findings []Finding) {
 	byState, isRetrying := map[identity.TokenState][]string{}, map[identity.TokenState]bool{}
 	for _, t := range env.Tokens.List {
 		state, name := identity.StateOfToken(t, env.Now), t.GetId()+" for "+english.List(t.GetAccounts(), 1)
+		if state == identity.TokenPermanent && env.Tokens.IsFleetToken[t.GetId()] {
+			continue
+		}
 		if state == identity.TokenPermanent {
 			byState[state] = append(byState[state], name)
 		} else if at := t.GetLastRejected().AsTime(); env.Now.Sub(at) < RejectionReportPeriod {

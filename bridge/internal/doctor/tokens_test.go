@@ -37,3 +37,13 @@ func TestTokens_ReportsPermanentAndRejectedTokensBriefly(t *testing.T) {
 		}
 	}
 }
+
+func TestTokens_AcceptsPermanentFleetToken(t *testing.T) {
+	tokens := &TokensStatus{
+		List:         []*adminv1.Token{{Id: "fleet", Accounts: []string{"edge-*"}}},
+		IsFleetToken: map[string]bool{"fleet": true},
+	}
+	if findings := checkTokens(t.Context(), &checkInput{Target: &Target{Now: time.Now(), Tokens: tokens}}); findings != nil {
+		t.Errorf("got %+v, want no finding", findings)
+	}
+}

@@ -81,11 +81,12 @@ func (s *StatusHandler) loadRejectedTokens(ctx context.Context) ([]store.Token, 
 
 func (s *StatusHandler) listTokens(ctx context.Context, loadTokens tokenLoader) *doctor.TokensStatus {
 	rows, err := loadTokens(ctx)
-	tokens := &doctor.TokensStatus{Err: err}
+	tokens := &doctor.TokensStatus{Err: err, IsFleetToken: map[string]bool{}}
 	visibility := admin.VisibilityFromContext(ctx)
 	for _, row := range rows {
 		if visibility.IncludesAll(row.AccountPatterns) {
 			tokens.List = append(tokens.List, respond.Token(row))
+			tokens.IsFleetToken[row.ID] = s.Registry.CoversOnlyReplaceableAccounts(row.AccountPatterns)
 		}
 	}
 	for _, shared := range s.Trust.Tokens().SharedTokens() {
