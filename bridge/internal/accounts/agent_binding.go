@@ -44,10 +44,22 @@ func decodeAgentBinding(declaration string) (agentBinding, error) {
 type claim struct {
 	declaration *linkv1.Account
 	key         identity.AgentKey
+	// hasDefinition is the result of Registry.hasDefinition.
+	hasDefinition bool
 }
 
 func (c claim) name() string    { return c.declaration.GetName() }
 func (c claim) isDynamic() bool { return c.declaration.GetDynamic() != 0 }
+
+// hasDefinition reports whether a claim for a name under replaceAfter competes with a dynamic account. That account is
+// in the registry only after an agent has served it.
+func (r *Registry) hasDefinition(dynamicAccounts DynamicAccounts, c claim) (bool, error) {
+	if c.isDynamic() || r.policyFor(c.name()).ReplaceAfter == 0 {
+		return false, nil
+	}
+	info, err := describeDynamic(dynamicAccounts, c.name())
+	return info.Exists, err
+}
 
 // checkAgentKey returns the reason to reject an agent that cannot be distinguished from others, or "".
 func (r *Registry) checkAgentKey(c claim) string {
@@ -93,6 +105,9 @@ func (r *Registry) isReplaceable(existing *accountEntry, c claim, now time.Time)
 	replaceAfter := r.policyFor(c.name()).ReplaceAfter
 	if replaceAfter == 0 || c.isDynamic() || r.opts.Directory.IsServed(c.name()) {
 		return false
+	}
+	if c.hasDefinition {
+		return false // The name is reserved until a user removes the dynamic account.
 	}
 	if len(c.declaration.GetCluster()) == 0 || c.declaration.GetClusterUnverified() {
 		return false // Groups could not tell the new cluster from the previous one.
@@ -155,20 +170,58 @@ func (r *Registry) refreshLiveness(ctx context.Context) (time.Time, error) {
 	return now, nil
 }
 
-// describeAgentConflict returns the reason to reject a claim for an account whose policy has replaceAfter.
-func describeAgentConflict(existing *accountEntry, c claim, replaceAfter time.Duration) string {
-	reason := fmt.Sprintf("name: account %q belongs to agent %s. This agent replaces it automatically after the account "+
-		"has been disconnected for %s (accounts.policies[].replaceAfter) and this agent has waited for %s",
-		c.name(), existing.DeclaringAgent, replaceAfter, min(replaceAfter, maxReconnectDelay))
-	if existing.Declaration.GetDynamic() != 0 {
-		return fmt.Sprintf(`%s. To replace the dynamic account now, run "fairlead account remove %s --yes"`, reason,
-			shell.Quote(c.name()))
+// describeAgentConflict returns the reason to reject a claim for an account whose policy has replaceAfter. The text
+// is stored, so it has no countdown and survives a routine reconnect. The caller must hold r.mu.
+func (r *Registry) describeAgentConflict(existing *accountEntry, c claim) string {
+	if c.hasDefinition || existing.Declaration.GetDynamic() != 0 {
+		return fmt.Sprintf(`name: %q is the name of a dynamic account. Rename this agent's account, or run `+
+			`"fairlead account remove %s --yes" to delete the dynamic account`, c.name(), shell.Quote(c.name()))
 	}
+
+	replaceAfter := r.policyFor(c.name()).ReplaceAfter
+	owner := fmt.Sprintf("name: account %q belongs to agent %s", c.name(), existing.DeclaringAgent)
+	conditions := fmt.Sprintf("the account has been disconnected for %s (accounts.policies[].replaceAfter) and this "+
+		"agent has waited for %s", replaceAfter, min(replaceAfter, maxReconnectDelay))
 	if clusterid.IsSame(existing.Declaration.GetCluster(), c.declaration.GetCluster()) {
-		return reason + ". Replicas and restarted agents need the same key; set clouddriver.auth.certificateSecret"
+		return fmt.Sprintf("%s. This agent is in the same cluster, but has a different key. It takes over after the "+
+			"other agent has stopped, %s", owner, conditions)
 	}
-	return fmt.Sprintf(`%s. To move the account now, run "%s"`, reason,
+	if !r.accountWithSessions(existing).IsDisconnected() {
+		return owner + ", which is connected for another cluster. Two agents use one account name; " +
+			"rename the account of one agent, or remove one agent"
+	}
+	return fmt.Sprintf(`%s, which is disconnected. If the cluster was rebuilt, waiting is enough: this agent takes `+
+		`over after %s. To skip the wait, run "%s"`, owner, conditions,
 		clusterid.ApprovalCommand(c.name(), c.declaration.GetCluster()))
+}
+
+// IsRejectionOutdated reports whether an agent's claim for a name under replaceAfter would now be rejected for another
+// reason, or no longer competes with a dynamic account.
+func (r *Registry) IsRejectionOutdated(dynamicAccounts DynamicAccounts, name, instance string) bool {
+	r.mu.Lock()
+	conflict := r.clusterConflicts[clusterConflictKey{name, instance}]
+	r.mu.Unlock()
+	if conflict == nil {
+		return false
+	}
+	hasDefinition, err := r.hasDefinition(dynamicAccounts, conflict.claim)
+	if err != nil {
+		return false
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.removalsInProgress[name] {
+		return false
+	}
+	if hasDefinition != conflict.claim.hasDefinition {
+		return true
+	}
+	existing := r.accounts[name]
+	if existing == nil || conflict.claim.isDynamic() || r.policyFor(name).ReplaceAfter == 0 {
+		return false
+	}
+	return r.describeAgentConflict(existing, conflict.claim) != conflict.reason
 }
 
 // CheckAgentRemoval returns the reason why an agent must not remove an account that belongs to another agent, or "".
@@ -180,7 +233,7 @@ func (r *Registry) CheckAgentRemoval(ctx context.Context, name string, key ident
 		return "", err
 	}
 	existing := r.findEntry(name)
-	if existing == nil || r.matchesAgent(existing, claim{&linkv1.Account{Name: name}, key}) {
+	if existing == nil || r.matchesAgent(existing, claim{declaration: &linkv1.Account{Name: name}, key: key}) {
 		return "", nil
 	}
 	return "the account belongs to another agent: " + existing.DeclaringAgent, nil

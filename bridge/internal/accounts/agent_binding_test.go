@@ -151,8 +151,8 @@ func TestAgentBinding_ReplacesOnlyDisconnectedAccount(t *testing.T) {
 
 	policy.set(replaceAfter)
 	rebuilt := func() *linkv1.Account { return &linkv1.Account{Cluster: clusterNamed("b")} }
-	if reason := agentWithKey("rebuilt").declare(t, peer, rebuilt()); !strings.Contains(reason, "replaceAfter") {
-		t.Errorf("got %q, want a rejection that names the policy", reason)
+	if reason := agentWithKey("rebuilt").declare(t, peer, rebuilt()); !strings.Contains(reason, "Two agents") {
+		t.Errorf("got %q, want a rejection as a duplicate", reason)
 	}
 	r.Directory().RemoveSession("s1")
 	must.Eventually(t, time.Minute, "the waiting agent is due", func() bool {
@@ -183,4 +183,65 @@ func TestAgentBinding_ReplacesOnlyDisconnectedAccount(t *testing.T) {
 	if agentWithKey("owner").declare(t, r, &linkv1.Account{Cluster: clusterNamed("a")}) == "" {
 		t.Error("the previous agent took the account back")
 	}
+}
+
+// definedAccounts has a dynamic definition for every name.
+type definedAccounts struct{ accounts.DynamicAccounts }
+
+func (definedAccounts) Describe(string) (accounts.DynamicAccountInfo, error) {
+	return accounts.DynamicAccountInfo{Exists: true}, nil
+}
+
+func TestAgentBinding_ProtectsNameOfUnassignedDynamicAccount(t *testing.T) {
+	t.Parallel()
+	r := startRegistryWithOptions(t, storetest.Migrated(t), "b1", newReplacementPolicy(time.Hour).options())
+	declareDefinedName := func() string {
+		verdicts, err := r.Declare(t.Context(), testAgent, agentWithKey("edge"), definedAccounts{},
+			[]*linkv1.Account{{Name: "prod", Cluster: clusterNamed("a")}})
+		must.NoError(t, err)
+		return verdicts[0].GetReason()
+	}
+	if reason := declareDefinedName(); !strings.Contains(reason, "dynamic account") {
+		t.Errorf("got %q, want a rejection", reason)
+	}
+	if r.IsConflictResolved("prod", "i") || r.IsRejectionOutdated(definedAccounts{}, "prod", "i") {
+		t.Error("the agent is retried although the definition exists")
+	}
+	if !r.IsRejectionOutdated(nil, "prod", "i") {
+		t.Error("the agent is not retried after the definition was removed")
+	}
+
+	agentWithKey("edge").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	if reason := declareDefinedName(); reason != "" {
+		t.Errorf("a later definition displaced the account's agent: %s", reason)
+	}
+}
+
+func TestAgentBinding_RejectionDescribesTheConflict(t *testing.T) {
+	t.Parallel()
+	r := startRegistryWithOptions(t, storetest.Migrated(t), "b1", newReplacementPolicy(time.Hour).options())
+	agentWithKey("owner").expectAccepted(t, r, &linkv1.Account{Cluster: clusterNamed("a")})
+	expectRejection := func(cluster, want, unwanted string) {
+		t.Helper()
+		reason := agentWithKey("other").declare(t, r, &linkv1.Account{Cluster: clusterNamed(cluster)})
+		if !strings.Contains(reason, want) || strings.Contains(reason, unwanted) {
+			t.Errorf("got %q, want %q without %q", reason, want, unwanted)
+		}
+	}
+	expectRejection("b", "waiting is enough", "Two agents")
+	expectRejection("a", "different key", "set clouddriver")
+
+	expectRejection("b", "allow-replacement", "different key")
+	if r.IsRejectionOutdated(nil, "prod", "other") {
+		t.Error("a current rejection is outdated")
+	}
+
+	addSession(r, "s1", "prod")
+	if !r.IsRejectionOutdated(nil, "prod", "other") {
+		t.Error("the rejection still describes a rebuild")
+	}
+	expectRejection("b", "Two agents", "allow-replacement")
+	expectRejection("a", "different key", "set clouddriver")
+	r.Directory().RemoveSession("s1")
+	expectRejection("b", "Two agents", "allow-replacement") // A reconnect does not change the text.
 }

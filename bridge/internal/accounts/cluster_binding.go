@@ -21,6 +21,12 @@ import (
 // clusterConflictKey identifies an agent instance and the account that it declared.
 type clusterConflictKey struct{ account, instance string }
 
+// clusterConflict is a rejected claim. It is never modified.
+type clusterConflict struct {
+	claim  claim
+	reason string
+}
+
 // maxClusterConflicts limits the number of recorded conflicts. At the limit, all records are cleared, and the affected
 // agents stay rejected until they declare their accounts again.
 const maxClusterConflicts = 10_000
@@ -42,13 +48,20 @@ func (r *Registry) checkBinding(agent *linkv1.Agent, existing *accountEntry, c c
 	if len(r.clusterConflicts) >= maxClusterConflicts {
 		clear(r.clusterConflicts)
 	}
-	r.clusterConflicts[key] = &c
-	if replaceAfter := r.policyFor(c.name()).ReplaceAfter; replaceAfter > 0 && !c.isDynamic() {
-		return describeAgentConflict(existing, c, replaceAfter), false
+	reason = r.describeConflict(existing, c)
+	r.clusterConflicts[key] = &clusterConflict{claim: c, reason: reason}
+	return reason, false
+}
+
+// describeConflict returns the reason to reject a claim that matchesBinding rejects. The caller must hold r.mu.
+func (r *Registry) describeConflict(existing *accountEntry, c claim) string {
+	isUnderPolicy := r.policyFor(c.name()).ReplaceAfter > 0 && !c.isDynamic()
+	if isUnderPolicy || c.hasDefinition {
+		return r.describeAgentConflict(existing, c)
 	}
 	return fmt.Sprintf("name: %s. The existing cluster was declared by agent %s",
-		clusterid.DescribeConflict(key.account, existing.Declaration.GetCluster(), c.declaration.GetCluster()),
-		existing.DeclaringAgent), false
+		clusterid.DescribeConflict(c.name(), existing.Declaration.GetCluster(), c.declaration.GetCluster()),
+		existing.DeclaringAgent)
 }
 
 // HasClusterConflict reports whether an agent's declaration was rejected because the name is bound to another cluster.
@@ -62,25 +75,28 @@ func (r *Registry) HasClusterConflict(name, instance string) bool {
 func (r *Registry) IsConflictResolved(name, instance string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := r.clusterConflicts[clusterConflictKey{name, instance}]
-	if c == nil || r.removalsInProgress[name] {
+	conflict := r.clusterConflicts[clusterConflictKey{name, instance}]
+	if conflict == nil || r.removalsInProgress[name] {
 		return false
 	}
 	existing := r.accounts[name]
-	return r.matchesBinding(existing, *c) || r.isReplaceable(existing, *c, time.Now())
+	return r.matchesBinding(existing, conflict.claim) || r.isReplaceable(existing, conflict.claim, time.Now())
 }
 
 // MatchesBinding reports whether an agent and the cluster of its declaration may use the account's name now.
 func (r *Registry) MatchesBinding(d *linkv1.Account, key identity.AgentKey) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.matchesBinding(r.accounts[d.GetName()], claim{d, key})
+	return r.matchesBinding(r.accounts[d.GetName()], claim{declaration: d, key: key})
 }
 
 // matchesBinding reports whether a claim satisfies both the agent binding and the cluster binding.
 func (r *Registry) matchesBinding(existing *accountEntry, c claim) bool {
 	if existing == nil {
-		return true
+		return !c.hasDefinition
+	}
+	if c.hasDefinition && existing.Declaration.GetDynamic() != 0 {
+		return false
 	}
 	return r.matchesAgent(existing, c) && r.matchesCluster(existing.Declaration, c.declaration)
 }

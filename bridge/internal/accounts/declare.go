@@ -95,7 +95,7 @@ func (r *Registry) applyDeclaration(ctx context.Context, agent *linkv1.Agent, sc
 		}
 	}
 
-	if err != nil || reason != "" || !isTakeover(previous, claim{d, scope.AgentKey()}) {
+	if err != nil || reason != "" || !isTakeover(previous, claim{declaration: d, key: scope.AgentKey()}) {
 		return reason, err
 	}
 	// The new agent has not lost the permissions of the kubeconfig or the agent that it replaces.
@@ -147,9 +147,12 @@ func checkNameAndScope(name string, scope Scope) string {
 func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, scope Scope,
 	dynamicAccounts DynamicAccounts, d *linkv1.Account) (reason string, err error) {
 	name, declaredBy := d.GetName(), agentName(agent)
-	c := claim{d, scope.AgentKey()}
+	c := claim{declaration: d, key: scope.AgentKey()}
 	if reason := r.checkAgentKey(c); reason != "" {
 		return reason, nil
+	}
+	if c.hasDefinition, err = r.hasDefinition(dynamicAccounts, c); err != nil {
+		return "", err
 	}
 	refreshedAt, err := r.refreshForReplacement(ctx, c)
 	if err != nil {

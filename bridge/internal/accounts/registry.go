@@ -69,7 +69,7 @@ type Registry struct {
 	// waitingForArmory holds the paused accounts that the Armory Scale Agent still serves.
 	waitingForArmory map[string]time.Time
 	// clusterConflicts holds the claims that were rejected because their name is bound to another cluster or agent.
-	clusterConflicts map[clusterConflictKey]*claim
+	clusterConflicts map[clusterConflictKey]*clusterConflict
 	// removalsInProgress holds the accounts that this bridge is removing.
 	removalsInProgress map[string]bool
 	// unfinishedRemovals holds the accounts that another bridge had started to remove or release, and had not finished,
@@ -100,7 +100,7 @@ func New(opts Options) *Registry {
 		releasedAt:         map[string]time.Time{},
 		pausedAt:           map[string]time.Time{},
 		waitingForArmory:   map[string]time.Time{},
-		clusterConflicts:   map[clusterConflictKey]*claim{},
+		clusterConflicts:   map[clusterConflictKey]*clusterConflict{},
 	}
 	r.cursor.HasUnloggedColumns = true // A stale last-seen time could expire an account early.
 	index := builtin.Options{Store: opts.Store, GroupNames: opts.GroupNames, IsServedByArmory: r.isServedByArmory,

@@ -143,7 +143,7 @@ func (s *Service) allSessions() []*session {
 // reject one of them is out of date. That is the case if:
 //   - a user has handed the account back to Clouddriver's built-in provider, or has reversed that
 //   - an accepted account is missing from the registry, or a database restore has reverted its row
-//   - the account's name no longer belongs to another cluster
+//   - the account's name no longer belongs to another cluster, or the reason for that rejection has changed
 //   - an accepted account has moved to another cluster
 //   - an operator's agent has taken an account of a manager's agent into a foreign group
 func (s *Service) reevaluateStaleSessions() {
@@ -180,6 +180,7 @@ func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
 	registry := sess.service.cfg.Accounts
 	account := d.GetName()
 	isLost := registry.IsLostToForeignGroup(sess.identity, sess.service.cfg.DynamicAccounts, account)
+	isOutdated := registry.IsRejectionOutdated(sess.service.cfg.DynamicAccounts, account, sess.instanceID())
 
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -192,6 +193,9 @@ func (sess *session) hasStaleVerdict(d *linkv1.Account) bool {
 	wasReleased, isDeclared := sess.declaredAccounts[account]
 	if !isDeclared {
 		return false
+	}
+	if isOutdated {
+		return true
 	}
 	isRowLost := !registry.Has(account) || registry.NeedsRepair(account)
 	if sess.accounts.get(account).isAccepted && isRowLost {
