@@ -110,6 +110,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		DynamicAccounts:       b.dynamicAccounts,
 		Rejections:            b.rejections,
 		TeamTokenPatterns:     b.trustManager.Tokens().TeamTokenPatterns,
+		Retention:             b.accountRegistry.Retention,
 		Lockouts:              b.trustManager.Tokens().Lockouts,
 		IsBuiltIn:             b.accountRegistry.BuiltIn().IsReported,
 		KindSyncStatus:        b.sessionService.KindStatus,

@@ -25,8 +25,8 @@ const (
 	minOutageAccounts = 3
 )
 
-// retentionOf returns how long an account may be disconnected before it is removed. Zero means never.
-func (r *Registry) retentionOf(name string) time.Duration {
+// Retention returns how long an account may be disconnected before it is removed. Zero means never.
+func (r *Registry) Retention(name string) time.Duration {
 	policy := r.policyFor(name)
 	retention := ptr.Deref(policy.RemoveAfter, r.opts.DisconnectedRetention)
 	if retention <= 0 {
@@ -69,7 +69,7 @@ func (r *Registry) removeExpired(ctx context.Context) error {
 
 // recordExpiry logs and audits the removal of an expired account.
 func (r *Registry) recordExpiry(ctx context.Context, name string) error {
-	retention := r.retentionOf(name).String()
+	retention := r.Retention(name).String()
 	r.opts.Log.Warn("removed account: disconnected for longer than removeAfter", "account", name, "after", retention)
 	return r.opts.Store.AddAuditEntry(ctx, store.AuditEntry{
 		Actor:       "fairlead",
@@ -87,7 +87,7 @@ func (r *Registry) hasExpiringAccount() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for name := range r.accounts {
-		if !r.opts.Directory.IsServed(name) && r.retentionOf(name) > 0 {
+		if !r.opts.Directory.IsServed(name) && r.Retention(name) > 0 {
 			return true
 		}
 	}
@@ -110,7 +110,7 @@ func (r *Registry) expiredAccounts(now time.Time) []string {
 	stableFor := now.Sub(latest(r.opts.Directory.PollingSince(), r.outageSeenAt))
 	var names []string
 	for name, since := range disconnected {
-		retention := r.retentionOf(name)
+		retention := r.Retention(name)
 		if retention == 0 || since.IsZero() {
 			continue
 		}

@@ -71,6 +71,8 @@ type AccountsHandler struct {
 	TeamTokenPatterns func(subject string) []string
 	// Lockouts returns the tokens that can explain why an account is disconnected.
 	Lockouts func() *identity.Lockouts
+	// Retention returns how long an account may be disconnected before it is removed, or zero. It may be nil.
+	Retention func(account string) time.Duration
 	// IsBuiltIn reports whether Clouddriver has a built-in account with the name. It may be nil.
 	IsBuiltIn func(account string) bool
 	// KindSyncStatus returns the kinds of an account that are synced with the cluster, and the kinds that are still

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
+	"github.com/fairlead/fairlead/internal/humantime"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -78,6 +79,7 @@ func (l *AccountsHandler) findings(a *adminv1.Account) []*adminv1.Finding {
 		if advice := l.sharedCauseAdvice(); advice != "" {
 			f.Fix = advice + ". Otherwise, " + f.GetFix()
 		}
+		f.Fix += l.describeExpiry(a.GetName())
 	}
 	if problem := l.pollProblem(a); problem.Text != "" {
 		finding := &adminv1.Finding{Check: "polls", Level: "warning", Text: problem.Text, Fix: problem.Fix,
@@ -91,6 +93,18 @@ func (l *AccountsHandler) findings(a *adminv1.Account) []*adminv1.Finding {
 		list = append(list, finding)
 	}
 	return list
+}
+
+// describeExpiry returns a sentence to append to the fix of a disconnected account that will expire, or "".
+func (l *AccountsHandler) describeExpiry(name string) string {
+	if l.Retention == nil || l.Retention(name) == 0 {
+		return ""
+	}
+	if l.IsBuiltIn != nil && l.IsBuiltIn(name) {
+		return "" // The replacement of a built-in account never expires.
+	}
+	return ". Unless the agent returns, the account will be removed automatically after it has been disconnected for " +
+		humantime.Format(l.Retention(name)) + " (removeAfter)"
 }
 
 // sharedCauseAdvice returns the advice for a condition of the bridges that can disconnect any account, or "".

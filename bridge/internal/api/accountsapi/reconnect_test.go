@@ -54,6 +54,7 @@ func newHandlerWithPolicy(t *testing.T, policy accounts.Policy) (*AccountsHandle
 
 	handler := &AccountsHandler{
 		Registry:        registry,
+		Retention:       registry.Retention,
 		DynamicAccounts: noDynamicAccounts{},
 		Rejections:      func() []rejected.Account { return nil },
 		Lockouts:        func() *identity.Lockouts { return &identity.Lockouts{} },

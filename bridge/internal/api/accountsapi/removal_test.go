@@ -44,3 +44,16 @@ func TestRemoveAccount_RejectsBoundAccountUntilItsAgentHasStopped(t *testing.T) 
 	handler, _ = newHandlerWithPolicy(t, accounts.Policy{ReplaceAfter: time.Hour})
 	must.NoError(t, remove())
 }
+
+func TestListAccounts_AnnouncesAutomaticRemoval(t *testing.T) {
+	for removeAfter, want := range map[time.Duration]bool{0: false, 24 * time.Hour: true} {
+		handler, _ := newHandlerWithPolicy(t, accounts.Policy{RemoveAfter: &removeAfter})
+		ctx := admin.WithCaller(t.Context(), admin.Caller{Identity: identity.Identity{Role: identity.RoleViewer}})
+		list, err := handler.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{Findings: true}))
+		must.NoError(t, err)
+		fix := list.Msg.GetAccounts()[0].GetFindings()[0].GetFix()
+		if strings.Contains(fix, "removed automatically") != want {
+			t.Errorf("removeAfter %s: got %q", removeAfter, fix)
+		}
+	}
+}
