@@ -186,11 +186,11 @@ func (r *Registry) describeAgentConflict(existing *accountEntry, c claim) string
 		return fmt.Sprintf("%s. This agent is in the same cluster, but has a different key. It takes over after the "+
 			"other agent has stopped, %s", owner, conditions)
 	}
-	if !r.accountWithSessions(existing).IsDisconnected() {
+	if existing.agent.Key != c.key.ID && !r.accountWithSessions(existing).IsDisconnected() {
 		return owner + ", which is connected for another cluster. Two agents use one account name; " +
 			"rename the account of one agent, or remove one agent"
 	}
-	return fmt.Sprintf(`%s, which is disconnected. If the cluster was rebuilt, waiting is enough: this agent takes `+
+	return fmt.Sprintf(`%s in another cluster. If the cluster was rebuilt, waiting is enough: this agent takes `+
 		`over after %s. To skip the wait, run "%s"`, owner, conditions,
 		clusterid.ApprovalCommand(c.name(), c.declaration.GetCluster()))
 }

@@ -42,8 +42,9 @@ func (r *Registry) CheckRemoval(ctx context.Context, name string) (reason string
 	if existing == nil || existing.agent.Key == "" || r.accountWithSessions(existing).IsDisconnected() {
 		return "", nil
 	}
-	return fmt.Sprintf(`cannot remove account %q: its agent %s is connected, and another agent could take the name. `+
-		`Stop that agent and retry after %s, or move the account with "fairlead account allow-replacement %s --cluster ID"`,
+	return fmt.Sprintf(`cannot remove account %q: its agent %s is connected, and another agent could take `+
+		`the name. Stop that agent and retry after %s, or move the account with `+
+		`"fairlead account allow-replacement %s --cluster ID"`,
 		name, existing.DeclaringAgent, ReconnectTimeout, shell.Quote(name)), nil
 }
 

@@ -112,7 +112,8 @@ func (list AccountPolicies) validateLifeCycles(r *decoder, n *yaml.Node, path st
 			replaceAfter, setting := list.LifeCycleOf(pattern)
 			if removeAfter := ptr.Deref(setting, 0); removeAfter > 0 && removeAfter < replaceAfter {
 				r.addProblem(n, fmt.Sprintf("%s[%d]", path, i), "removeAfter (%s) of accounts %q must be at least "+
-					"replaceAfter (%s), because a removal frees the name for any agent", removeAfter, pattern, replaceAfter)
+					"replaceAfter (%s), because a removal frees the name for any agent",
+					removeAfter, pattern, replaceAfter)
 				break
 			}
 		}

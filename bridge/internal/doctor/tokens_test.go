@@ -43,7 +43,8 @@ func TestTokens_AcceptsPermanentFleetToken(t *testing.T) {
 		List:         []*adminv1.Token{{Id: "fleet", Accounts: []string{"edge-*"}}},
 		IsFleetToken: map[string]bool{"fleet": true},
 	}
-	if findings := checkTokens(t.Context(), &checkInput{Target: &Target{Now: time.Now(), Tokens: tokens}}); findings != nil {
+	findings := checkTokens(t.Context(), &checkInput{Target: &Target{Now: time.Now(), Tokens: tokens}})
+	if findings != nil {
 		t.Errorf("got %+v, want no finding", findings)
 	}
 }
