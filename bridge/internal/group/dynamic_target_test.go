@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/revert"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
@@ -182,7 +183,11 @@ func TestDynamicTarget_RejectsInvalidStage(t *testing.T) {
 func TestDynamicTarget_ReportsMemberThatMissedScaleOfEarlierVersion(t *testing.T) {
 	withVersions(t, func(t *testing.T, w *fixture) {
 		w.without("shop-02", func() { w.mustRollOut(t, dynamicStage("largest", 0, "0")) })
-		w.expectBehind(t, "- - Outdated", "missed a change to", "web-v000")
+		w.expectBehind(t, "- - Outdated", "missed a change to", "web-v000", "run the stage again")
+		expectText(t, fmt.Sprintf("%+v", w.sync(t)), "missed a change to this earlier version")
+		drift, err := w.groups().Comparer.Drift(t.Context(), allVisible, "shops", nil)
+		must.NoError(t, err)
+		expectText(t, toJSON(drift), "missed a change to this earlier version")
 		w.mustRollOut(t, dynamicStage("largest", 0, "0"))
 		w.expectBehind(t, "- - -")
 
@@ -221,6 +226,15 @@ func TestDynamicTarget_KeepsAgeOfRecreatedVersion(t *testing.T) {
 		expectText(t, w.rollOut(t, dynamicStage("newest", 0, "")), "nothing was changed", "web-v001 is the newest")
 		w.mustRollOut(t, dynamicStage("oldest", 1, ""))
 		w.expect(t, versionKey(0), "- - -", replicasField)
+		w.expect(t, versionKey(1), "2 2 2", replicasField)
+	})
+}
+
+func TestDynamicTarget_RerunKeepsMemberThatWasFinishedByName(t *testing.T) {
+	withVersions(t, func(t *testing.T, w *fixture) {
+		w.without("shop-02", func() { w.mustRollOut(t, dynamicStage("largest", 0, "0")) })
+		w.kubectl("shop-02", inNamespace("scale replicaSet/web-v000 --replicas=0"))
+		w.mustRollOut(t, dynamicStage("largest", 1, "0"))
 		w.expect(t, versionKey(1), "2 2 2", replicasField)
 	})
 }

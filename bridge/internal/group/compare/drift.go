@@ -41,6 +41,9 @@ type DeployedObject struct {
 	isDeleted bool
 }
 
+// MissedVersionChange is the problem of a member that has missed a scale or a patch of an earlier version.
+const MissedVersionChange = "missed a change to this earlier version; run the stage again, or delete the version"
+
 // NewDeletedObject returns an object that is unchanged if it does not exist.
 func NewDeletedObject(key string) *DeployedObject {
 	return &DeployedObject{Object: &desired.Object{Key: key, Step: plan.Step{Ref: history.RefOf(key)}}, isDeleted: true}
@@ -69,11 +72,11 @@ func (cr *Comparer) Drift(ctx context.Context, visible registry.Visibility, name
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
-	missedDeletes, isMissed, err := cr.findMissed(ctx, spec)
+	unrepeatable, isMissed, err := cr.findMissed(ctx, spec)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
-	if len(objects)+len(missedDeletes) == 0 {
+	if len(objects)+len(unrepeatable) == 0 {
 		return nil, fmt.Errorf("group %q: %w", name, ErrNothingDeployed)
 	}
 	// Sort by namespace, so that consecutive objects share the list of autoscalers.
@@ -81,7 +84,7 @@ func (cr *Comparer) Drift(ctx context.Context, visible registry.Visibility, name
 		return strings.Compare(a.Step.Ref.Namespace, b.Step.Ref.Namespace)
 	})
 	return run.compare(ctx, driftCommand, func(c *memberComparison) {
-		for _, o := range slices.Concat(objects, missedDeletes[c.member]) {
+		for _, o := range slices.Concat(objects, unrepeatable[c.member]) {
 			d := c.checkObject(spec, o)
 			if d.Action == diff.Unchanged && d.HasAdditions && isMissed[o.Key] { // This is no drift, but blocks a sync.
 				d.Note = "fields were added since the deploy"
@@ -93,24 +96,29 @@ func (cr *Comparer) Drift(ctx context.Context, visible registry.Visibility, name
 	})
 }
 
-// findMissed returns the objects whose delete a member has missed, by member, and the set of keys whose deploy any
-// member has missed.
-func (cr *Comparer) findMissed(ctx context.Context, spec *groupspec.Spec) (deletes map[string][]*DeployedObject,
+// findMissed returns the deleted objects and the earlier versions whose change a member has missed, by member, and the
+// set of keys whose deploy any member has missed.
+func (cr *Comparer) findMissed(ctx context.Context, spec *groupspec.Spec) (unrepeatable map[string][]*DeployedObject,
 	deploys map[string]bool, err error) {
 	record, err := cr.DesiredState.LoadDeliveries(ctx, spec.Name)
 	if err != nil {
 		return nil, nil, err
 	}
-	deletes, deploys = map[string][]*DeployedObject{}, map[string]bool{}
+	unrepeatable, deploys = map[string][]*DeployedObject{}, map[string]bool{}
 	for _, cluster := range cr.DesiredState.ClustersOf(spec) {
 		for _, gap := range record.Gaps(cluster, nil) {
 			deploys[gap.Key] = deploys[gap.Key] || gap.Kind == delivery.Missed
 			if gap.Kind == delivery.MissedDelete {
-				deletes[cluster.Name] = append(deletes[cluster.Name], NewDeletedObject(gap.Key))
+				unrepeatable[cluster.Name] = append(unrepeatable[cluster.Name], NewDeletedObject(gap.Key))
+			}
+			if gap.IsEarlierVersion {
+				version := &desired.Object{Key: gap.Key, Step: plan.Step{Ref: history.RefOf(gap.Key)}}
+				unrepeatable[cluster.Name] = append(unrepeatable[cluster.Name],
+					&DeployedObject{Object: version, Problem: MissedVersionChange})
 			}
 		}
 	}
-	return deletes, deploys, nil
+	return unrepeatable, deploys, nil
 }
 
 // CheckEach runs the checks of Drift, and calls visit for each result in the order of the member's objects. The calls

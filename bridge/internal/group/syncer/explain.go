@@ -119,6 +119,10 @@ func (a advisor) explainOutdated(gap delivery.Gap) Lag {
 		return Lag{Code: reasoncode.Outdated, Reason: "a sync cannot repeat an undo",
 			Fix: "run the Undo Rollout stage again, or deploy the version that you want"}
 	}
+	if gap.IsEarlierVersion {
+		return Lag{Code: reasoncode.Outdated, Reason: "a sync does not change an earlier version",
+			Fix: "run the stage again, or delete that version"}
+	}
 
 	reason := "a sync cannot repeat the resource's last change"
 	if delivery.IsFailedVerification(gap.Blocker.Code) {

@@ -41,6 +41,9 @@ func (p *planner) checkUnrepeatable(ctx context.Context, accounts []string) ([]u
 		key := d.Object.Key
 		if d.Action == diff.Unchanged { // The object does not exist.
 			r.absentKeys = append(r.absentKeys, key)
+		} else if p.gaps[accounts[i]][key].IsEarlierVersion {
+			r.outOfSync = append(r.outOfSync, OutOfSyncObject{Key: key, ProblemCode: reasoncode.Outdated,
+				Problem: compare.MissedVersionChange})
 		} else if p.gaps[accounts[i]][key].Kind == delivery.MissedDelete {
 			r.outOfSync = append(r.outOfSync, OutOfSyncObject{Key: key, Differs: d.Action == diff.Updated,
 				ProblemCode: reasoncode.NotDeleted,

@@ -27,8 +27,8 @@ type Gap struct {
 	WasReceived bool
 	// WrittenAt is when the group last wrote the object in the member, in Unix milliseconds, or 0.
 	WrittenAt int64
-	// IsUndo is true for a MissedPatch that is only an undo.
-	IsUndo bool
+	// IsUndo is true for a MissedPatch that is only an undo, and IsEarlierVersion for one of an earlier version.
+	IsUndo, IsEarlierVersion bool
 	// HasOtherVersion is true if the object is a version of a workload, and the member has only other versions.
 	HasOtherVersion bool
 }
@@ -71,6 +71,7 @@ func (r *Record) findGap(slot int, key string, isInUse bool) (Gap, bool) {
 	case isStranded:
 		gap.Kind = MissedPatch
 		gap.IsUndo = e.MissedUndo[slot]
+		gap.IsEarlierVersion = r.isEarlierVersion(key)
 	case isAbsent:
 		return Gap{}, false
 	case r.isEarlierVersion(key) && !isInUse:

@@ -83,6 +83,10 @@ func (r *Resolution) resolveIn(member string, versions []Version) {
 			r.Shown)
 		return
 	}
+	if r.wasScaledByName(versions) {
+		r.Targets[member] = r.Shown
+		return
+	}
 	if r.stage.Criteria == Newest && r.Shown != r.Newest {
 		r.Refusals[member] = fmt.Sprintf("the stage shows %s, but %s is the newest version; select the version by name",
 			r.Shown, r.Newest)
@@ -105,6 +109,17 @@ func (r *Resolution) resolveIn(member string, versions []Version) {
 	default:
 		r.Targets[member] = name
 	}
+}
+
+// wasScaledByName reports whether someone has finished the earlier run of a Scale stage in a member that it missed. The
+// criteria would now select a second version there.
+func (r *Resolution) wasScaledByName(versions []Version) bool {
+	isBySize := r.stage.Criteria == Largest || r.stage.Criteria == Smallest
+	if !r.IsRerun || !isBySize || r.stage.Action != history.Scale {
+		return false
+	}
+	shown, found := findVersion(versions, r.Shown)
+	return found && shown.Replicas == r.stage.Replicas
 }
 
 // selectVersion returns the name that the criteria select among a member's versions, which are oldest first, or "".
