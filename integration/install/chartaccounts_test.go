@@ -19,7 +19,7 @@ func renderAccount(t *testing.T, account map[string]any) error {
 
 func TestChart_ValidatesAccountNamesLikeTheAgent(t *testing.T) {
 	for _, name := range []string{
-		"${cluster_name}", "edge-${n}", "$a", "{a}", ".", "..", "...", " ", " a", "a ", "a b", "a\nb", "a\u00a0b",
+		"$a", "{a}", ".", "..", "...", " ", " a", "a ", "a b", "a\nb", "a\u00a0b",
 		"a\u200bb", "a\u0345", "zürich", "encrypted:a", "encryptedFile:a", "encrypted", "arn:aws:eks",
 		strings.Repeat("a", 94) + ":", strings.Repeat("a", 95) + ":",
 		strings.Repeat("a", limits.AccountNameBytes), strings.Repeat("a", limits.AccountNameBytes+1),
@@ -57,5 +57,16 @@ func TestChart_ValidatesAccountLabelsLikeTheAgent(t *testing.T) {
 		} else if got != nil && !strings.Contains(got.Error(), "accounts[0].labels") {
 			t.Errorf("%v: the error lacks the field: %v", all, got)
 		}
+	}
+}
+
+func TestChart_RejectsPlaceholderInAccountNameOnlyForCluster(t *testing.T) {
+	if err := renderAccount(t, map[string]any{"name": "edge-${n}"}); err != nil {
+		t.Errorf("helm template must leave the placeholder for a later step: %v", err)
+	}
+	const values = `accounts: [{name: "edge-${n}", serviceAccount: true}]`
+	_, err := renderForCluster(t, fakeAPIServer(t), loadChart(t), values)
+	if err == nil || !strings.Contains(err.Error(), "unreplaced placeholder") {
+		t.Errorf("got %v, want an error about the placeholder", err)
 	}
 }

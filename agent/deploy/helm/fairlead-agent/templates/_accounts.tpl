@@ -1,7 +1,12 @@
 {{/* Rejects the account names and labels that the agent rejects, because an agent without accounts is still ready. */}}
 {{- define "fairlead-agent.checkAccounts" -}}
 {{- range $index, $account := .Values.accounts -}}
-{{- with include "fairlead-agent.accountNameProblem" (trim $account.name) -}}
+{{- $name := trim $account.name -}}
+{{- /* Without a cluster, a later step such as envsubst can still replace a placeholder. */ -}}
+{{- if and (contains "${" $name) (not (include "fairlead-agent.hasCluster" $)) -}}
+{{- $name = replace "${" "" $name -}}
+{{- end -}}
+{{- with include "fairlead-agent.accountNameProblem" $name -}}
 {{- fail (printf "accounts[%d].name: %q %s" $index $account.name .) -}}
 {{- end -}}
 {{- if kindIs "map" $account.labels -}}
