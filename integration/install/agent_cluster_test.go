@@ -278,7 +278,7 @@ func (x *fixture) testReleaseLifecycle(t *testing.T) {
 
 // testIdentitySecretIsKept moves the token out of the values, so that the chart no longer renders the agent's Secret.
 func (x *fixture) testIdentitySecretIsKept(t *testing.T) {
-	const namespace, secret = "fairlead-kept", "agent-fairlead-agent-token"
+	const namespace, secret = "fairlead-own-secret", "agent-fairlead-agent-token"
 	x.installChart(t, namespace, chartValues(t, "token: {value: t, certificateSecret: "+secret+"}"))
 	x.shell(t, "kubectl -n "+namespace+" patch secret "+secret+" -p 'stringData: {certificate.pem: key}'")
 
