@@ -26,8 +26,8 @@ func (r *Registry) Remove(ctx context.Context, name string) (deleted int, found 
 	return r.removeImmediately(ctx, name)
 }
 
-// CheckRemoval returns the reason why a user must not remove an account now, or "". The removal of an account that is
-// bound to an agent's key would give the name, and its deploys, to any other agent that is waiting for it.
+// CheckRemoval returns the reason why a user must not remove or release an account now, or "". Removing an account that
+// is bound to an agent's key would give the name, and its deploys, to any other agent that is waiting for it.
 func (r *Registry) CheckRemoval(ctx context.Context, name string) (reason string, err error) {
 	if r.policyFor(name).ReplaceAfter == 0 {
 		return "", nil
@@ -42,8 +42,8 @@ func (r *Registry) CheckRemoval(ctx context.Context, name string) (reason string
 	if existing == nil || existing.agent.Key == "" || r.accountWithSessions(existing).IsDisconnected() {
 		return "", nil
 	}
-	return fmt.Sprintf(`cannot remove account %q: its agent %s is connected, and another agent could take `+
-		`the name. Stop that agent and retry after %s, or move the account with `+
+	return fmt.Sprintf(`cannot remove or release account %q: its agent %s is connected, and another agent `+
+		`could take the name. Stop that agent and retry after %s, or move the account with `+
 		`"fairlead account allow-replacement %s --cluster ID"`,
 		name, existing.DeclaringAgent, ReconnectTimeout, shell.Quote(name)), nil
 }

@@ -36,6 +36,7 @@ import (
 
 // Registry provides the accounts that agents have declared.
 type Registry interface {
+	RemovalChecker
 	List() (all []accounts.Account, revision string, complete bool)
 	Get(name string) (accounts.Account, bool)
 	PausedAccounts() map[string]time.Time
@@ -44,8 +45,6 @@ type Registry interface {
 	ReleasedAccounts() map[string]time.Time
 	// CheckTeamTakeover returns the reason why a team role must not remove an account, or "".
 	CheckTeamTakeover(name string) string
-	// CheckRemoval returns the reason why no user may remove an account now, or "".
-	CheckRemoval(ctx context.Context, name string) (reason string, err error)
 	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
 	ReturnOutcome(name string) store.ReturnOutcome
 	Acknowledge(ctx context.Context, name string) (found bool, err error)
@@ -374,12 +373,8 @@ func (l *AccountsHandler) RemoveAccount(ctx context.Context,
 	if reason := l.Registry.CheckTeamTakeover(name); reason != "" && caller.ActsForTeam() {
 		return nil, caller.PermissionError(reason)
 	}
-	reason, err := l.Registry.CheckRemoval(ctx, name)
-	if err != nil {
-		return nil, removalError(err)
-	}
-	if reason != "" {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(reason))
+	if err := checkRemoval(ctx, l.Registry, name); err != nil {
+		return nil, err
 	}
 
 	deleted, found, err := l.Registry.Remove(ctx, name)

@@ -31,6 +31,7 @@ const teamReleaseReason = "a team cannot move an account to or from Clouddriver'
 
 // CachingRegistry is the part of the account registry that controls caching.
 type CachingRegistry interface {
+	RemovalChecker
 	Get(name string) (accounts.Account, bool)
 	PausedAccounts() map[string]time.Time
 	ReleasedAccounts() map[string]time.Time
@@ -64,6 +65,9 @@ func (c *CachingHandler) ReleaseAccount(ctx context.Context,
 	name := r.Msg.GetName()
 	if caller := admin.CallerFromContext(ctx); caller.ActsForTeam() {
 		return nil, caller.PermissionError(teamReleaseReason)
+	}
+	if err := checkRemoval(ctx, c.Registry, name); err != nil {
+		return nil, err
 	}
 	if err := c.checkRelease(ctx, r.Msg); err != nil {
 		return nil, err

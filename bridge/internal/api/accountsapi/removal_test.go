@@ -57,3 +57,17 @@ func TestListAccounts_AnnouncesAutomaticRemoval(t *testing.T) {
 		}
 	}
 }
+
+// After a resume, a waiting agent could declare the released name before its previous agent does.
+func TestReleaseAccount_RejectsBoundAccountWithConnectedAgent(t *testing.T) {
+	handler, sessions := newHandlerWithPolicy(t, accounts.Policy{ReplaceAfter: time.Hour})
+	sessions.AddSession("1", &linkv1.Agent{}, identity.Identity{}, func(string) {})
+	sessions.AddSessionAccount("1", "prod")
+
+	caching := &CachingHandler{Registry: handler.Registry.(CachingRegistry)}
+	ctx := admin.WithCaller(t.Context(), admin.Caller{Identity: identity.Identity{Role: identity.RoleOperator}})
+	_, err := caching.ReleaseAccount(ctx, connect.NewRequest(&adminv1.ReleaseAccountRequest{Name: "prod"}))
+	if connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "agent edge-host") {
+		t.Errorf("got %v, want a rejection that names the agent", err)
+	}
+}
