@@ -25,7 +25,7 @@ const (
 	longAgentName    = "fairlead-agent-payments-production-europe-west4-7d4f9c6b58-x2k9q"
 	longBridgeName   = "spin-clouddriver-rw-payments-production-europe-west4-6b58d4f9c7-q9k2x.spinnaker.internal"
 	longWorkloadName = "checkoutpaymentsauthorizationandsettlementgatewayeuropewest4blue"
-	longVersion      = "v0.6.0-dev.20270101212733-g183abd1e3614+examplecorp.fips.20270102"
+	longVersion      = "v0.60.0-dev.20270101212733-g183abd1e3614+examplecorp.fips.20270102"
 )
 
 // newLongNamesFixture returns a fleet in which every page has long names and versions to show.

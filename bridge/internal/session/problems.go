@@ -86,8 +86,8 @@ func describeProblem(p *linkv1.Problem) problem.Finding {
 		if reasoncode.Code(p.GetReasonCode()) == reasoncode.Mismatch {
 			return problem.Finding{Check: "agents-identity",
 				Summary: "the stored key is not the agent's key",
-				Fix: "if another pod has enrolled with the stored key, keep the key and delete the pod that reports " +
-					"this problem; if the stored key has no certificate, delete the key"}
+				Fix: "delete the pod that reports this problem if another pod has enrolled with the stored key, " +
+					"and delete that key only if it has no certificate"}
 		}
 		return problem.Finding{Check: "agents-identity",
 			Summary: "the agent's stored identity is lost",
