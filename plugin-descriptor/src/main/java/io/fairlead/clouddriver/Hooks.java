@@ -67,7 +67,7 @@ final class Hooks implements BeanPostProcessor {
   private final UserAccess userAccess = new UserAccess(isGroup);
   private final Set<String> missingControllers = ConcurrentHashMap.newKeySet();
   private volatile AgentJobExecutor executor;
-  private volatile boolean protectsPolls;
+  private volatile boolean protectsPolls, guardsCleanup;
 
   Hooks(DefaultListableBeanFactory beans, Clouddriver clouddriver) {
     this.beans = beans;
@@ -144,7 +144,7 @@ final class Hooks implements BeanPostProcessor {
         extendSearchController(bean);
         break;
       case Clouddriver.JOB_CONTROLLER:
-        new StatusInterceptor(limiter, isAgentAccount).installForJobs(bean);
+        new StatusInterceptor(limiter, isAgentAccount, selfCheck::addWarning).installForJobs(bean);
         break;
       case Clouddriver.HANDLER_ADAPTER:
         readHooks.extendHandlerAdapter(bean);
@@ -169,7 +169,7 @@ final class Hooks implements BeanPostProcessor {
       return executor;
     }
     if (bean.getClass().getName().equals(Clouddriver.UNKNOWN_AGENT_CLEANUP)) {
-      return beans.getBean(CleanupGuard.class).wrap(bean);
+      return wrapCleanup(bean);
     }
     if (bean.getClass().getName().equals(Clouddriver.CACHING_AGENT_DISPATCHER)) {
       return wrapDispatcher(bean);
@@ -180,7 +180,7 @@ final class Hooks implements BeanPostProcessor {
 
   private void extendManifestController(Object controller) {
     propagateUser(controller, "requestQueue");
-    new StatusInterceptor(limiter, isAgentAccount)
+    new StatusInterceptor(limiter, isAgentAccount, selfCheck::addWarning)
         .installForManifests(controller, new DeckStatus(this::findCachedApplication));
     if (!new DeckViews(bridge, userAccess).install(controller)) {
       selfCheck.addWarning("the plugin cannot extend " + Clouddriver.MANIFEST_CONTROLLER
@@ -204,6 +204,12 @@ final class Hooks implements BeanPostProcessor {
       selfCheck.addWarning(bean.getClass().getName() + " has no " + executorField
           + ", so reads of groups with restricted members may be denied");
     }
+  }
+
+  private Object wrapCleanup(Object cleanup) {
+    Object proxy = beans.getBean(CleanupGuard.class).wrap(cleanup);
+    guardsCleanup = true;
+    return proxy;
   }
 
   private Object wrapDispatcher(Object dispatcher) {
@@ -256,6 +262,11 @@ final class Hooks implements BeanPostProcessor {
     if (!protectsPolls && !selfCheck.usesSqlCache()) {
       selfCheck.addWarning("the plugin cannot extend " + Clouddriver.CACHING_AGENT_DISPATCHER
           + ", so a disconnected agent can empty the views of its accounts");
+    }
+    boolean runsCleanup = selfCheck.usesSqlCache() && CleanupGuard.isCleanupEnabled(beans.getBean(Environment.class));
+    if (runsCleanup && !guardsCleanup) {
+      selfCheck.addWarning("the plugin cannot extend " + Clouddriver.UNKNOWN_AGENT_CLEANUP + ", so that job deletes "
+          + "the cached resources of agent accounts; set " + CleanupGuard.CLEANUP_SETTING + " to false");
     }
   }
 

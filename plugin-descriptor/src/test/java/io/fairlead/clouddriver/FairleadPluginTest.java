@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.netflix.spinnaker.kork.plugins.api.spring.PrivilegedSpringPlugin;
@@ -11,6 +12,7 @@ import java.io.StringWriter;
 import java.net.URL;
 import java.net.URLClassLoader;
 import java.nio.file.Path;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -130,15 +132,37 @@ class FairleadPluginTest {
     assertEquals(used, new TreeSet<>(RequiredClasses.NAMES));
   }
 
-  @Test
-  void warnsIfClouddriverHasNoFiatClient(@TempDir Path dir) throws Exception {
+  /** Returns the self-check warnings in a Clouddriver that has the SQL cache, and none of the beans with a hook. */
+  private static String readWarnings(Path dir, Map<String, Object> extraSettings) throws Exception {
     try (FakeBridge bridge = new FakeBridge(dir)) {
-      DefaultListableBeanFactory beans = start(name -> false, Map.of("sql.enabled", "true", "sql.cache.enabled", "true",
-          Settings.PREFIX + "bridge", bridge.settings().bridge, Settings.PREFIX + "secretFile", dir + "/secret"));
+      Map<String, Object> settings = new HashMap<>(SQL_CACHE);
+      settings.put(Settings.PREFIX + "bridge", bridge.settings().bridge);
+      settings.put(Settings.PREFIX + "secretFile", dir + "/secret");
+      settings.putAll(extraSettings);
+      DefaultListableBeanFactory beans = start(name -> false, settings);
       beans.getBean("fairleadControllerCheck", SmartInitializingSingleton.class).afterSingletonsInstantiated();
       String warnings = beans.getBean(HealthIndicator.class).health().getDetails().get("warnings").toString();
       beans.destroySingletons();
-      assertTrue(warnings.contains("has no Fiat client"), warnings);
+      return warnings;
+    }
+  }
+
+  @Test
+  void warnsIfClouddriverHasNoFiatClient(@TempDir Path dir) throws Exception {
+    String warnings = readWarnings(dir, Map.of());
+    assertTrue(warnings.contains("has no Fiat client"), warnings);
+  }
+
+  @Test
+  void warnsIfAnEnabledCleanupJobIsNotGuarded(@TempDir Path dir) throws Exception {
+    String cleanup = "sql.unknown-agent-cleanup-agent.enabled";
+    String warnings = readWarnings(dir, Map.of(cleanup, "true"));
+    assertTrue(warnings.contains("set " + cleanup + " to false"), warnings);
+
+    List<Map<String, Object>> withoutJob = List.of(Map.of(), Map.of(cleanup, "false"),
+        Map.of(cleanup, "true", "sql.read-only", "true"), Map.of(cleanup, "true", "sql.cache.enabled", "false"));
+    for (Map<String, Object> settings : withoutJob) {
+      assertFalse(readWarnings(dir, settings).contains(cleanup), settings.toString());
     }
   }
 }

@@ -21,6 +21,7 @@ import java.util.Map;
 import java.util.Set;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.springframework.core.env.Environment;
 import org.springframework.util.ClassUtils;
 
 /**
@@ -33,6 +34,7 @@ import org.springframework.util.ClassUtils;
  * rows, because another pod may have just added one.
  */
 public final class CleanupGuard implements Provider {
+  public static final String CLEANUP_SETTING = "sql.unknown-agent-cleanup-agent.enabled";
   private static final Logger log = LoggerFactory.getLogger(CleanupGuard.class);
 
   /** How long to wait for the bridge's account list. */
@@ -43,6 +45,15 @@ public final class CleanupGuard implements Provider {
 
   public CleanupGuard(BridgeClient bridge) {
     this.bridge = bridge;
+  }
+
+  /** Reports whether a Clouddriver that has the SQL cache and these settings creates the cleanup job. */
+  public static boolean isCleanupEnabled(Environment env) {
+    return isTrue(env, CLEANUP_SETTING) && !isTrue(env, "sql.read-only");
+  }
+
+  private static boolean isTrue(Environment env, String key) {
+    return Boolean.parseBoolean(env.getProperty(key, "false").trim());
   }
 
   /** Returns the Kubernetes provider's name, because Clouddriver creates a cache for each distinct name. */

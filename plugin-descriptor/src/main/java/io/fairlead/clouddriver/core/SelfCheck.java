@@ -5,8 +5,10 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CopyOnWriteArraySet;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -36,7 +38,7 @@ public final class SelfCheck {
   /** The number of the check's commands that have reached an executor, on any thread. */
   private static final AtomicLong INTERCEPTED = new AtomicLong();
 
-  private final List<String> warnings = new CopyOnWriteArrayList<>();
+  private final Set<String> warnings = new CopyOnWriteArraySet<>();
   private final List<String> settingErrors = new CopyOnWriteArrayList<>();
   private final List<Supplier<Map<String, ?>>> sections = new CopyOnWriteArrayList<>();
   private final String process = UUID.randomUUID().toString();
@@ -90,10 +92,11 @@ public final class SelfCheck {
     return true;
   }
 
-  /** Records that a feature of the plugin does not work in this Clouddriver. */
+  /** Records that a feature of the plugin does not work in this Clouddriver. Each warning appears once. */
   public void addWarning(String warning) {
-    log.warn("Fairlead: {}", warning);
-    warnings.add(warning);
+    if (warnings.add(warning)) {
+      log.warn("Fairlead: {}", warning);
+    }
   }
 
   /** Records that the plugin ignores an invalid or unknown setting. */

@@ -16,13 +16,10 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
 import java.util.concurrent.Callable;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 import org.springframework.util.ReflectionUtils;
 
 /**
@@ -33,7 +30,6 @@ import org.springframework.util.ReflectionUtils;
  * finished resource therefore takes no slot, and a hold takes no thread of Clouddriver's request queue.
  */
 public final class StatusInterceptor {
-  private static final Logger log = LoggerFactory.getLogger(StatusInterceptor.class);
   /**
    * A read gets a final hold if the resource fails within this window. Orca sleeps for 5 s between reads of a manifest
    * and for 10 s between reads of a Job, so a later failure is read at most about a second late.
@@ -52,13 +48,15 @@ public final class StatusInterceptor {
 
   private final HoldLimiter limiter;
   private final Predicate<String> isAgentAccount;
+  private final Consumer<String> onWarning;
   /** The hash code of the last reason that became a warning, by execution ID and resource. */
   private final Map<List<String>, Integer> lastReasons = Collections.synchronizedMap(new BoundedMap<>());
-  private final Set<Class<?>> unsupportedTypes = ConcurrentHashMap.newKeySet();
 
-  public StatusInterceptor(HoldLimiter limiter, Predicate<String> isAgentAccount) {
+  /** {@code onWarning} receives each class of Clouddriver that cannot be extended, possibly on every read. */
+  public StatusInterceptor(HoldLimiter limiter, Predicate<String> isAgentAccount, Consumer<String> onWarning) {
     this.limiter = limiter;
     this.isAgentAccount = isAgentAccount;
+    this.onWarning = onWarning;
   }
 
   /** Replaces the request queue of ManifestController, which passes the account and the read to that queue. */
@@ -160,7 +158,7 @@ public final class StatusInterceptor {
     try {
       return updater.apply(result, health);
     } catch (ReflectiveOperationException | RuntimeException e) {
-      warnUnsupported(result.getClass(), e.toString());
+      warnUnsupported(result.getClass(), e.getClass().getName());
       return false;
     }
   }
@@ -176,14 +174,13 @@ public final class StatusInterceptor {
     try {
       ManifestStatus.addWarning(manifest, DisplayText.format(check.resourceName() + ": " + reason));
     } catch (ReflectiveOperationException | RuntimeException e) {
-      warnUnsupported(manifest.getClass(), e.toString());
+      warnUnsupported(manifest.getClass(), e.getClass().getName());
     }
   }
 
+  /** The problem must not be an exception's message, which can quote a resource. */
   private void warnUnsupported(Class<?> type, String problem) {
-    if (unsupportedTypes.add(type)) {
-      log.warn("Fairlead: unsupported implementation of {} ({}); its reads are not held and do not include "
-          + "the bridge's health results", type, problem);
-    }
+    onWarning.accept("the plugin cannot extend " + type.getName() + " (" + problem
+        + "), so its reads are not held and do not include the bridge's health results");
   }
 }

@@ -11,9 +11,8 @@ import java.util.Collections;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.WeakHashMap;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 import org.springframework.util.ReflectionUtils;
 
 /**
@@ -23,7 +22,6 @@ import org.springframework.util.ReflectionUtils;
  */
 final class OperationInputs {
   private static final String FIND_CONVERTER = "getAtomicOperationConverter", CONVERT = "convertOperation";
-  private static final Logger log = LoggerFactory.getLogger(OperationInputs.class);
 
   private final Predicate<String> isGroup;
   private final Map<Object, Checkpoint> checkpoints = Collections.synchronizedMap(new WeakHashMap<>());
@@ -33,31 +31,34 @@ final class OperationInputs {
     this.isGroup = isGroup;
   }
 
-  /** Wraps the converters of Clouddriver's OperationsService. Returns false if the service has no registry. */
-  boolean install(Object service) {
+  /** Wraps the converters of Clouddriver's OperationsService. {@code onWarning} receives each failure. */
+  void install(Object service, Consumer<String> onWarning) {
     Field field = ReflectionUtils.findField(service.getClass(), "atomicOperationsRegistry");
     if (field == null || !field.getType().isInterface()) {
-      return false;
+      onWarning.accept(describeFailure(service));
+      return;
     }
     ReflectionUtils.makeAccessible(field);
     registry = ReflectionUtils.getField(field, service);
     ReflectionUtils.setField(field, service, Proxies.wrap(field.getType(), (method, arguments) -> {
       Object result = method.invoke(registry, arguments);
       return method.getName().equals(FIND_CONVERTER) && Clouddriver.isKubernetesClass(result.getClass())
-          ? wrap(result, (String) arguments[0]) : result;
+          ? wrap(result, (String) arguments[0], onWarning) : result;
     }));
-    return true;
   }
 
   /** Returns a subclass of the converter, because Clouddriver selects preprocessors by its declared return types. */
-  private Object wrap(Object converter, String name) {
+  private Object wrap(Object converter, String name, Consumer<String> onWarning) {
     try {
       return Subclasses.afterCall(converter, CONVERT, (arguments, operation) -> record(name, arguments[0], operation));
     } catch (LinkageError | RuntimeException e) {
-      log.warn("Fairlead: cannot extend {}, so its rollouts fail when Clouddriver restarts: {}", converter.getClass(),
-          e.toString());
+      onWarning.accept(describeFailure(converter) + " (" + e.getClass().getName() + ")");
       return converter;
     }
+  }
+
+  private static String describeFailure(Object bean) {
+    return "the plugin cannot extend " + bean.getClass().getName() + ", so its rollouts fail when Clouddriver restarts";
   }
 
   @SuppressWarnings("unchecked")

@@ -25,6 +25,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -72,13 +73,14 @@ final class OperationInterceptor {
     this.executor = executor;
   }
 
-  void install(Object controller) {
+  /** Extends Clouddriver's OperationsController. {@code onWarning} receives each part that cannot be extended. */
+  void install(Object controller, Consumer<String> onWarning) {
     Field processor = ReflectionUtils.findField(controller.getClass(), "orchestrationProcessor");
     Field tasks = ReflectionUtils.findField(controller.getClass(), null, TaskRepository.class);
     if (processor == null || tasks == null || !processor.getType().isInterface()) {
-      log.error("Fairlead: unsupported implementation of {}; groups will roll out one command at a time and will not "
-          + "detect canceled pipelines, task reads are not held, and annotations are not validated",
-          controller.getClass());
+      onWarning.accept("the plugin cannot extend " + controller.getClass().getName()
+          + ", so groups roll out one command at a time and do not detect canceled pipelines, "
+          + "task reads are not held, and annotations are not validated");
       return;
     }
     ReflectionUtils.makeAccessible(processor);
@@ -86,7 +88,12 @@ final class OperationInterceptor {
     Object originalProcessor = ReflectionUtils.getField(processor, controller);
     TaskRepository originalTasks = (TaskRepository) ReflectionUtils.getField(tasks, controller);
     repository = originalTasks;
-    leases.install(originalProcessor, (lease, claim) -> resume(originalProcessor, originalTasks, lease, claim));
+    boolean resumesTasks =
+        leases.install(originalProcessor, (lease, claim) -> resume(originalProcessor, originalTasks, lease, claim));
+    if (!resumesTasks) {
+      onWarning.accept("the plugin cannot extend " + originalProcessor.getClass().getName()
+          + ", so rollouts fail when Clouddriver restarts");
+    }
     holds.install(originalProcessor);
     ReflectionUtils.setField(processor, controller,
         Proxies.wrap(processor.getType(), (method, arguments) -> process(originalProcessor, method, arguments)));

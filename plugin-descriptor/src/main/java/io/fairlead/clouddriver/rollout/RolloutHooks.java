@@ -50,15 +50,12 @@ public final class RolloutHooks {
   public void extendController(Object controller, Supplier<AgentJobExecutor> executor, HoldLimiter limiter) {
     TaskHolds holds = new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL, stages);
     operations = new OperationInterceptor(bridge, isAgentAccount, isGroup, executor, holds, leases, inputs);
-    operations.install(controller);
+    operations.install(controller, selfCheck::addWarning);
   }
 
   /** Records the inputs that OperationsService converts, so that another process can resume a rollout. */
   public void extendService(Object service) {
-    if (!inputs.install(service)) {
-      selfCheck.addWarning("the plugin cannot extend " + Clouddriver.OPERATIONS_SERVICE
-          + ", so rollouts fail when Clouddriver restarts");
-    }
+    inputs.install(service, selfCheck::addWarning);
   }
 
   /** Returns Clouddriver's task repository, or null if the controller is missing or unsupported. */

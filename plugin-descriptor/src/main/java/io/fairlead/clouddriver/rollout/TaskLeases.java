@@ -44,13 +44,12 @@ final class TaskLeases implements SmartInitializingSingleton {
 
   /**
    * Makes Clouddriver's processor use the task of a lease. The resumer gets each claimed lease with the protocol's
-   * {@code Claim}, on its own thread.
+   * {@code Claim}, on its own thread. Returns false if the processor has no task repository.
    */
-  void install(Object processor, BiConsumer<TaskLease, JsonNode> resumer) {
+  boolean install(Object processor, BiConsumer<TaskLease, JsonNode> resumer) {
     Field field = ReflectionUtils.findField(processor.getClass(), null, TaskRepository.class);
     if (field == null) {
-      log.warn("Fairlead: unsupported implementation of {}; rollouts will not survive a restart", processor.getClass());
-      return;
+      return false;
     }
     ReflectionUtils.makeAccessible(field);
     TaskRepository repository = (TaskRepository) ReflectionUtils.getField(field, processor);
@@ -64,6 +63,7 @@ final class TaskLeases implements SmartInitializingSingleton {
       return lease.attach(task, repository);
     }));
     this.resumer = resumer;
+    return true;
   }
 
   TaskLease newLease() {

@@ -17,6 +17,7 @@ import io.fairlead.clouddriver.core.BridgeClient;
 import io.fairlead.clouddriver.core.FakeBridge;
 import io.fairlead.clouddriver.core.Proxies;
 import io.fairlead.clouddriver.core.RequestContext;
+import io.fairlead.clouddriver.core.SelfCheck;
 import io.fairlead.clouddriver.execute.AgentJobExecutor;
 import io.fairlead.clouddriver.holds.HoldLimiter;
 import io.fairlead.clouddriver.holds.HoldSettings;
@@ -74,7 +75,8 @@ class StatusInterceptorTest {
   final Controller controller = new Controller(queue);
   final HoldLimiter limiter =
         new HoldLimiter(new HoldSettings(true, Duration.ofSeconds(5), Duration.ofSeconds(30), 2), () -> 0);
-  final StatusInterceptor interceptor = new StatusInterceptor(limiter, "prod"::equals);
+  final SelfCheck selfCheck = new SelfCheck();
+  final StatusInterceptor interceptor = new StatusInterceptor(limiter, "prod"::equals, selfCheck::addWarning);
   final JobProvider<?> otherProvider = Proxies.wrap(JobProvider.class, (method, arguments) -> "ecs");
 
   @BeforeEach
@@ -314,7 +316,7 @@ class StatusInterceptorTest {
   }
 
   @Test
-  void worksAsBeforeWithUnsupportedClasses() throws Throwable {
+  void warnsAndWorksAsBeforeWithUnsupportedClasses() throws Throwable {
     var unsupported = new Object() {
       final Object requestQueue = queue;
       final Object jobProviders = otherProvider;
@@ -324,7 +326,15 @@ class StatusInterceptorTest {
     assertSame(queue, unsupported.requestQueue);
     assertSame(otherProvider, unsupported.jobProviders);
     bridge.execute = response("unstable", FAILED);
-    assertEquals("unstable", controller.requestQueue.execute("prod", () -> kubectl("prod", "get deployment web")));
+    for (int read = 0; read < 2; read++) {
+      assertEquals("unstable", controller.requestQueue.execute("prod", () -> kubectl("prod", "get deployment web")));
+    }
     assertNull(controller.requestQueue.execute("prod", () -> null));
+
+    List<String> warnings = selfCheck.warnings();
+    assertEquals(3, warnings.size(), warnings.toString());
+    assertTrue(warnings.get(0).contains("no request queue"), warnings.get(0));
+    assertTrue(warnings.get(1).contains("no list of job providers"), warnings.get(1));
+    assertTrue(warnings.get(2).contains("cannot extend java.lang.String"), warnings.get(2));
   }
 }

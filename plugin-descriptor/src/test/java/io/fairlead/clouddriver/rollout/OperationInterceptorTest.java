@@ -58,6 +58,7 @@ class OperationInterceptorTest {
   FakeBridge bridge;
   OperationInterceptor rollouts;
   final TaskRepository tasks = new InMemoryTaskRepository();
+  final List<String> warnings = new ArrayList<>();
   final List<Object> processed = new ArrayList<>();
   /** Runs the first operation before it returns. */
   final OrchestrationProcessor processor = (provider, operations, key) -> {
@@ -81,7 +82,7 @@ class OperationInterceptorTest {
         () -> new AgentJobExecutor(null, null, Duration.ZERO, Duration.ZERO),
         new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL, new FakeStages()),
         new TaskLeases(null, true), new OperationInputs("fleet"::equals));
-    rollouts.install(controller);
+    rollouts.install(controller, warnings::add);
   }
 
   @AfterEach
@@ -179,6 +180,11 @@ class OperationInterceptorTest {
   }
 
   @Test
+  void warnsIfTheProcessorHasNoTaskRepository() {
+    assertTrue(warnings.toString().contains("rollouts fail when Clouddriver restarts"), warnings.toString());
+  }
+
+  @Test
   void leavesAControllerWithOtherFieldsUnchanged() {
     var withoutTasks = new Object() {
       final OrchestrationProcessor orchestrationProcessor = processor;
@@ -190,7 +196,11 @@ class OperationInterceptorTest {
       final Object orchestrationProcessor = processor;
       final TaskRepository taskRepository = tasks;
     };
-    List.of(withoutTasks, withoutProcessor, withoutInterface).forEach(rollouts::install);
+    for (Object unsupported : List.of(withoutTasks, withoutProcessor, withoutInterface)) {
+      warnings.clear();
+      rollouts.install(unsupported, warnings::add);
+      assertTrue(warnings.toString().contains("do not detect canceled pipelines"), warnings.toString());
+    }
     assertSame(processor, withoutTasks.orchestrationProcessor);
     assertSame(tasks, withoutProcessor.taskRepository);
     assertSame(processor, withoutInterface.orchestrationProcessor);
