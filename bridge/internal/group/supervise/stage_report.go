@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/stagetimeout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/truncate"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -84,6 +85,7 @@ func (s *Supervisor) ReportStage(ctx context.Context, m *clouddriverv1.ReportSta
 		Canceled: m.GetCanceled(), CanceledBy: truncate.Text(user, maxUserLength),
 		SubmitTaskStatus: m.GetSubmitTaskStatus(),
 		HasNewerRollout:  hasOtherTask,
+		IsNearTimeout:    stagetimeout.IsNear(m.GetTimeline(), time.Now()),
 		Age:              time.Duration(m.GetAgeMs())*time.Millisecond + time.Since(start),
 	}
 	switch reason := report.StopReason(); {

@@ -25,7 +25,10 @@ type StageReport struct {
 	CanceledBy                                     string
 	// HasNewerRollout is true if the stage has since started another rollout.
 	HasNewerRollout bool
-	Age             time.Duration
+	// IsNearTimeout is true if Orca may soon end the stage. Orca checks a timeout only before a poll, so only a real
+	// poll then proves that the stage is waiting.
+	IsNearTimeout bool
+	Age           time.Duration
 }
 
 // StopReason returns why the rollout must stop, or the zero Problem if the stage may still be waiting for it.
@@ -51,7 +54,8 @@ func (r StageReport) IsPaused() bool { return r.ExecutionStatus == "PAUSED" }
 
 // CountsAsPoll reports whether the stage is known to be waiting for the rollout. StopReason takes precedence.
 func (r StageReport) CountsAsPoll() bool {
-	return r.ExecutionStatus == "RUNNING" && r.StageStatus == "RUNNING" && r.isSubmitted() && r.Age <= stageReportTTL
+	isRunning := r.ExecutionStatus == "RUNNING" && r.StageStatus == "RUNNING"
+	return isRunning && r.isSubmitted() && !r.IsNearTimeout && r.Age <= stageReportTTL
 }
 
 // isSubmitted reports whether the stage has stored its Clouddriver task. Until then, a restarted stage still has the

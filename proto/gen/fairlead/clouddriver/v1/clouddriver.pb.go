@@ -304,7 +304,7 @@ func (x BuiltInAccount_Owner) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BuiltInAccount_Owner.Descriptor instead.
 func (BuiltInAccount_Owner) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{41, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{44, 0}
 }
 
 type ExecuteRequest struct {
@@ -2013,7 +2013,9 @@ type ReportStageRequest struct {
 	// The ID of the last Clouddriver task that the stage started.
 	ClouddriverTask string `protobuf:"bytes,8,opt,name=clouddriver_task,json=clouddriverTask,proto3" json:"clouddriver_task,omitempty"`
 	// The time since the plugin sent its request to Orca.
-	AgeMs         uint32 `protobuf:"varint,9,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	AgeMs uint32 `protobuf:"varint,9,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	// Unset from a 0.5.0 plugin, which omits submit_task_status instead if a timeout is near.
+	Timeline      *StageTimeline `protobuf:"bytes,10,opt,name=timeline,proto3" json:"timeline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2111,6 +2113,13 @@ func (x *ReportStageRequest) GetAgeMs() uint32 {
 	return 0
 }
 
+func (x *ReportStageRequest) GetTimeline() *StageTimeline {
+	if x != nil {
+		return x.Timeline
+	}
+	return nil
+}
+
 type ReportStageResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2147,6 +2156,151 @@ func (*ReportStageResponse) Descriptor() ([]byte, []int) {
 	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{24}
 }
 
+// StageTimeline has the fields of an execution that determine when one of its stages times out. Times are milliseconds
+// since the Unix epoch on Orca's clock, or 0 if the event has not happened.
+type StageTimeline struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	StageId string                 `protobuf:"bytes,1,opt,name=stage_id,json=stageId,proto3" json:"stage_id,omitempty"`
+	// The running stages of the execution, and the children of the stage.
+	Stages        []*StageTimeline_Stage `protobuf:"bytes,2,rep,name=stages,proto3" json:"stages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StageTimeline) Reset() {
+	*x = StageTimeline{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StageTimeline) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StageTimeline) ProtoMessage() {}
+
+func (x *StageTimeline) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StageTimeline.ProtoReflect.Descriptor instead.
+func (*StageTimeline) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *StageTimeline) GetStageId() string {
+	if x != nil {
+		return x.StageId
+	}
+	return ""
+}
+
+func (x *StageTimeline) GetStages() []*StageTimeline_Stage {
+	if x != nil {
+		return x.Stages
+	}
+	return nil
+}
+
+// CheckStageRequest is sent only for an execution that is running and is not canceled.
+type CheckStageRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Timeline      *StageTimeline         `protobuf:"bytes,1,opt,name=timeline,proto3" json:"timeline,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckStageRequest) Reset() {
+	*x = CheckStageRequest{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckStageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckStageRequest) ProtoMessage() {}
+
+func (x *CheckStageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckStageRequest.ProtoReflect.Descriptor instead.
+func (*CheckStageRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *CheckStageRequest) GetTimeline() *StageTimeline {
+	if x != nil {
+		return x.Timeline
+	}
+	return nil
+}
+
+type CheckStageResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The stage is running, and will not time out soon.
+	Waiting       bool `protobuf:"varint,1,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckStageResponse) Reset() {
+	*x = CheckStageResponse{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckStageResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckStageResponse) ProtoMessage() {}
+
+func (x *CheckStageResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckStageResponse.ProtoReflect.Descriptor instead.
+func (*CheckStageResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *CheckStageResponse) GetWaiting() bool {
+	if x != nil {
+		return x.Waiting
+	}
+	return false
+}
+
 type ClaimRoleSyncRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2155,7 +2309,7 @@ type ClaimRoleSyncRequest struct {
 
 func (x *ClaimRoleSyncRequest) Reset() {
 	*x = ClaimRoleSyncRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2167,7 +2321,7 @@ func (x *ClaimRoleSyncRequest) String() string {
 func (*ClaimRoleSyncRequest) ProtoMessage() {}
 
 func (x *ClaimRoleSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2180,7 +2334,7 @@ func (x *ClaimRoleSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRoleSyncRequest.ProtoReflect.Descriptor instead.
 func (*ClaimRoleSyncRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{28}
 }
 
 type ClaimRoleSyncResponse struct {
@@ -2193,7 +2347,7 @@ type ClaimRoleSyncResponse struct {
 
 func (x *ClaimRoleSyncResponse) Reset() {
 	*x = ClaimRoleSyncResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2205,7 +2359,7 @@ func (x *ClaimRoleSyncResponse) String() string {
 func (*ClaimRoleSyncResponse) ProtoMessage() {}
 
 func (x *ClaimRoleSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2218,7 +2372,7 @@ func (x *ClaimRoleSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRoleSyncResponse.ProtoReflect.Descriptor instead.
 func (*ClaimRoleSyncResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ClaimRoleSyncResponse) GetId() string {
@@ -2240,7 +2394,7 @@ type ReportRoleSyncRequest struct {
 
 func (x *ReportRoleSyncRequest) Reset() {
 	*x = ReportRoleSyncRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2252,7 +2406,7 @@ func (x *ReportRoleSyncRequest) String() string {
 func (*ReportRoleSyncRequest) ProtoMessage() {}
 
 func (x *ReportRoleSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2265,7 +2419,7 @@ func (x *ReportRoleSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRoleSyncRequest.ProtoReflect.Descriptor instead.
 func (*ReportRoleSyncRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{27}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReportRoleSyncRequest) GetId() string {
@@ -2297,7 +2451,7 @@ type ReportRoleSyncResponse struct {
 
 func (x *ReportRoleSyncResponse) Reset() {
 	*x = ReportRoleSyncResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2309,7 +2463,7 @@ func (x *ReportRoleSyncResponse) String() string {
 func (*ReportRoleSyncResponse) ProtoMessage() {}
 
 func (x *ReportRoleSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2322,7 +2476,7 @@ func (x *ReportRoleSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRoleSyncResponse.ProtoReflect.Descriptor instead.
 func (*ReportRoleSyncResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{31}
 }
 
 // GetDeckViewRequest has the parts of the path in deck.proto. Clouddriver checks the account and the application, and
@@ -2339,7 +2493,7 @@ type GetDeckViewRequest struct {
 
 func (x *GetDeckViewRequest) Reset() {
 	*x = GetDeckViewRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2351,7 +2505,7 @@ func (x *GetDeckViewRequest) String() string {
 func (*GetDeckViewRequest) ProtoMessage() {}
 
 func (x *GetDeckViewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2364,7 +2518,7 @@ func (x *GetDeckViewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDeckViewRequest.ProtoReflect.Descriptor instead.
 func (*GetDeckViewRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetDeckViewRequest) GetAccount() string {
@@ -2413,7 +2567,7 @@ type WatchAccountsRequest struct {
 
 func (x *WatchAccountsRequest) Reset() {
 	*x = WatchAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2425,7 +2579,7 @@ func (x *WatchAccountsRequest) String() string {
 func (*WatchAccountsRequest) ProtoMessage() {}
 
 func (x *WatchAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2438,7 +2592,7 @@ func (x *WatchAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAccountsRequest.ProtoReflect.Descriptor instead.
 func (*WatchAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *WatchAccountsRequest) GetUnchanged() bool {
@@ -2496,7 +2650,7 @@ type WatchAccountsResponse struct {
 
 func (x *WatchAccountsResponse) Reset() {
 	*x = WatchAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2508,7 +2662,7 @@ func (x *WatchAccountsResponse) String() string {
 func (*WatchAccountsResponse) ProtoMessage() {}
 
 func (x *WatchAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2521,7 +2675,7 @@ func (x *WatchAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAccountsResponse.ProtoReflect.Descriptor instead.
 func (*WatchAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WatchAccountsResponse) GetRevision() string {
@@ -2591,7 +2745,7 @@ type CustomKindSet struct {
 
 func (x *CustomKindSet) Reset() {
 	*x = CustomKindSet{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2603,7 +2757,7 @@ func (x *CustomKindSet) String() string {
 func (*CustomKindSet) ProtoMessage() {}
 
 func (x *CustomKindSet) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2616,7 +2770,7 @@ func (x *CustomKindSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CustomKindSet.ProtoReflect.Descriptor instead.
 func (*CustomKindSet) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CustomKindSet) GetNamespaced() map[string]bool {
@@ -2650,7 +2804,7 @@ type Capture struct {
 
 func (x *Capture) Reset() {
 	*x = Capture{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2662,7 +2816,7 @@ func (x *Capture) String() string {
 func (*Capture) ProtoMessage() {}
 
 func (x *Capture) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2675,7 +2829,7 @@ func (x *Capture) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Capture.ProtoReflect.Descriptor instead.
 func (*Capture) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Capture) GetStored() []string {
@@ -2731,7 +2885,7 @@ type NoticeAccountRequest struct {
 
 func (x *NoticeAccountRequest) Reset() {
 	*x = NoticeAccountRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2743,7 +2897,7 @@ func (x *NoticeAccountRequest) String() string {
 func (*NoticeAccountRequest) ProtoMessage() {}
 
 func (x *NoticeAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[34]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2756,7 +2910,7 @@ func (x *NoticeAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeAccountRequest.ProtoReflect.Descriptor instead.
 func (*NoticeAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *NoticeAccountRequest) GetName() string {
@@ -2785,7 +2939,7 @@ type NoticeAccountResponse struct {
 
 func (x *NoticeAccountResponse) Reset() {
 	*x = NoticeAccountResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2797,7 +2951,7 @@ func (x *NoticeAccountResponse) String() string {
 func (*NoticeAccountResponse) ProtoMessage() {}
 
 func (x *NoticeAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[35]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2810,7 +2964,7 @@ func (x *NoticeAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeAccountResponse.ProtoReflect.Descriptor instead.
 func (*NoticeAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *NoticeAccountResponse) GetTaken() bool {
@@ -2842,7 +2996,7 @@ type ReportAccountsRequest struct {
 
 func (x *ReportAccountsRequest) Reset() {
 	*x = ReportAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2854,7 +3008,7 @@ func (x *ReportAccountsRequest) String() string {
 func (*ReportAccountsRequest) ProtoMessage() {}
 
 func (x *ReportAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[36]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2867,7 +3021,7 @@ func (x *ReportAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ReportAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReportAccountsRequest) GetAccounts() []*structpb.Struct {
@@ -2908,7 +3062,7 @@ type Credentials struct {
 
 func (x *Credentials) Reset() {
 	*x = Credentials{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +3074,7 @@ func (x *Credentials) String() string {
 func (*Credentials) ProtoMessage() {}
 
 func (x *Credentials) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[37]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +3087,7 @@ func (x *Credentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credentials.ProtoReflect.Descriptor instead.
 func (*Credentials) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Credentials) GetAccount() string {
@@ -2982,7 +3136,7 @@ type ReportAccountsResponse struct {
 
 func (x *ReportAccountsResponse) Reset() {
 	*x = ReportAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2994,7 +3148,7 @@ func (x *ReportAccountsResponse) String() string {
 func (*ReportAccountsResponse) ProtoMessage() {}
 
 func (x *ReportAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[38]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3007,7 +3161,7 @@ func (x *ReportAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ReportAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ReportAccountsResponse) GetMissing() []*MissingFiles {
@@ -3027,7 +3181,7 @@ type MissingFiles struct {
 
 func (x *MissingFiles) Reset() {
 	*x = MissingFiles{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3039,7 +3193,7 @@ func (x *MissingFiles) String() string {
 func (*MissingFiles) ProtoMessage() {}
 
 func (x *MissingFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[39]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3052,7 +3206,7 @@ func (x *MissingFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingFiles.ProtoReflect.Descriptor instead.
 func (*MissingFiles) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *MissingFiles) GetAccount() string {
@@ -3087,7 +3241,7 @@ type ReportBuiltInAccountsRequest struct {
 
 func (x *ReportBuiltInAccountsRequest) Reset() {
 	*x = ReportBuiltInAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3099,7 +3253,7 @@ func (x *ReportBuiltInAccountsRequest) String() string {
 func (*ReportBuiltInAccountsRequest) ProtoMessage() {}
 
 func (x *ReportBuiltInAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[40]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3112,7 +3266,7 @@ func (x *ReportBuiltInAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBuiltInAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ReportBuiltInAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReportBuiltInAccountsRequest) GetReplica() string {
@@ -3161,7 +3315,7 @@ type BuiltInAccount struct {
 
 func (x *BuiltInAccount) Reset() {
 	*x = BuiltInAccount{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3173,7 +3327,7 @@ func (x *BuiltInAccount) String() string {
 func (*BuiltInAccount) ProtoMessage() {}
 
 func (x *BuiltInAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[41]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3186,7 +3340,7 @@ func (x *BuiltInAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltInAccount.ProtoReflect.Descriptor instead.
 func (*BuiltInAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *BuiltInAccount) GetName() string {
@@ -3234,7 +3388,7 @@ type ReportBuiltInAccountsResponse struct {
 
 func (x *ReportBuiltInAccountsResponse) Reset() {
 	*x = ReportBuiltInAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3246,7 +3400,7 @@ func (x *ReportBuiltInAccountsResponse) String() string {
 func (*ReportBuiltInAccountsResponse) ProtoMessage() {}
 
 func (x *ReportBuiltInAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[42]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3259,7 +3413,7 @@ func (x *ReportBuiltInAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBuiltInAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ReportBuiltInAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReportBuiltInAccountsResponse) GetDigest() string {
@@ -3279,7 +3433,7 @@ type RenewBuiltInReportRequest struct {
 
 func (x *RenewBuiltInReportRequest) Reset() {
 	*x = RenewBuiltInReportRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3291,7 +3445,7 @@ func (x *RenewBuiltInReportRequest) String() string {
 func (*RenewBuiltInReportRequest) ProtoMessage() {}
 
 func (x *RenewBuiltInReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[43]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3304,7 +3458,7 @@ func (x *RenewBuiltInReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewBuiltInReportRequest.ProtoReflect.Descriptor instead.
 func (*RenewBuiltInReportRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RenewBuiltInReportRequest) GetReplica() string {
@@ -3331,7 +3485,7 @@ type RenewBuiltInReportResponse struct {
 
 func (x *RenewBuiltInReportResponse) Reset() {
 	*x = RenewBuiltInReportResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3343,7 +3497,7 @@ func (x *RenewBuiltInReportResponse) String() string {
 func (*RenewBuiltInReportResponse) ProtoMessage() {}
 
 func (x *RenewBuiltInReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[44]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3356,7 +3510,7 @@ func (x *RenewBuiltInReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewBuiltInReportResponse.ProtoReflect.Descriptor instead.
 func (*RenewBuiltInReportResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RenewBuiltInReportResponse) GetRenewed() bool {
@@ -3374,7 +3528,7 @@ type ClaimInspectionRequest struct {
 
 func (x *ClaimInspectionRequest) Reset() {
 	*x = ClaimInspectionRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3386,7 +3540,7 @@ func (x *ClaimInspectionRequest) String() string {
 func (*ClaimInspectionRequest) ProtoMessage() {}
 
 func (x *ClaimInspectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[45]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3399,7 +3553,7 @@ func (x *ClaimInspectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimInspectionRequest.ProtoReflect.Descriptor instead.
 func (*ClaimInspectionRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{48}
 }
 
 type ClaimInspectionResponse struct {
@@ -3412,7 +3566,7 @@ type ClaimInspectionResponse struct {
 
 func (x *ClaimInspectionResponse) Reset() {
 	*x = ClaimInspectionResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3424,7 +3578,7 @@ func (x *ClaimInspectionResponse) String() string {
 func (*ClaimInspectionResponse) ProtoMessage() {}
 
 func (x *ClaimInspectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[46]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3437,7 +3591,7 @@ func (x *ClaimInspectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimInspectionResponse.ProtoReflect.Descriptor instead.
 func (*ClaimInspectionResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ClaimInspectionResponse) GetInspection() *Inspection {
@@ -3464,7 +3618,7 @@ type Inspection struct {
 
 func (x *Inspection) Reset() {
 	*x = Inspection{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3476,7 +3630,7 @@ func (x *Inspection) String() string {
 func (*Inspection) ProtoMessage() {}
 
 func (x *Inspection) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[47]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3489,7 +3643,7 @@ func (x *Inspection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inspection.ProtoReflect.Descriptor instead.
 func (*Inspection) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Inspection) GetId() string {
@@ -3553,7 +3707,7 @@ type InspectionResult struct {
 
 func (x *InspectionResult) Reset() {
 	*x = InspectionResult{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3565,7 +3719,7 @@ func (x *InspectionResult) String() string {
 func (*InspectionResult) ProtoMessage() {}
 
 func (x *InspectionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[48]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3578,7 +3732,7 @@ func (x *InspectionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectionResult.ProtoReflect.Descriptor instead.
 func (*InspectionResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *InspectionResult) GetId() string {
@@ -3638,7 +3792,7 @@ type ReportInspectionResponse struct {
 
 func (x *ReportInspectionResponse) Reset() {
 	*x = ReportInspectionResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3650,7 +3804,7 @@ func (x *ReportInspectionResponse) String() string {
 func (*ReportInspectionResponse) ProtoMessage() {}
 
 func (x *ReportInspectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[49]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3663,7 +3817,7 @@ func (x *ReportInspectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportInspectionResponse.ProtoReflect.Descriptor instead.
 func (*ReportInspectionResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{52}
 }
 
 type HoldNewAccountsRequest struct {
@@ -3674,7 +3828,7 @@ type HoldNewAccountsRequest struct {
 
 func (x *HoldNewAccountsRequest) Reset() {
 	*x = HoldNewAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3686,7 +3840,7 @@ func (x *HoldNewAccountsRequest) String() string {
 func (*HoldNewAccountsRequest) ProtoMessage() {}
 
 func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[50]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3699,7 +3853,7 @@ func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsRequest.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{53}
 }
 
 type HoldNewAccountsResponse struct {
@@ -3713,7 +3867,7 @@ type HoldNewAccountsResponse struct {
 
 func (x *HoldNewAccountsResponse) Reset() {
 	*x = HoldNewAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3725,7 +3879,7 @@ func (x *HoldNewAccountsResponse) String() string {
 func (*HoldNewAccountsResponse) ProtoMessage() {}
 
 func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[51]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3738,7 +3892,7 @@ func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsResponse.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *HoldNewAccountsResponse) GetComplete() bool {
@@ -3783,7 +3937,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3795,7 +3949,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[52]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3808,7 +3962,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Account) GetName() string {
@@ -3875,7 +4029,7 @@ type ListNamespacesRequest struct {
 
 func (x *ListNamespacesRequest) Reset() {
 	*x = ListNamespacesRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3887,7 +4041,7 @@ func (x *ListNamespacesRequest) String() string {
 func (*ListNamespacesRequest) ProtoMessage() {}
 
 func (x *ListNamespacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[53]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3900,7 +4054,7 @@ func (x *ListNamespacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamespacesRequest.ProtoReflect.Descriptor instead.
 func (*ListNamespacesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{56}
 }
 
 type ListNamespacesResponse struct {
@@ -3913,7 +4067,7 @@ type ListNamespacesResponse struct {
 
 func (x *ListNamespacesResponse) Reset() {
 	*x = ListNamespacesResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3925,7 +4079,7 @@ func (x *ListNamespacesResponse) String() string {
 func (*ListNamespacesResponse) ProtoMessage() {}
 
 func (x *ListNamespacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[54]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3938,7 +4092,7 @@ func (x *ListNamespacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamespacesResponse.ProtoReflect.Descriptor instead.
 func (*ListNamespacesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ListNamespacesResponse) GetAccounts() []*AccountNamespaces {
@@ -3959,7 +4113,7 @@ type AccountNamespaces struct {
 
 func (x *AccountNamespaces) Reset() {
 	*x = AccountNamespaces{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3971,7 +4125,7 @@ func (x *AccountNamespaces) String() string {
 func (*AccountNamespaces) ProtoMessage() {}
 
 func (x *AccountNamespaces) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[55]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3984,7 +4138,7 @@ func (x *AccountNamespaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountNamespaces.ProtoReflect.Descriptor instead.
 func (*AccountNamespaces) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AccountNamespaces) GetName() string {
@@ -4021,7 +4175,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4033,7 +4187,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[56]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4046,7 +4200,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *GetStatusRequest) GetSelfCheck() *SelfCheck {
@@ -4106,7 +4260,7 @@ type ProbeReport struct {
 
 func (x *ProbeReport) Reset() {
 	*x = ProbeReport{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4118,7 +4272,7 @@ func (x *ProbeReport) String() string {
 func (*ProbeReport) ProtoMessage() {}
 
 func (x *ProbeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[57]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4131,7 +4285,7 @@ func (x *ProbeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeReport.ProtoReflect.Descriptor instead.
 func (*ProbeReport) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ProbeReport) GetAnswer() ProbeAnswer {
@@ -4173,7 +4327,7 @@ type CacheProbe struct {
 
 func (x *CacheProbe) Reset() {
 	*x = CacheProbe{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4185,7 +4339,7 @@ func (x *CacheProbe) String() string {
 func (*CacheProbe) ProtoMessage() {}
 
 func (x *CacheProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[58]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4198,7 +4352,7 @@ func (x *CacheProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbe.ProtoReflect.Descriptor instead.
 func (*CacheProbe) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CacheProbe) GetId() string {
@@ -4259,7 +4413,7 @@ type CacheReads struct {
 
 func (x *CacheReads) Reset() {
 	*x = CacheReads{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4271,7 +4425,7 @@ func (x *CacheReads) String() string {
 func (*CacheReads) ProtoMessage() {}
 
 func (x *CacheReads) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4284,7 +4438,7 @@ func (x *CacheReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheReads.ProtoReflect.Descriptor instead.
 func (*CacheReads) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CacheReads) GetStarting() bool {
@@ -4354,7 +4508,7 @@ type CacheProbeResult struct {
 
 func (x *CacheProbeResult) Reset() {
 	*x = CacheProbeResult{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4366,7 +4520,7 @@ func (x *CacheProbeResult) String() string {
 func (*CacheProbeResult) ProtoMessage() {}
 
 func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[60]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4379,7 +4533,7 @@ func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheProbeResult.ProtoReflect.Descriptor instead.
 func (*CacheProbeResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CacheProbeResult) GetProbeId() string {
@@ -4436,7 +4590,7 @@ type SelfCheck struct {
 
 func (x *SelfCheck) Reset() {
 	*x = SelfCheck{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4448,7 +4602,7 @@ func (x *SelfCheck) String() string {
 func (*SelfCheck) ProtoMessage() {}
 
 func (x *SelfCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4461,7 +4615,7 @@ func (x *SelfCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck.ProtoReflect.Descriptor instead.
 func (*SelfCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SelfCheck) GetCommandsVerified() bool {
@@ -4592,7 +4746,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4604,7 +4758,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4617,7 +4771,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetStatusResponse) GetVersion() string {
@@ -4674,7 +4828,7 @@ type Health_Notice struct {
 
 func (x *Health_Notice) Reset() {
 	*x = Health_Notice{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4686,7 +4840,7 @@ func (x *Health_Notice) String() string {
 func (*Health_Notice) ProtoMessage() {}
 
 func (x *Health_Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[63]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4726,7 +4880,7 @@ type Health_CacheRow struct {
 
 func (x *Health_CacheRow) Reset() {
 	*x = Health_CacheRow{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4738,7 +4892,7 @@ func (x *Health_CacheRow) String() string {
 func (*Health_CacheRow) ProtoMessage() {}
 
 func (x *Health_CacheRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4790,7 +4944,7 @@ type RolloutRequest_DynamicTarget struct {
 
 func (x *RolloutRequest_DynamicTarget) Reset() {
 	*x = RolloutRequest_DynamicTarget{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4802,7 +4956,7 @@ func (x *RolloutRequest_DynamicTarget) String() string {
 func (*RolloutRequest_DynamicTarget) ProtoMessage() {}
 
 func (x *RolloutRequest_DynamicTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[65]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4878,7 +5032,7 @@ type RolloutRequest_Command struct {
 
 func (x *RolloutRequest_Command) Reset() {
 	*x = RolloutRequest_Command{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4890,7 +5044,7 @@ func (x *RolloutRequest_Command) String() string {
 func (*RolloutRequest_Command) ProtoMessage() {}
 
 func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[66]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4938,7 +5092,7 @@ type RolloutRequest_Plan struct {
 
 func (x *RolloutRequest_Plan) Reset() {
 	*x = RolloutRequest_Plan{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4950,7 +5104,7 @@ func (x *RolloutRequest_Plan) String() string {
 func (*RolloutRequest_Plan) ProtoMessage() {}
 
 func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[67]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5017,7 +5171,7 @@ type RolloutResponse_PlanRequest struct {
 
 func (x *RolloutResponse_PlanRequest) Reset() {
 	*x = RolloutResponse_PlanRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5029,7 +5183,7 @@ func (x *RolloutResponse_PlanRequest) String() string {
 func (*RolloutResponse_PlanRequest) ProtoMessage() {}
 
 func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[68]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5086,7 +5240,7 @@ type RolloutResponse_Target struct {
 
 func (x *RolloutResponse_Target) Reset() {
 	*x = RolloutResponse_Target{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5098,7 +5252,7 @@ func (x *RolloutResponse_Target) String() string {
 func (*RolloutResponse_Target) ProtoMessage() {}
 
 func (x *RolloutResponse_Target) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[69]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5156,7 +5310,7 @@ type RolloutResponse_Result struct {
 
 func (x *RolloutResponse_Result) Reset() {
 	*x = RolloutResponse_Result{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5168,7 +5322,7 @@ func (x *RolloutResponse_Result) String() string {
 func (*RolloutResponse_Result) ProtoMessage() {}
 
 func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[70]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5238,7 +5392,7 @@ type RolloutResponse_Section struct {
 
 func (x *RolloutResponse_Section) Reset() {
 	*x = RolloutResponse_Section{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5250,7 +5404,7 @@ func (x *RolloutResponse_Section) String() string {
 func (*RolloutResponse_Section) ProtoMessage() {}
 
 func (x *RolloutResponse_Section) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[71]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5292,7 +5446,7 @@ type RolloutResponse_Output struct {
 
 func (x *RolloutResponse_Output) Reset() {
 	*x = RolloutResponse_Output{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5304,7 +5458,7 @@ func (x *RolloutResponse_Output) String() string {
 func (*RolloutResponse_Output) ProtoMessage() {}
 
 func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[72]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5358,7 +5512,7 @@ type SyncTasksResponse_Claim struct {
 
 func (x *SyncTasksResponse_Claim) Reset() {
 	*x = SyncTasksResponse_Claim{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5370,7 +5524,7 @@ func (x *SyncTasksResponse_Claim) String() string {
 func (*SyncTasksResponse_Claim) ProtoMessage() {}
 
 func (x *SyncTasksResponse_Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[74]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5444,7 +5598,7 @@ type ListOverdueStagesResponse_Stage struct {
 
 func (x *ListOverdueStagesResponse_Stage) Reset() {
 	*x = ListOverdueStagesResponse_Stage{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5456,7 +5610,7 @@ func (x *ListOverdueStagesResponse_Stage) String() string {
 func (*ListOverdueStagesResponse_Stage) ProtoMessage() {}
 
 func (x *ListOverdueStagesResponse_Stage) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[75]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5507,6 +5661,108 @@ func (x *ListOverdueStagesResponse_Stage) GetUser() string {
 	return ""
 }
 
+type StageTimeline_Stage struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Id          string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	ParentId    string                 `protobuf:"bytes,2,opt,name=parent_id,json=parentId,proto3" json:"parent_id,omitempty"`
+	Type        string                 `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
+	Status      string                 `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`
+	StartTimeMs int64                  `protobuf:"varint,5,opt,name=start_time_ms,json=startTimeMs,proto3" json:"start_time_ms,omitempty"`
+	EndTimeMs   int64                  `protobuf:"varint,6,opt,name=end_time_ms,json=endTimeMs,proto3" json:"end_time_ms,omitempty"`
+	// The stage's stageTimeoutMs.
+	TimeoutMs *int64 `protobuf:"varint,7,opt,name=timeout_ms,json=timeoutMs,proto3,oneof" json:"timeout_ms,omitempty"`
+	// When each of the stage's running tasks started.
+	TaskStartTimesMs []int64 `protobuf:"varint,8,rep,packed,name=task_start_times_ms,json=taskStartTimesMs,proto3" json:"task_start_times_ms,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *StageTimeline_Stage) Reset() {
+	*x = StageTimeline_Stage{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[79]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StageTimeline_Stage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StageTimeline_Stage) ProtoMessage() {}
+
+func (x *StageTimeline_Stage) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[79]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StageTimeline_Stage.ProtoReflect.Descriptor instead.
+func (*StageTimeline_Stage) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25, 0}
+}
+
+func (x *StageTimeline_Stage) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *StageTimeline_Stage) GetParentId() string {
+	if x != nil {
+		return x.ParentId
+	}
+	return ""
+}
+
+func (x *StageTimeline_Stage) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *StageTimeline_Stage) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *StageTimeline_Stage) GetStartTimeMs() int64 {
+	if x != nil {
+		return x.StartTimeMs
+	}
+	return 0
+}
+
+func (x *StageTimeline_Stage) GetEndTimeMs() int64 {
+	if x != nil {
+		return x.EndTimeMs
+	}
+	return 0
+}
+
+func (x *StageTimeline_Stage) GetTimeoutMs() int64 {
+	if x != nil && x.TimeoutMs != nil {
+		return *x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *StageTimeline_Stage) GetTaskStartTimesMs() []int64 {
+	if x != nil {
+		return x.TaskStartTimesMs
+	}
+	return nil
+}
+
 // Pod is kubectl's in-cluster configuration, without the token.
 type InspectionResult_Pod struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -5520,7 +5776,7 @@ type InspectionResult_Pod struct {
 
 func (x *InspectionResult_Pod) Reset() {
 	*x = InspectionResult_Pod{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[79]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5532,7 +5788,7 @@ func (x *InspectionResult_Pod) String() string {
 func (*InspectionResult_Pod) ProtoMessage() {}
 
 func (x *InspectionResult_Pod) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[79]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5545,7 +5801,7 @@ func (x *InspectionResult_Pod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectionResult_Pod.ProtoReflect.Descriptor instead.
 func (*InspectionResult_Pod) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{48, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{51, 0}
 }
 
 func (x *InspectionResult_Pod) GetServer() string {
@@ -5580,7 +5836,7 @@ type SelfCheck_UnloadedAccount struct {
 
 func (x *SelfCheck_UnloadedAccount) Reset() {
 	*x = SelfCheck_UnloadedAccount{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[81]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5592,7 +5848,7 @@ func (x *SelfCheck_UnloadedAccount) String() string {
 func (*SelfCheck_UnloadedAccount) ProtoMessage() {}
 
 func (x *SelfCheck_UnloadedAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[81]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5605,7 +5861,7 @@ func (x *SelfCheck_UnloadedAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck_UnloadedAccount.ProtoReflect.Descriptor instead.
 func (*SelfCheck_UnloadedAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{61, 0}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{64, 0}
 }
 
 func (x *SelfCheck_UnloadedAccount) GetName() string {
@@ -5835,7 +6091,7 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\fexecution_id\x18\x02 \x01(\tR\vexecutionId\x12\x19\n" +
 	"\bstage_id\x18\x03 \x01(\tR\astageId\x12$\n" +
 	"\x0esubmit_task_id\x18\x04 \x01(\tR\fsubmitTaskId\x12\x12\n" +
-	"\x04user\x18\x05 \x01(\tR\x04user\"\xcb\x02\n" +
+	"\x04user\x18\x05 \x01(\tR\x04user\"\x8f\x03\n" +
 	"\x12ReportStageRequest\x12\x1d\n" +
 	"\n" +
 	"rollout_id\x18\x01 \x01(\tR\trolloutId\x12)\n" +
@@ -5847,8 +6103,28 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\ttimed_out\x18\x06 \x01(\bR\btimedOut\x12,\n" +
 	"\x12submit_task_status\x18\a \x01(\tR\x10submitTaskStatus\x12)\n" +
 	"\x10clouddriver_task\x18\b \x01(\tR\x0fclouddriverTask\x12\x15\n" +
-	"\x06age_ms\x18\t \x01(\rR\x05ageMs\"\x15\n" +
-	"\x13ReportStageResponse\"\x16\n" +
+	"\x06age_ms\x18\t \x01(\rR\x05ageMs\x12B\n" +
+	"\btimeline\x18\n" +
+	" \x01(\v2&.fairlead.clouddriver.v1.StageTimelineR\btimeline\"\x15\n" +
+	"\x13ReportStageResponse\"\xf9\x02\n" +
+	"\rStageTimeline\x12\x19\n" +
+	"\bstage_id\x18\x01 \x01(\tR\astageId\x12D\n" +
+	"\x06stages\x18\x02 \x03(\v2,.fairlead.clouddriver.v1.StageTimeline.StageR\x06stages\x1a\x86\x02\n" +
+	"\x05Stage\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1b\n" +
+	"\tparent_id\x18\x02 \x01(\tR\bparentId\x12\x12\n" +
+	"\x04type\x18\x03 \x01(\tR\x04type\x12\x16\n" +
+	"\x06status\x18\x04 \x01(\tR\x06status\x12\"\n" +
+	"\rstart_time_ms\x18\x05 \x01(\x03R\vstartTimeMs\x12\x1e\n" +
+	"\vend_time_ms\x18\x06 \x01(\x03R\tendTimeMs\x12\"\n" +
+	"\n" +
+	"timeout_ms\x18\a \x01(\x03H\x00R\ttimeoutMs\x88\x01\x01\x12-\n" +
+	"\x13task_start_times_ms\x18\b \x03(\x03R\x10taskStartTimesMsB\r\n" +
+	"\v_timeout_ms\"W\n" +
+	"\x11CheckStageRequest\x12B\n" +
+	"\btimeline\x18\x01 \x01(\v2&.fairlead.clouddriver.v1.StageTimelineR\btimeline\".\n" +
+	"\x12CheckStageResponse\x12\x18\n" +
+	"\awaiting\x18\x01 \x01(\bR\awaiting\"\x16\n" +
 	"\x14ClaimRoleSyncRequest\"'\n" +
 	"\x15ClaimRoleSyncResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"Y\n" +
@@ -6082,7 +6358,7 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x12READ_PATH_DISABLED\x10\x02\x12\x19\n" +
 	"\x15READ_PATH_UNSUPPORTED\x10\x03\x12\x19\n" +
 	"\x15READ_PATH_UNAVAILABLE\x10\x04\x12\x15\n" +
-	"\x11READ_PATH_FAILING\x10\x052\xc5\x13\n" +
+	"\x11READ_PATH_FAILING\x10\x052\xac\x14\n" +
 	"\x12ClouddriverService\x12^\n" +
 	"\aExecute\x12'.fairlead.clouddriver.v1.ExecuteRequest\x1a(.fairlead.clouddriver.v1.ExecuteResponse0\x01\x12^\n" +
 	"\aRollout\x12'.fairlead.clouddriver.v1.RolloutRequest\x1a(.fairlead.clouddriver.v1.RolloutResponse0\x01\x12_\n" +
@@ -6092,7 +6368,9 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x11ValidateManifests\x121.fairlead.clouddriver.v1.ValidateManifestsRequest\x1a2.fairlead.clouddriver.v1.ValidateManifestsResponse\x12t\n" +
 	"\x0fReportTaskPolls\x12/.fairlead.clouddriver.v1.ReportTaskPollsRequest\x1a0.fairlead.clouddriver.v1.ReportTaskPollsResponse\x12z\n" +
 	"\x11ListOverdueStages\x121.fairlead.clouddriver.v1.ListOverdueStagesRequest\x1a2.fairlead.clouddriver.v1.ListOverdueStagesResponse\x12h\n" +
-	"\vReportStage\x12+.fairlead.clouddriver.v1.ReportStageRequest\x1a,.fairlead.clouddriver.v1.ReportStageResponse\x12n\n" +
+	"\vReportStage\x12+.fairlead.clouddriver.v1.ReportStageRequest\x1a,.fairlead.clouddriver.v1.ReportStageResponse\x12e\n" +
+	"\n" +
+	"CheckStage\x12*.fairlead.clouddriver.v1.CheckStageRequest\x1a+.fairlead.clouddriver.v1.CheckStageResponse\x12n\n" +
 	"\rClaimRoleSync\x12-.fairlead.clouddriver.v1.ClaimRoleSyncRequest\x1a..fairlead.clouddriver.v1.ClaimRoleSyncResponse\x12q\n" +
 	"\x0eReportRoleSync\x12..fairlead.clouddriver.v1.ReportRoleSyncRequest\x1a/.fairlead.clouddriver.v1.ReportRoleSyncResponse\x12h\n" +
 	"\vGetDeckView\x12+.fairlead.clouddriver.v1.GetDeckViewRequest\x1a,.fairlead.clouddriver.v1.GetDeckViewResponse\x12p\n" +
@@ -6120,7 +6398,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
+var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(ProbeAnswer)(0),                        // 0: fairlead.clouddriver.v1.ProbeAnswer
 	(ReadPath)(0),                           // 1: fairlead.clouddriver.v1.ReadPath
@@ -6152,172 +6430,181 @@ var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(*ListOverdueStagesResponse)(nil),       // 27: fairlead.clouddriver.v1.ListOverdueStagesResponse
 	(*ReportStageRequest)(nil),              // 28: fairlead.clouddriver.v1.ReportStageRequest
 	(*ReportStageResponse)(nil),             // 29: fairlead.clouddriver.v1.ReportStageResponse
-	(*ClaimRoleSyncRequest)(nil),            // 30: fairlead.clouddriver.v1.ClaimRoleSyncRequest
-	(*ClaimRoleSyncResponse)(nil),           // 31: fairlead.clouddriver.v1.ClaimRoleSyncResponse
-	(*ReportRoleSyncRequest)(nil),           // 32: fairlead.clouddriver.v1.ReportRoleSyncRequest
-	(*ReportRoleSyncResponse)(nil),          // 33: fairlead.clouddriver.v1.ReportRoleSyncResponse
-	(*GetDeckViewRequest)(nil),              // 34: fairlead.clouddriver.v1.GetDeckViewRequest
-	(*WatchAccountsRequest)(nil),            // 35: fairlead.clouddriver.v1.WatchAccountsRequest
-	(*WatchAccountsResponse)(nil),           // 36: fairlead.clouddriver.v1.WatchAccountsResponse
-	(*CustomKindSet)(nil),                   // 37: fairlead.clouddriver.v1.CustomKindSet
-	(*Capture)(nil),                         // 38: fairlead.clouddriver.v1.Capture
-	(*NoticeAccountRequest)(nil),            // 39: fairlead.clouddriver.v1.NoticeAccountRequest
-	(*NoticeAccountResponse)(nil),           // 40: fairlead.clouddriver.v1.NoticeAccountResponse
-	(*ReportAccountsRequest)(nil),           // 41: fairlead.clouddriver.v1.ReportAccountsRequest
-	(*Credentials)(nil),                     // 42: fairlead.clouddriver.v1.Credentials
-	(*ReportAccountsResponse)(nil),          // 43: fairlead.clouddriver.v1.ReportAccountsResponse
-	(*MissingFiles)(nil),                    // 44: fairlead.clouddriver.v1.MissingFiles
-	(*ReportBuiltInAccountsRequest)(nil),    // 45: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	(*BuiltInAccount)(nil),                  // 46: fairlead.clouddriver.v1.BuiltInAccount
-	(*ReportBuiltInAccountsResponse)(nil),   // 47: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	(*RenewBuiltInReportRequest)(nil),       // 48: fairlead.clouddriver.v1.RenewBuiltInReportRequest
-	(*RenewBuiltInReportResponse)(nil),      // 49: fairlead.clouddriver.v1.RenewBuiltInReportResponse
-	(*ClaimInspectionRequest)(nil),          // 50: fairlead.clouddriver.v1.ClaimInspectionRequest
-	(*ClaimInspectionResponse)(nil),         // 51: fairlead.clouddriver.v1.ClaimInspectionResponse
-	(*Inspection)(nil),                      // 52: fairlead.clouddriver.v1.Inspection
-	(*InspectionResult)(nil),                // 53: fairlead.clouddriver.v1.InspectionResult
-	(*ReportInspectionResponse)(nil),        // 54: fairlead.clouddriver.v1.ReportInspectionResponse
-	(*HoldNewAccountsRequest)(nil),          // 55: fairlead.clouddriver.v1.HoldNewAccountsRequest
-	(*HoldNewAccountsResponse)(nil),         // 56: fairlead.clouddriver.v1.HoldNewAccountsResponse
-	(*Account)(nil),                         // 57: fairlead.clouddriver.v1.Account
-	(*ListNamespacesRequest)(nil),           // 58: fairlead.clouddriver.v1.ListNamespacesRequest
-	(*ListNamespacesResponse)(nil),          // 59: fairlead.clouddriver.v1.ListNamespacesResponse
-	(*AccountNamespaces)(nil),               // 60: fairlead.clouddriver.v1.AccountNamespaces
-	(*GetStatusRequest)(nil),                // 61: fairlead.clouddriver.v1.GetStatusRequest
-	(*ProbeReport)(nil),                     // 62: fairlead.clouddriver.v1.ProbeReport
-	(*CacheProbe)(nil),                      // 63: fairlead.clouddriver.v1.CacheProbe
-	(*CacheReads)(nil),                      // 64: fairlead.clouddriver.v1.CacheReads
-	(*CacheProbeResult)(nil),                // 65: fairlead.clouddriver.v1.CacheProbeResult
-	(*SelfCheck)(nil),                       // 66: fairlead.clouddriver.v1.SelfCheck
-	(*GetStatusResponse)(nil),               // 67: fairlead.clouddriver.v1.GetStatusResponse
-	(*Health_Notice)(nil),                   // 68: fairlead.clouddriver.v1.Health.Notice
-	(*Health_CacheRow)(nil),                 // 69: fairlead.clouddriver.v1.Health.CacheRow
-	(*RolloutRequest_DynamicTarget)(nil),    // 70: fairlead.clouddriver.v1.RolloutRequest.DynamicTarget
-	(*RolloutRequest_Command)(nil),          // 71: fairlead.clouddriver.v1.RolloutRequest.Command
-	(*RolloutRequest_Plan)(nil),             // 72: fairlead.clouddriver.v1.RolloutRequest.Plan
-	(*RolloutResponse_PlanRequest)(nil),     // 73: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	(*RolloutResponse_Target)(nil),          // 74: fairlead.clouddriver.v1.RolloutResponse.Target
-	(*RolloutResponse_Result)(nil),          // 75: fairlead.clouddriver.v1.RolloutResponse.Result
-	(*RolloutResponse_Section)(nil),         // 76: fairlead.clouddriver.v1.RolloutResponse.Section
-	(*RolloutResponse_Output)(nil),          // 77: fairlead.clouddriver.v1.RolloutResponse.Output
-	nil,                                     // 78: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry
-	(*SyncTasksResponse_Claim)(nil),         // 79: fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	(*ListOverdueStagesResponse_Stage)(nil), // 80: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	nil,                                     // 81: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	nil,                                     // 82: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	nil,                                     // 83: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*InspectionResult_Pod)(nil),            // 84: fairlead.clouddriver.v1.InspectionResult.Pod
-	nil,                                     // 85: fairlead.clouddriver.v1.CacheReads.MarkersEntry
-	(*SelfCheck_UnloadedAccount)(nil),       // 86: fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
-	(*structpb.Struct)(nil),                 // 87: google.protobuf.Struct
-	(*GetDeckViewResponse)(nil),             // 88: fairlead.clouddriver.v1.GetDeckViewResponse
+	(*StageTimeline)(nil),                   // 30: fairlead.clouddriver.v1.StageTimeline
+	(*CheckStageRequest)(nil),               // 31: fairlead.clouddriver.v1.CheckStageRequest
+	(*CheckStageResponse)(nil),              // 32: fairlead.clouddriver.v1.CheckStageResponse
+	(*ClaimRoleSyncRequest)(nil),            // 33: fairlead.clouddriver.v1.ClaimRoleSyncRequest
+	(*ClaimRoleSyncResponse)(nil),           // 34: fairlead.clouddriver.v1.ClaimRoleSyncResponse
+	(*ReportRoleSyncRequest)(nil),           // 35: fairlead.clouddriver.v1.ReportRoleSyncRequest
+	(*ReportRoleSyncResponse)(nil),          // 36: fairlead.clouddriver.v1.ReportRoleSyncResponse
+	(*GetDeckViewRequest)(nil),              // 37: fairlead.clouddriver.v1.GetDeckViewRequest
+	(*WatchAccountsRequest)(nil),            // 38: fairlead.clouddriver.v1.WatchAccountsRequest
+	(*WatchAccountsResponse)(nil),           // 39: fairlead.clouddriver.v1.WatchAccountsResponse
+	(*CustomKindSet)(nil),                   // 40: fairlead.clouddriver.v1.CustomKindSet
+	(*Capture)(nil),                         // 41: fairlead.clouddriver.v1.Capture
+	(*NoticeAccountRequest)(nil),            // 42: fairlead.clouddriver.v1.NoticeAccountRequest
+	(*NoticeAccountResponse)(nil),           // 43: fairlead.clouddriver.v1.NoticeAccountResponse
+	(*ReportAccountsRequest)(nil),           // 44: fairlead.clouddriver.v1.ReportAccountsRequest
+	(*Credentials)(nil),                     // 45: fairlead.clouddriver.v1.Credentials
+	(*ReportAccountsResponse)(nil),          // 46: fairlead.clouddriver.v1.ReportAccountsResponse
+	(*MissingFiles)(nil),                    // 47: fairlead.clouddriver.v1.MissingFiles
+	(*ReportBuiltInAccountsRequest)(nil),    // 48: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	(*BuiltInAccount)(nil),                  // 49: fairlead.clouddriver.v1.BuiltInAccount
+	(*ReportBuiltInAccountsResponse)(nil),   // 50: fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	(*RenewBuiltInReportRequest)(nil),       // 51: fairlead.clouddriver.v1.RenewBuiltInReportRequest
+	(*RenewBuiltInReportResponse)(nil),      // 52: fairlead.clouddriver.v1.RenewBuiltInReportResponse
+	(*ClaimInspectionRequest)(nil),          // 53: fairlead.clouddriver.v1.ClaimInspectionRequest
+	(*ClaimInspectionResponse)(nil),         // 54: fairlead.clouddriver.v1.ClaimInspectionResponse
+	(*Inspection)(nil),                      // 55: fairlead.clouddriver.v1.Inspection
+	(*InspectionResult)(nil),                // 56: fairlead.clouddriver.v1.InspectionResult
+	(*ReportInspectionResponse)(nil),        // 57: fairlead.clouddriver.v1.ReportInspectionResponse
+	(*HoldNewAccountsRequest)(nil),          // 58: fairlead.clouddriver.v1.HoldNewAccountsRequest
+	(*HoldNewAccountsResponse)(nil),         // 59: fairlead.clouddriver.v1.HoldNewAccountsResponse
+	(*Account)(nil),                         // 60: fairlead.clouddriver.v1.Account
+	(*ListNamespacesRequest)(nil),           // 61: fairlead.clouddriver.v1.ListNamespacesRequest
+	(*ListNamespacesResponse)(nil),          // 62: fairlead.clouddriver.v1.ListNamespacesResponse
+	(*AccountNamespaces)(nil),               // 63: fairlead.clouddriver.v1.AccountNamespaces
+	(*GetStatusRequest)(nil),                // 64: fairlead.clouddriver.v1.GetStatusRequest
+	(*ProbeReport)(nil),                     // 65: fairlead.clouddriver.v1.ProbeReport
+	(*CacheProbe)(nil),                      // 66: fairlead.clouddriver.v1.CacheProbe
+	(*CacheReads)(nil),                      // 67: fairlead.clouddriver.v1.CacheReads
+	(*CacheProbeResult)(nil),                // 68: fairlead.clouddriver.v1.CacheProbeResult
+	(*SelfCheck)(nil),                       // 69: fairlead.clouddriver.v1.SelfCheck
+	(*GetStatusResponse)(nil),               // 70: fairlead.clouddriver.v1.GetStatusResponse
+	(*Health_Notice)(nil),                   // 71: fairlead.clouddriver.v1.Health.Notice
+	(*Health_CacheRow)(nil),                 // 72: fairlead.clouddriver.v1.Health.CacheRow
+	(*RolloutRequest_DynamicTarget)(nil),    // 73: fairlead.clouddriver.v1.RolloutRequest.DynamicTarget
+	(*RolloutRequest_Command)(nil),          // 74: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),             // 75: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil),     // 76: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Target)(nil),          // 77: fairlead.clouddriver.v1.RolloutResponse.Target
+	(*RolloutResponse_Result)(nil),          // 78: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Section)(nil),         // 79: fairlead.clouddriver.v1.RolloutResponse.Section
+	(*RolloutResponse_Output)(nil),          // 80: fairlead.clouddriver.v1.RolloutResponse.Output
+	nil,                                     // 81: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry
+	(*SyncTasksResponse_Claim)(nil),         // 82: fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	(*ListOverdueStagesResponse_Stage)(nil), // 83: fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	(*StageTimeline_Stage)(nil),             // 84: fairlead.clouddriver.v1.StageTimeline.Stage
+	nil,                                     // 85: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	nil,                                     // 86: fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	nil,                                     // 87: fairlead.clouddriver.v1.Credentials.FilesEntry
+	(*InspectionResult_Pod)(nil),            // 88: fairlead.clouddriver.v1.InspectionResult.Pod
+	nil,                                     // 89: fairlead.clouddriver.v1.CacheReads.MarkersEntry
+	(*SelfCheck_UnloadedAccount)(nil),       // 90: fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
+	(*structpb.Struct)(nil),                 // 91: google.protobuf.Struct
+	(*GetDeckViewResponse)(nil),             // 92: fairlead.clouddriver.v1.GetDeckViewResponse
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
 	13, // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
 	8,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
 	7,  // 2: fairlead.clouddriver.v1.ExecuteRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
 	6,  // 3: fairlead.clouddriver.v1.ExecuteRequest.deploy_hint:type_name -> fairlead.clouddriver.v1.DeployHint
-	87, // 4: fairlead.clouddriver.v1.DeployHint.manifests:type_name -> google.protobuf.Struct
+	91, // 4: fairlead.clouddriver.v1.DeployHint.manifests:type_name -> google.protobuf.Struct
 	2,  // 5: fairlead.clouddriver.v1.UserAccess.source:type_name -> fairlead.clouddriver.v1.UserAccess.Source
 	3,  // 6: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
-	68, // 7: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
-	69, // 8: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
+	71, // 7: fairlead.clouddriver.v1.Health.notices:type_name -> fairlead.clouddriver.v1.Health.Notice
+	72, // 8: fairlead.clouddriver.v1.Health.application_row:type_name -> fairlead.clouddriver.v1.Health.CacheRow
 	10, // 9: fairlead.clouddriver.v1.Health.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	87, // 10: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
+	91, // 10: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
 	15, // 11: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
 	9,  // 12: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
-	71, // 13: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
-	72, // 14: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	74, // 13: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	75, // 14: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
 	7,  // 15: fairlead.clouddriver.v1.RolloutRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	70, // 16: fairlead.clouddriver.v1.RolloutRequest.dynamic_target:type_name -> fairlead.clouddriver.v1.RolloutRequest.DynamicTarget
-	80, // 17: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	73, // 18: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	75, // 19: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
-	79, // 20: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
-	80, // 21: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
-	7,  // 22: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
-	57, // 23: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	38, // 24: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	81, // 25: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
-	82, // 26: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
-	87, // 27: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
-	42, // 28: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	83, // 29: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
-	44, // 30: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
-	46, // 31: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
-	87, // 32: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
-	4,  // 33: fairlead.clouddriver.v1.BuiltInAccount.owner:type_name -> fairlead.clouddriver.v1.BuiltInAccount.Owner
-	87, // 34: fairlead.clouddriver.v1.BuiltInAccount.properties:type_name -> google.protobuf.Struct
-	52, // 35: fairlead.clouddriver.v1.ClaimInspectionResponse.inspection:type_name -> fairlead.clouddriver.v1.Inspection
-	84, // 36: fairlead.clouddriver.v1.InspectionResult.pod:type_name -> fairlead.clouddriver.v1.InspectionResult.Pod
-	57, // 37: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	87, // 38: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
-	60, // 39: fairlead.clouddriver.v1.ListNamespacesResponse.accounts:type_name -> fairlead.clouddriver.v1.AccountNamespaces
-	66, // 40: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
-	65, // 41: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
-	64, // 42: fairlead.clouddriver.v1.GetStatusRequest.cache_reads:type_name -> fairlead.clouddriver.v1.CacheReads
-	62, // 43: fairlead.clouddriver.v1.GetStatusRequest.task_repository:type_name -> fairlead.clouddriver.v1.ProbeReport
-	62, // 44: fairlead.clouddriver.v1.GetStatusRequest.web_server:type_name -> fairlead.clouddriver.v1.ProbeReport
-	0,  // 45: fairlead.clouddriver.v1.ProbeReport.answer:type_name -> fairlead.clouddriver.v1.ProbeAnswer
-	85, // 46: fairlead.clouddriver.v1.CacheReads.markers:type_name -> fairlead.clouddriver.v1.CacheReads.MarkersEntry
-	1,  // 47: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
-	86, // 48: fairlead.clouddriver.v1.SelfCheck.unloaded_accounts:type_name -> fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
-	63, // 49: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
-	78, // 50: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.targets:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry
-	77, // 51: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
-	76, // 52: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
-	10, // 53: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
-	74, // 54: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry.value:type_name -> fairlead.clouddriver.v1.RolloutResponse.Target
-	37, // 55: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
-	5,  // 56: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	16, // 57: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
-	18, // 58: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
-	20, // 59: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
-	22, // 60: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
-	11, // 61: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
-	24, // 62: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
-	26, // 63: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
-	28, // 64: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
-	30, // 65: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:input_type -> fairlead.clouddriver.v1.ClaimRoleSyncRequest
-	32, // 66: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:input_type -> fairlead.clouddriver.v1.ReportRoleSyncRequest
-	34, // 67: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
-	35, // 68: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	55, // 69: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	39, // 70: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	41, // 71: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	45, // 72: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
-	48, // 73: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:input_type -> fairlead.clouddriver.v1.RenewBuiltInReportRequest
-	50, // 74: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:input_type -> fairlead.clouddriver.v1.ClaimInspectionRequest
-	53, // 75: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:input_type -> fairlead.clouddriver.v1.InspectionResult
-	58, // 76: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:input_type -> fairlead.clouddriver.v1.ListNamespacesRequest
-	61, // 77: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	14, // 78: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	17, // 79: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
-	19, // 80: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
-	21, // 81: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
-	23, // 82: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
-	12, // 83: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
-	25, // 84: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
-	27, // 85: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
-	29, // 86: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
-	31, // 87: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:output_type -> fairlead.clouddriver.v1.ClaimRoleSyncResponse
-	33, // 88: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:output_type -> fairlead.clouddriver.v1.ReportRoleSyncResponse
-	88, // 89: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
-	36, // 90: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	56, // 91: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	40, // 92: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	43, // 93: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	47, // 94: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
-	49, // 95: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:output_type -> fairlead.clouddriver.v1.RenewBuiltInReportResponse
-	51, // 96: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:output_type -> fairlead.clouddriver.v1.ClaimInspectionResponse
-	54, // 97: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:output_type -> fairlead.clouddriver.v1.ReportInspectionResponse
-	59, // 98: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:output_type -> fairlead.clouddriver.v1.ListNamespacesResponse
-	67, // 99: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	78, // [78:100] is the sub-list for method output_type
-	56, // [56:78] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	73, // 16: fairlead.clouddriver.v1.RolloutRequest.dynamic_target:type_name -> fairlead.clouddriver.v1.RolloutRequest.DynamicTarget
+	83, // 17: fairlead.clouddriver.v1.RolloutResponse.stage_query:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	76, // 18: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	78, // 19: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	82, // 20: fairlead.clouddriver.v1.SyncTasksResponse.claimed:type_name -> fairlead.clouddriver.v1.SyncTasksResponse.Claim
+	83, // 21: fairlead.clouddriver.v1.ListOverdueStagesResponse.stages:type_name -> fairlead.clouddriver.v1.ListOverdueStagesResponse.Stage
+	30, // 22: fairlead.clouddriver.v1.ReportStageRequest.timeline:type_name -> fairlead.clouddriver.v1.StageTimeline
+	84, // 23: fairlead.clouddriver.v1.StageTimeline.stages:type_name -> fairlead.clouddriver.v1.StageTimeline.Stage
+	30, // 24: fairlead.clouddriver.v1.CheckStageRequest.timeline:type_name -> fairlead.clouddriver.v1.StageTimeline
+	7,  // 25: fairlead.clouddriver.v1.GetDeckViewRequest.access:type_name -> fairlead.clouddriver.v1.UserAccess
+	60, // 26: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	41, // 27: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
+	85, // 28: fairlead.clouddriver.v1.WatchAccountsResponse.custom_kind_sets:type_name -> fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry
+	86, // 29: fairlead.clouddriver.v1.CustomKindSet.namespaced:type_name -> fairlead.clouddriver.v1.CustomKindSet.NamespacedEntry
+	91, // 30: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	45, // 31: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
+	87, // 32: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	47, // 33: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
+	49, // 34: fairlead.clouddriver.v1.ReportBuiltInAccountsRequest.accounts:type_name -> fairlead.clouddriver.v1.BuiltInAccount
+	91, // 35: fairlead.clouddriver.v1.BuiltInAccount.access:type_name -> google.protobuf.Struct
+	4,  // 36: fairlead.clouddriver.v1.BuiltInAccount.owner:type_name -> fairlead.clouddriver.v1.BuiltInAccount.Owner
+	91, // 37: fairlead.clouddriver.v1.BuiltInAccount.properties:type_name -> google.protobuf.Struct
+	55, // 38: fairlead.clouddriver.v1.ClaimInspectionResponse.inspection:type_name -> fairlead.clouddriver.v1.Inspection
+	88, // 39: fairlead.clouddriver.v1.InspectionResult.pod:type_name -> fairlead.clouddriver.v1.InspectionResult.Pod
+	60, // 40: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	91, // 41: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	63, // 42: fairlead.clouddriver.v1.ListNamespacesResponse.accounts:type_name -> fairlead.clouddriver.v1.AccountNamespaces
+	69, // 43: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
+	68, // 44: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
+	67, // 45: fairlead.clouddriver.v1.GetStatusRequest.cache_reads:type_name -> fairlead.clouddriver.v1.CacheReads
+	65, // 46: fairlead.clouddriver.v1.GetStatusRequest.task_repository:type_name -> fairlead.clouddriver.v1.ProbeReport
+	65, // 47: fairlead.clouddriver.v1.GetStatusRequest.web_server:type_name -> fairlead.clouddriver.v1.ProbeReport
+	0,  // 48: fairlead.clouddriver.v1.ProbeReport.answer:type_name -> fairlead.clouddriver.v1.ProbeAnswer
+	89, // 49: fairlead.clouddriver.v1.CacheReads.markers:type_name -> fairlead.clouddriver.v1.CacheReads.MarkersEntry
+	1,  // 50: fairlead.clouddriver.v1.SelfCheck.read_path:type_name -> fairlead.clouddriver.v1.ReadPath
+	90, // 51: fairlead.clouddriver.v1.SelfCheck.unloaded_accounts:type_name -> fairlead.clouddriver.v1.SelfCheck.UnloadedAccount
+	66, // 52: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
+	81, // 53: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.targets:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry
+	80, // 54: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	79, // 55: fairlead.clouddriver.v1.RolloutResponse.Result.error_sections:type_name -> fairlead.clouddriver.v1.RolloutResponse.Section
+	10, // 56: fairlead.clouddriver.v1.RolloutResponse.Result.rollout:type_name -> fairlead.clouddriver.v1.RolloutLink
+	77, // 57: fairlead.clouddriver.v1.RolloutResponse.PlanRequest.TargetsEntry.value:type_name -> fairlead.clouddriver.v1.RolloutResponse.Target
+	40, // 58: fairlead.clouddriver.v1.WatchAccountsResponse.CustomKindSetsEntry.value:type_name -> fairlead.clouddriver.v1.CustomKindSet
+	5,  // 59: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	16, // 60: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	18, // 61: fairlead.clouddriver.v1.ClouddriverService.SaveTask:input_type -> fairlead.clouddriver.v1.SaveTaskRequest
+	20, // 62: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:input_type -> fairlead.clouddriver.v1.SyncTasksRequest
+	22, // 63: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:input_type -> fairlead.clouddriver.v1.AbandonRolloutRequest
+	11, // 64: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
+	24, // 65: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	26, // 66: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:input_type -> fairlead.clouddriver.v1.ListOverdueStagesRequest
+	28, // 67: fairlead.clouddriver.v1.ClouddriverService.ReportStage:input_type -> fairlead.clouddriver.v1.ReportStageRequest
+	31, // 68: fairlead.clouddriver.v1.ClouddriverService.CheckStage:input_type -> fairlead.clouddriver.v1.CheckStageRequest
+	33, // 69: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:input_type -> fairlead.clouddriver.v1.ClaimRoleSyncRequest
+	35, // 70: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:input_type -> fairlead.clouddriver.v1.ReportRoleSyncRequest
+	37, // 71: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:input_type -> fairlead.clouddriver.v1.GetDeckViewRequest
+	38, // 72: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	58, // 73: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	42, // 74: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	44, // 75: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	48, // 76: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:input_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsRequest
+	51, // 77: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:input_type -> fairlead.clouddriver.v1.RenewBuiltInReportRequest
+	53, // 78: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:input_type -> fairlead.clouddriver.v1.ClaimInspectionRequest
+	56, // 79: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:input_type -> fairlead.clouddriver.v1.InspectionResult
+	61, // 80: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:input_type -> fairlead.clouddriver.v1.ListNamespacesRequest
+	64, // 81: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	14, // 82: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	17, // 83: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	19, // 84: fairlead.clouddriver.v1.ClouddriverService.SaveTask:output_type -> fairlead.clouddriver.v1.SaveTaskResponse
+	21, // 85: fairlead.clouddriver.v1.ClouddriverService.SyncTasks:output_type -> fairlead.clouddriver.v1.SyncTasksResponse
+	23, // 86: fairlead.clouddriver.v1.ClouddriverService.AbandonRollout:output_type -> fairlead.clouddriver.v1.AbandonRolloutResponse
+	12, // 87: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
+	25, // 88: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	27, // 89: fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages:output_type -> fairlead.clouddriver.v1.ListOverdueStagesResponse
+	29, // 90: fairlead.clouddriver.v1.ClouddriverService.ReportStage:output_type -> fairlead.clouddriver.v1.ReportStageResponse
+	32, // 91: fairlead.clouddriver.v1.ClouddriverService.CheckStage:output_type -> fairlead.clouddriver.v1.CheckStageResponse
+	34, // 92: fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync:output_type -> fairlead.clouddriver.v1.ClaimRoleSyncResponse
+	36, // 93: fairlead.clouddriver.v1.ClouddriverService.ReportRoleSync:output_type -> fairlead.clouddriver.v1.ReportRoleSyncResponse
+	92, // 94: fairlead.clouddriver.v1.ClouddriverService.GetDeckView:output_type -> fairlead.clouddriver.v1.GetDeckViewResponse
+	39, // 95: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	59, // 96: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	43, // 97: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	46, // 98: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	50, // 99: fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts:output_type -> fairlead.clouddriver.v1.ReportBuiltInAccountsResponse
+	52, // 100: fairlead.clouddriver.v1.ClouddriverService.RenewBuiltInReport:output_type -> fairlead.clouddriver.v1.RenewBuiltInReportResponse
+	54, // 101: fairlead.clouddriver.v1.ClouddriverService.ClaimInspection:output_type -> fairlead.clouddriver.v1.ClaimInspectionResponse
+	57, // 102: fairlead.clouddriver.v1.ClouddriverService.ReportInspection:output_type -> fairlead.clouddriver.v1.ReportInspectionResponse
+	62, // 103: fairlead.clouddriver.v1.ClouddriverService.ListNamespaces:output_type -> fairlead.clouddriver.v1.ListNamespacesResponse
+	70, // 104: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	82, // [82:105] is the sub-list for method output_type
+	59, // [59:82] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -6336,15 +6623,16 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 		(*RolloutResponse_Plan)(nil),
 		(*RolloutResponse_Result_)(nil),
 	}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[59].OneofWrappers = []any{}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[61].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[62].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[64].OneofWrappers = []any{}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[79].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   82,
+			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

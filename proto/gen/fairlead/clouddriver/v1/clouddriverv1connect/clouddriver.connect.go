@@ -69,6 +69,9 @@ const (
 	// ClouddriverServiceReportStageProcedure is the fully-qualified name of the ClouddriverService's
 	// ReportStage RPC.
 	ClouddriverServiceReportStageProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ReportStage"
+	// ClouddriverServiceCheckStageProcedure is the fully-qualified name of the ClouddriverService's
+	// CheckStage RPC.
+	ClouddriverServiceCheckStageProcedure = "/fairlead.clouddriver.v1.ClouddriverService/CheckStage"
 	// ClouddriverServiceClaimRoleSyncProcedure is the fully-qualified name of the ClouddriverService's
 	// ClaimRoleSync RPC.
 	ClouddriverServiceClaimRoleSyncProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ClaimRoleSync"
@@ -139,6 +142,8 @@ type ClouddriverServiceClient interface {
 	ListOverdueStages(context.Context, *connect.Request[v1.ListOverdueStagesRequest]) (*connect.Response[v1.ListOverdueStagesResponse], error)
 	// ReportStage reports the status of a rollout's stage. The bridge continues, pauses or stops the rollout.
 	ReportStage(context.Context, *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error)
+	// CheckStage reports whether the plugin may keep holding a poll of a stage. It changes nothing.
+	CheckStage(context.Context, *connect.Request[v1.CheckStageRequest]) (*connect.Response[v1.CheckStageResponse], error)
 	// ClaimRoleSync returns a role sync that a bridge cannot send to Fiat itself. The plugin calls it every 2 s while
 	// Clouddriver uses Fiat. Only one caller gets each sync.
 	ClaimRoleSync(context.Context, *connect.Request[v1.ClaimRoleSyncRequest]) (*connect.Response[v1.ClaimRoleSyncResponse], error)
@@ -239,6 +244,12 @@ func NewClouddriverServiceClient(httpClient connect.HTTPClient, baseURL string, 
 			connect.WithSchema(clouddriverServiceMethods.ByName("ReportStage")),
 			connect.WithClientOptions(opts...),
 		),
+		checkStage: connect.NewClient[v1.CheckStageRequest, v1.CheckStageResponse](
+			httpClient,
+			baseURL+ClouddriverServiceCheckStageProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("CheckStage")),
+			connect.WithClientOptions(opts...),
+		),
 		claimRoleSync: connect.NewClient[v1.ClaimRoleSyncRequest, v1.ClaimRoleSyncResponse](
 			httpClient,
 			baseURL+ClouddriverServiceClaimRoleSyncProcedure,
@@ -331,6 +342,7 @@ type clouddriverServiceClient struct {
 	reportTaskPolls       *connect.Client[v1.ReportTaskPollsRequest, v1.ReportTaskPollsResponse]
 	listOverdueStages     *connect.Client[v1.ListOverdueStagesRequest, v1.ListOverdueStagesResponse]
 	reportStage           *connect.Client[v1.ReportStageRequest, v1.ReportStageResponse]
+	checkStage            *connect.Client[v1.CheckStageRequest, v1.CheckStageResponse]
 	claimRoleSync         *connect.Client[v1.ClaimRoleSyncRequest, v1.ClaimRoleSyncResponse]
 	reportRoleSync        *connect.Client[v1.ReportRoleSyncRequest, v1.ReportRoleSyncResponse]
 	getDeckView           *connect.Client[v1.GetDeckViewRequest, v1.GetDeckViewResponse]
@@ -389,6 +401,11 @@ func (c *clouddriverServiceClient) ListOverdueStages(ctx context.Context, req *c
 // ReportStage calls fairlead.clouddriver.v1.ClouddriverService.ReportStage.
 func (c *clouddriverServiceClient) ReportStage(ctx context.Context, req *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error) {
 	return c.reportStage.CallUnary(ctx, req)
+}
+
+// CheckStage calls fairlead.clouddriver.v1.ClouddriverService.CheckStage.
+func (c *clouddriverServiceClient) CheckStage(ctx context.Context, req *connect.Request[v1.CheckStageRequest]) (*connect.Response[v1.CheckStageResponse], error) {
+	return c.checkStage.CallUnary(ctx, req)
 }
 
 // ClaimRoleSync calls fairlead.clouddriver.v1.ClouddriverService.ClaimRoleSync.
@@ -486,6 +503,8 @@ type ClouddriverServiceHandler interface {
 	ListOverdueStages(context.Context, *connect.Request[v1.ListOverdueStagesRequest]) (*connect.Response[v1.ListOverdueStagesResponse], error)
 	// ReportStage reports the status of a rollout's stage. The bridge continues, pauses or stops the rollout.
 	ReportStage(context.Context, *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error)
+	// CheckStage reports whether the plugin may keep holding a poll of a stage. It changes nothing.
+	CheckStage(context.Context, *connect.Request[v1.CheckStageRequest]) (*connect.Response[v1.CheckStageResponse], error)
 	// ClaimRoleSync returns a role sync that a bridge cannot send to Fiat itself. The plugin calls it every 2 s while
 	// Clouddriver uses Fiat. Only one caller gets each sync.
 	ClaimRoleSync(context.Context, *connect.Request[v1.ClaimRoleSyncRequest]) (*connect.Response[v1.ClaimRoleSyncResponse], error)
@@ -580,6 +599,12 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 		ClouddriverServiceReportStageProcedure,
 		svc.ReportStage,
 		connect.WithSchema(clouddriverServiceMethods.ByName("ReportStage")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clouddriverServiceCheckStageHandler := connect.NewUnaryHandler(
+		ClouddriverServiceCheckStageProcedure,
+		svc.CheckStage,
+		connect.WithSchema(clouddriverServiceMethods.ByName("CheckStage")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clouddriverServiceClaimRoleSyncHandler := connect.NewUnaryHandler(
@@ -680,6 +705,8 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 			clouddriverServiceListOverdueStagesHandler.ServeHTTP(w, r)
 		case ClouddriverServiceReportStageProcedure:
 			clouddriverServiceReportStageHandler.ServeHTTP(w, r)
+		case ClouddriverServiceCheckStageProcedure:
+			clouddriverServiceCheckStageHandler.ServeHTTP(w, r)
 		case ClouddriverServiceClaimRoleSyncProcedure:
 			clouddriverServiceClaimRoleSyncHandler.ServeHTTP(w, r)
 		case ClouddriverServiceReportRoleSyncProcedure:
@@ -749,6 +776,10 @@ func (UnimplementedClouddriverServiceHandler) ListOverdueStages(context.Context,
 
 func (UnimplementedClouddriverServiceHandler) ReportStage(context.Context, *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ReportStage is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) CheckStage(context.Context, *connect.Request[v1.CheckStageRequest]) (*connect.Response[v1.CheckStageResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.CheckStage is not implemented"))
 }
 
 func (UnimplementedClouddriverServiceHandler) ClaimRoleSync(context.Context, *connect.Request[v1.ClaimRoleSyncRequest]) (*connect.Response[v1.ClaimRoleSyncResponse], error) {

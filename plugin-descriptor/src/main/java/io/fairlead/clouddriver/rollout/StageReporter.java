@@ -6,6 +6,7 @@ import io.fairlead.clouddriver.core.RequestContext;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
@@ -26,6 +27,8 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 final class StageReporter implements Stages, SmartInitializingSingleton, DisposableBean {
   static final Duration LIST_INTERVAL = Duration.ofSeconds(1);
   private static final Duration BRIDGE_TIMEOUT = Duration.ofSeconds(5);
+  /** The limit for a call that delays one of Orca's polls. */
+  private static final Duration CHECK_TIMEOUT = Duration.ofMillis(500);
   /** How long "fairlead doctor" shows a failed read, unless a later read for the same rollout succeeds. */
   private static final Duration FAILURE_TTL = Duration.ofMinutes(5);
   /** The delays between two probes, and between two reads of one stage, as multiples of the interval. */
@@ -68,7 +71,7 @@ final class StageReporter implements Stages, SmartInitializingSingleton, Disposa
   }
 
   private void listStages() {
-    JsonNode list = callBridge("ListOverdueStages", Map.of());
+    JsonNode list = callBridge("ListOverdueStages", Map.of(), BRIDGE_TIMEOUT);
     if (list.path("hasGroups").asBoolean()) {
       submit("", PROBE_INTERVALS, this::probe);
     }
@@ -79,9 +82,9 @@ final class StageReporter implements Stages, SmartInitializingSingleton, Disposa
   }
 
   /** Returns an empty message after a failure, which is expected with an older bridge. The next round retries. */
-  private JsonNode callBridge(String method, Map<String, ?> message) {
+  private JsonNode callBridge(String method, Map<String, ?> message, Duration timeout) {
     try {
-      return bridge.call(method, message, BRIDGE_TIMEOUT);
+      return bridge.call(method, message, timeout);
     } catch (Throwable e) { // Also catch errors, which would cancel all later rounds.
       log.debug("Fairlead: {} failed: {}", method, e.toString());
       return BridgeClient.JSON.createObjectNode();
@@ -120,21 +123,28 @@ final class StageReporter implements Stages, SmartInitializingSingleton, Disposa
 
   @Override
   public Status readCallerStatus() {
-    if (RequestContext.executionId() == null || !probeError.isEmpty()) {
+    // The header has the form "execution:stage:task".
+    String[] ids = Objects.toString(RequestContext.executionId(), "").split(":");
+    if (ids.length != 3 || !probeError.isEmpty()) {
       return Status.UNKNOWN;
     }
+    Execution execution;
     try {
-      return client().readStatus(RequestContext.executionId(),
-          RequestContext.headers().getOrDefault(RequestContext.USER, ""));
+      execution = client().readExecutionQuickly(ids[0], RequestContext.headers().getOrDefault(RequestContext.USER, ""));
     } catch (Exception | LinkageError e) { // The probe and the reports publish the reason.
       return Status.UNKNOWN;
     }
+    if (!execution.isRunning()) {
+      return Status.STOPPED;
+    }
+    JsonNode check = callBridge("CheckStage", Map.of("timeline", execution.toTimeline(ids[1])), CHECK_TIMEOUT);
+    return check.path("waiting").asBoolean() ? Status.WAITING : Status.UNKNOWN;
   }
 
   private void report(JsonNode stage) {
     String rollout = stage.path("rolloutId").asText();
     try {
-      callBridge("ReportStage", client().readStage(stage));
+      callBridge("ReportStage", client().readStage(stage), BRIDGE_TIMEOUT);
       recordRead(rollout, "");
     } catch (Exception | LinkageError e) {
       recordRead(rollout, describe(e));

@@ -49,6 +49,9 @@ public final class FakeBridge implements AutoCloseable {
   /** The response to ListOverdueStages, and the ReportStage requests. */
   public volatile String overdueStages = "{}";
   public final BlockingQueue<JsonNode> stageReports = new LinkedBlockingQueue<>();
+  /** The CheckStage requests, and the response to them. */
+  public final BlockingQueue<JsonNode> stageChecks = new LinkedBlockingQueue<>();
+  public volatile String stageCheckResponse = "{}";
   /** The list that HoldNewAccounts sends before it waits for the plugin to disconnect. */
   public volatile String heldList = list(false);
   public volatile CountDownLatch holdReleased = new CountDownLatch(1);
@@ -126,6 +129,10 @@ public final class FakeBridge implements AutoCloseable {
     server.createContext(service + "ReportStage", e -> unary(e, request -> {
       stageReports.add(request);
       return "{}";
+    }));
+    server.createContext(service + "CheckStage", e -> unary(e, request -> {
+      stageChecks.add(request);
+      return stageCheckResponse;
     }));
     server.createContext(service + "ReportBuiltInAccounts", e -> unary(e, request -> {
       builtInReports.add(request);

@@ -24,6 +24,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.slf4j.MDC;
 
 @Timeout(60)
 class StageReporterTest {
@@ -64,6 +65,7 @@ class StageReporterTest {
 
   @AfterEach
   void stop() {
+    MDC.clear();
     reporter.destroy();
     bridge.close();
     fakeOrca.stop(0);
@@ -91,23 +93,51 @@ class StageReporterTest {
     assertFalse(report.remove("ageMs").isNull());
     assertEquals(BridgeClient.JSON.readTree(json("{'rolloutId':'r','executionStatus':'CANCELED','canceled':true,"
         + "'canceledBy':'bob','stageStatus':'TERMINAL','timedOut':true,'submitTaskStatus':'SUCCEEDED',"
-        + "'clouddriverTask':'t'}")), report);
+        + "'clouddriverTask':'t','timeline':{'stageId':'s','stages':[]}}")), report);
   }
 
   @Test
-  void doesNotConfirmOverdueStageNearItsTimeout() throws Exception {
-    String execution = "{'id':'e','status':'RUNNING','stages':[{'id':'other','status':'RUNNING','startTime':1},"
-        + "{'id':'s','status':'RUNNING','startTime':" + System.currentTimeMillis()
-        + ",'tasks':[{'id':'2','status':'SUCCEEDED'}],'context':{'stageTimeoutMs':LIMIT}}]}";
-    responses.put("/pipelines/e", execution.replace("LIMIT", "5000"));
+  void reportsTheTimesOfRunningStagesAndOfChildren() throws Exception {
+    responses.put("/pipelines/e", "{'id':'e','status':'RUNNING','stages':[{'id':'next','startTime':null},"
+        + "{'id':'parent','type':'deploy','status':'RUNNING','startTime':1,'context':{'stageTimeoutMs':'9000'}},"
+        + "{'id':'w','parentStageId':'s','type':'window','status':'SUCCEEDED','startTime':2,'endTime':3},"
+        + "{'id':'s','parentStageId':'parent','status':'RUNNING','startTime':2,'context':{'stageTimeoutMs':'soon'},"
+        + "'tasks':[{'id':'2','status':'SUCCEEDED','startTime':4},{'id':'3','status':'RUNNING','startTime':5}]}]}");
     listStageOf("ada");
-    String status = bridge.stageReports.take().path("submitTaskStatus").asText();
-    assertEquals("", status);
-    responses.put("/pipelines/e", execution.replace("LIMIT", "600000"));
-    while (status.isEmpty()) {
-      status = bridge.stageReports.take().path("submitTaskStatus").asText();
+    assertEquals(BridgeClient.JSON.readTree(json("{'stageId':'s','stages':["
+        + "{'id':'parent','parentId':'','type':'deploy','status':'RUNNING','startTimeMs':1,'endTimeMs':0,"
+        + "'timeoutMs':9000,'taskStartTimesMs':[]},"
+        + "{'id':'w','parentId':'s','type':'window','status':'SUCCEEDED','startTimeMs':2,'endTimeMs':3,"
+        + "'taskStartTimesMs':[]},"
+        + "{'id':'s','parentId':'parent','type':'','status':'RUNNING','startTimeMs':2,'endTimeMs':0,"
+        + "'taskStartTimesMs':[5]}]}")), bridge.stageReports.take().path("timeline"));
+  }
+
+  @Test
+  void asksTheBridgeWhetherTheCallerIsWaiting() throws Exception {
+    MDC.put(RequestContext.USER, "ada");
+    MDC.put(RequestContext.EXECUTION, "e:s:3");
+    responses.put("/pipelines/e", "{'id':'e','status':'RUNNING','stages':[{'id':'s','status':'RUNNING'}]}");
+    bridge.stageCheckResponse = json("{'waiting':true}");
+    awaitCallerStatus(Stages.Status.WAITING);
+    assertEquals("s", bridge.stageChecks.take().path("timeline").path("stageId").asText());
+
+    bridge.stageCheckResponse = "{}";
+    assertEquals(Stages.Status.UNKNOWN, reporter.readCallerStatus());
+    bridge.stop();
+    assertEquals(Stages.Status.UNKNOWN, reporter.readCallerStatus());
+    responses.put("/pipelines/e", "{'id':'e','status':'RUNNING','canceled':true,'stages':[]}");
+    awaitCallerStatus(Stages.Status.STOPPED);
+  }
+
+  /** Retries, because the status is unknown if a call takes longer than its short timeout. */
+  private void awaitCallerStatus(Stages.Status expected) throws InterruptedException {
+    Stages.Status status = reporter.readCallerStatus();
+    while (status == Stages.Status.UNKNOWN) {
+      Thread.sleep(10);
+      status = reporter.readCallerStatus();
     }
-    assertEquals("SUCCEEDED", status);
+    assertEquals(expected, status);
   }
 
   @Test
@@ -154,20 +184,6 @@ class StageReporterTest {
     assertNull(bridge.stageReports.peek());
   }
 
-  @Test
-  void doesNotConfirmAStageWhoseParentHasTimedOut() throws Exception {
-    OrcaClient orca = new OrcaClient(address, url -> new OkHttpClient());
-    ObjectNode query = BridgeClient.JSON.createObjectNode().put("executionId", "e").put("user", "ada")
-        .put("stageId", "s").put("submitTaskId", "2");
-    String running = "'status':'RUNNING','startTime':" + (System.currentTimeMillis() - 2000);
-    for (String expired : new String[] {"parent", "other"}) {
-      responses.put("/pipelines/e", "{'id':'e','status':'RUNNING','stages':[{'id':'next','startTime':null},"
-          + "{'id':'" + expired + "'," + running + ",'context':{'stageTimeoutMs':1000}},"
-          + "{'id':'s','parentStageId':'parent'," + running + ",'tasks':[{'id':'2','status':'SUCCEEDED'}]}]}");
-      assertEquals(expired.equals("other"), orca.readStage(query).containsKey("submitTaskStatus"));
-    }
-  }
-
   private boolean isConfirmed() throws IOException {
     return new OrcaClient(address, url -> new OkHttpClient()).readStage(BridgeClient.JSON.readTree(
         json("{'executionId':'e','user':'ada','stageId':'s','submitTaskId':'2'}"))).containsKey("submitTaskStatus");
@@ -183,18 +199,6 @@ class StageReporterTest {
         "RUNNING false [s TERMINAL],[other RUNNING]"}) {
       responses.put("/pipelines/e/evaluateExpression", "{'result':'" + primary + "'}");
       assertEquals(primary.equals(running), isConfirmed(), primary);
-    }
-  }
-
-  @Test
-  void doesNotCountAnExecutionWindowTowardTimeouts() throws Exception {
-    for (int minutes : new int[] {1, 60}) {
-      long openedAt = System.currentTimeMillis() - Duration.ofMinutes(minutes).toMillis();
-      responses.put("/pipelines/e", "{'id':'e','status':'RUNNING','stages':["
-          + "{'parentStageId':'s','type':'restrictExecutionDuringTimeWindow','startTime':1,'endTime':" + openedAt + "},"
-          + "{'id':'s','status':'RUNNING','startTime':1,'context':{'stageTimeoutMs':7200000},"
-          + "'tasks':[{'id':'2','status':'SUCCEEDED'},{'status':'RUNNING','startTime':" + openedAt + "}]}]}");
-      assertEquals(minutes == 1, isConfirmed());
     }
   }
 }
