@@ -60,7 +60,8 @@ func (w *fixture) failQueries(outage time.Duration, f fault, queries ...string) 
 	until := time.Now().Add(outage)
 	w.withLock(func() {
 		w.fault = func(query string) fault {
-			if time.Now().Before(until) && (len(queries) == 0 || slices.Contains(queries, query)) {
+			isSelected := len(queries) == 0 || slices.Contains(queries, query)
+			if isSelected && time.Now().Before(until) {
 				return f
 			}
 			return noFault

@@ -40,7 +40,8 @@ func dataField(o kube.Object) any { return o.NestedObject("data")["a"] }
 func expectText(t *testing.T, got string, wants ...string) {
 	t.Helper()
 	for _, want := range wants {
-		if !strings.Contains(got, want) || want == "" && got != "" {
+		isUnexpected := want == "" && got != ""
+		if isUnexpected || !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -56,7 +56,8 @@ func undo(s *sequence, f fault) {
 	}
 	// An undo may fail if only a disconnected member has to change.
 	needsChange := slices.ContainsFunc(a.connected, func(n int) bool { return a.before[n].template() != target })
-	if isObvious && (needsChange || !a.hasSkipped) {
+	mayFail := a.hasSkipped && !needsChange
+	if isObvious && !mayFail {
 		s.requireSuccess(unambiguousStageSucceeds, a)
 		requireTemplate(s, a, target)
 	}

@@ -209,7 +209,9 @@ func TestService_AdmissionSeesChangesByOtherBridges(t *testing.T) {
 	}
 	for name, want := range map[string]string{"deleted": "no longer exists", "deactivated": "is INACTIVE",
 		"leaving": "is DELETING", "activated": ""} {
-		if got := declare(name); !strings.Contains(got, want) || want == "" && got != "" {
+		got := declare(name)
+		isUnexpected := want == "" && got != ""
+		if isUnexpected || !strings.Contains(got, want) {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}

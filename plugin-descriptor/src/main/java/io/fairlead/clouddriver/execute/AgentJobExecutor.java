@@ -183,7 +183,7 @@ public final class AgentJobExecutor implements JobExecutor {
     if (output == null) {
       output = emptyOutput(consumer);
     }
-    if (PollScope.isActive() && !success && (command.failure != null || !command.exit.path("denied").asBoolean())) {
+    if (PollScope.isActive() && !success && !command.isOnlyDenied()) {
       throw new JobExecutionException("Fairlead: keeping the cached resources: " + command.error().trim(), null);
     }
     if (success && !readOnly) {
@@ -403,6 +403,11 @@ public final class AgentJobExecutor implements JobExecutor {
 
     boolean succeeded() {
       return exited && exitCode == 0 && failure == null;
+    }
+
+    /** Reports whether a poll failed only for the kinds that the API server denied, so that its output is complete. */
+    boolean isOnlyDenied() {
+      return failure == null && exit.path("denied").asBoolean();
     }
 
     /** Returns how long to wait for the next frame. */
