@@ -127,6 +127,7 @@ func TestSharedToken_ClusterLifeCycle(t *testing.T) {
 
 	f.expectFirstClusterDuring(t, edgeAccount, func() {
 		f.expectNoDynamicAccount(t, "edge-9", running, impostor, rebuilt)
+		f.expectRemovalRejected(t, edgeAccount)
 
 		running.kill()
 		output, _ := sameCluster.command(t, "leave").CombinedOutput()
@@ -197,6 +198,17 @@ func TestSharedToken_NewPolicyAppliesToConnectedAgent(t *testing.T) {
 	running.awaitLog(t, "dynamic account unassigned")
 	f.awaitCluster(t, edgeAccount, 0)
 	f.installAgent(t, token, edgeAccount, 0, 0).start(t).awaitLog(t, belongsToAgent)
+}
+
+// expectRemovalRejected checks that the removal of an account fails, and that its dry run predicts that.
+func (f *bindingFixture) expectRemovalRejected(t *testing.T, account string) {
+	t.Helper()
+	for _, flag := range []string{"--dry-run", "--yes"} {
+		output, err := f.cli(t.Context(), "fairlead account remove "+account+" "+flag, "")
+		if err == nil || !strings.Contains(output, "another agent could take the name") {
+			t.Errorf("%s: got %q and error %v, want a rejection", flag, output, err)
+		}
+	}
 }
 
 // expectNoDynamicAccount adds a dynamic account in the zone of the agents, and checks that none of them receives it.

@@ -35,17 +35,25 @@ func (r *Registry) CheckRemoval(ctx context.Context, name string) (reason string
 	if _, err := r.refreshLiveness(ctx); err != nil { // The agent may have just connected to another bridge.
 		return "", err
 	}
+	return r.RemovalRejection(name), nil
+}
+
+// RemovalRejection is like CheckRemoval, but reads nothing from the database, so that a preview can cover a fleet.
+func (r *Registry) RemovalRejection(name string) string {
+	if r.policyFor(name).ReplaceAfter == 0 {
+		return ""
+	}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	existing := r.accounts[name]
 	if existing == nil || existing.agent.Key == "" || r.accountWithSessions(existing).IsDisconnected() {
-		return "", nil
+		return ""
 	}
 	return fmt.Sprintf(`cannot remove or release account %q: its agent %s is connected, and another agent `+
 		`could take the name. Stop that agent and retry after %s, or move the account with `+
 		`"fairlead account allow-replacement %s --cluster ID"`,
-		name, existing.DeclaringAgent, ReconnectTimeout, shell.Quote(name)), nil
+		name, existing.DeclaringAgent, ReconnectTimeout, shell.Quote(name))
 }
 
 // RemoveDynamic is like Remove for a dynamic account. Connected agents finish Clouddriver's running tasks even if no

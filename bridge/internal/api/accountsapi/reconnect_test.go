@@ -43,7 +43,8 @@ func newHandlerWithPolicy(t *testing.T, policy accounts.Policy) (*AccountsHandle
 	log := slog.New(slog.DiscardHandler)
 	sessions := directory.New(directory.Options{Store: database.Open(t), BridgeName: "bridge", Log: log})
 	registry := accounts.New(accounts.Options{Store: database.Open(t), Directory: sessions, Log: log,
-		Cache: emptyCache{}, PolicyFor: func(string) accounts.Policy { return policy }})
+		Cache: emptyCache{}, PolicyFor: func(string) accounts.Policy { return policy },
+		GroupNames: func() []string { return nil }})
 
 	ctx, stop := context.WithCancel(t.Context())
 	stopped := make(chan error, 1)

@@ -52,7 +52,8 @@ func (h *RemovalHandler) PreviewAccountRemoval(ctx context.Context,
 		if err != nil {
 			return nil, respond.Unavailable(err)
 		}
-		impacts[name] = &adminv1.RemovalImpact{Account: name, BuiltIn: builtInEffect(name, hasBuiltIn, hasReport)}
+		impacts[name] = &adminv1.RemovalImpact{Account: name, BuiltIn: builtInEffect(name, hasBuiltIn, hasReport),
+			Rejection: h.Registry.RemovalRejection(name)}
 		response.Impacts = append(response.Impacts, impacts[name])
 	}
 

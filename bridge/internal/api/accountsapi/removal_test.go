@@ -1,6 +1,7 @@
 package accountsapi
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -9,7 +10,10 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -43,6 +47,37 @@ func TestRemoveAccount_RejectsBoundAccountUntilItsAgentHasStopped(t *testing.T) 
 
 	handler, _ = newHandlerWithPolicy(t, accounts.Policy{ReplaceAfter: time.Hour})
 	must.NoError(t, remove())
+}
+
+// noMembers is a fake list of accounts for a bridge without groups.
+type noMembers struct{ call.Accounts }
+
+func (noMembers) List() ([]call.Account, bool) { return nil, true }
+
+func TestPreviewAccountRemoval_ReportsARejection(t *testing.T) {
+	handler, sessions := newHandlerWithPolicy(t, accounts.Policy{ReplaceAfter: time.Hour})
+	removals := &RemovalHandler{
+		Registry:        handler.Registry.(*accounts.Registry),
+		DynamicAccounts: noDynamicAccounts{},
+		Groups:          &registry.Directory{Accounts: noMembers{}, Specs: func() []groupspec.Spec { return nil }},
+		LoadTokens:      func(context.Context) ([]store.Token, error) { return nil, nil },
+	}
+	ctx := admin.WithCaller(t.Context(), admin.Caller{Identity: identity.Identity{Role: identity.RoleOperator}})
+	rejection := func() string {
+		request := connect.NewRequest(&adminv1.PreviewAccountRemovalRequest{Names: []string{"prod"}})
+		response, err := removals.PreviewAccountRemoval(ctx, request)
+		must.NoError(t, err)
+		return response.Msg.GetImpacts()[0].GetRejection()
+	}
+
+	if got := rejection(); got != "" {
+		t.Errorf("got the rejection %q for a disconnected account", got)
+	}
+	sessions.AddSession("1", &linkv1.Agent{}, identity.Identity{}, func(string) {})
+	sessions.AddSessionAccount("1", "prod")
+	if got := rejection(); !strings.Contains(got, "agent edge-host") {
+		t.Errorf("got %q, want a rejection that names the agent", got)
+	}
 }
 
 func TestListAccounts_AnnouncesAutomaticRemoval(t *testing.T) {

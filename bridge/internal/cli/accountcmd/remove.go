@@ -175,6 +175,12 @@ func previewDeclaredAccountRemoval(o *cmdutil.Options, c *cobra.Command, name st
 		&adminv1.GetAccountRequest{Name: name}); err != nil {
 		return err
 	}
+	for _, impact := range impacts {
+		if rejection := impact.GetRejection(); rejection != "" {
+			return cmdutil.NewError(cmdutil.ExitFailed, rejection)
+		}
+	}
+
 	document, err := structpb.NewStruct(map[string]any{"name": name, "dryRun": true})
 	if err != nil {
 		return err

@@ -2275,7 +2275,9 @@ type RemovalImpact struct {
 	// The code is "empty", "blocked" (rollouts fail), "named" (in a wave or an override) or "shrinks".
 	Groups []*RemovalEffect `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
 	// The code is "unused" if the token covers no other account, and otherwise "shared".
-	Tokens        []*RemovalEffect `protobuf:"bytes,4,rep,name=tokens,proto3" json:"tokens,omitempty"`
+	Tokens []*RemovalEffect `protobuf:"bytes,4,rep,name=tokens,proto3" json:"tokens,omitempty"`
+	// Why the bridge would reject the removal now. Empty if it would not.
+	Rejection     string `protobuf:"bytes,5,opt,name=rejection,proto3" json:"rejection,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2336,6 +2338,13 @@ func (x *RemovalImpact) GetTokens() []*RemovalEffect {
 		return x.Tokens
 	}
 	return nil
+}
+
+func (x *RemovalImpact) GetRejection() string {
+	if x != nil {
+		return x.Rejection
+	}
+	return ""
 }
 
 type RemovalEffect struct {
@@ -13889,12 +13898,13 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x1cPreviewAccountRemovalRequest\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"[\n" +
 	"\x1dPreviewAccountRemovalResponse\x12:\n" +
-	"\aimpacts\x18\x01 \x03(\v2 .fairlead.admin.v1.RemovalImpactR\aimpacts\"\xda\x01\n" +
+	"\aimpacts\x18\x01 \x03(\v2 .fairlead.admin.v1.RemovalImpactR\aimpacts\"\xf8\x01\n" +
 	"\rRemovalImpact\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12;\n" +
 	"\bbuilt_in\x18\x02 \x01(\v2 .fairlead.admin.v1.RemovalEffectR\abuiltIn\x128\n" +
 	"\x06groups\x18\x03 \x03(\v2 .fairlead.admin.v1.RemovalEffectR\x06groups\x128\n" +
-	"\x06tokens\x18\x04 \x03(\v2 .fairlead.admin.v1.RemovalEffectR\x06tokens\"k\n" +
+	"\x06tokens\x18\x04 \x03(\v2 .fairlead.admin.v1.RemovalEffectR\x06tokens\x12\x1c\n" +
+	"\trejection\x18\x05 \x01(\tR\trejection\"k\n" +
 	"\rRemovalEffect\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12 \n" +
