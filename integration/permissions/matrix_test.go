@@ -12,10 +12,12 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// changeStages returns one stage of each type that changes a Deployment. The last stage deletes the Deployment.
+// changeStages returns stages of each type that changes a Deployment. The last stage deletes the Deployment.
 func (f *fixture) changeStages(account, name string) []object {
 	target := "deployment " + name
 	return []object{
+		// The undo needs a release to return to.
+		f.deployStage(account, f.workload("Deployment", name, "web:1")),
 		f.deployStage(account, f.workload("Deployment", name, "web:2")),
 		f.stage("scaleManifest", account, object{"manifestName": target, "replicas": 2}),
 		f.stage("patchManifest", account, object{"manifestName": target,
