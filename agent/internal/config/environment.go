@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/internal/spelling"
 )
 
 // environmentPrefix is the prefix of variables that set keys. For example, FAIRLEAD_CLOUDDRIVER_GRPC sets
@@ -78,6 +80,43 @@ func addKeysFromEnvironment(parent *yaml.Node, known map[string]keySpec, prefix 
 		}
 		parent.Content = append(parent.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: name}, value)
 	}
+}
+
+// findMisspelledVariables returns a warning for each variable in environ that the agent ignores, and that resembles one
+// of its own. The warnings omit the values, which can be secrets.
+func findMisspelledVariables(environ []string) (notes []Note) {
+	known := append(variableNames(knownKeys(), environmentPrefix),
+		accountEnvVar, environmentPrefix+"TOKEN", environmentPrefix+"PIN")
+	for _, variable := range slices.Sorted(slices.Values(environ)) {
+		name, value, _ := strings.Cut(variable, "=")
+		shortName, hasPrefix := strings.CutPrefix(name, environmentPrefix)
+		isServiceLink := strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://")
+		if !hasPrefix || isServiceLink || slices.Contains(known, name) {
+			continue
+		}
+		// Allow few edits, because Kubernetes, the CLI and the bridge have variables with the same prefix.
+		maxEdits := min(len(shortName)/2, 2)
+		if match := spelling.ClosestMatch(name, known, maxEdits+1); match != "" {
+			notes = append(notes,
+				Note{Key: name, Text: "unknown environment variable; did you mean " + match + "?", Warning: true})
+		}
+	}
+	return notes
+}
+
+// variableNames returns the variables that addKeysFromEnvironment reads.
+func variableNames(known map[string]keySpec, prefix string) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(known)) {
+		variable := prefix + strings.ToUpper(name)
+		switch known[name].valueType {
+		case typeMapping:
+			names = append(names, variableNames(known[name].children, variable+"_")...)
+		case typeMappingList, typeAny:
+		default:
+			names = append(names, variable)
+		}
+	}
+	return names
 }
 
 // splitList converts a comma-separated string to a YAML sequence.

@@ -53,6 +53,38 @@ func TestEnvironment_DefinesInClusterAccount(t *testing.T) {
 	}
 }
 
+func TestEnvironment_WarnsAboutMisspelledVariables(t *testing.T) {
+	t.Setenv("FAIRLEAD_TOKEN", "token")
+	for name, value := range map[string]string{
+		"FAIRLEAD_CLOUDDRIVER_NO_PROXY": "hunter2", "FAIRLEAD_ACOUNT": "hunter2", "FAIRLEAD_SERVR_PORT": "1",
+		// These variables belong to the agent, Kubernetes, the CLI and the tests.
+		"FAIRLEAD_ACCOUNT": "a", "FAIRLEAD_PIN": testPin, "FAIRLEAD_TIMEOUTSECONDS": "7",
+		"FAIRLEAD_SERVERS_PORT": "tcp://10.0.0.1:1", "FAIRLEAD_SERVICE_PORT": "1", "FAIRLEAD_SERVICE_HOST": "10.0.0.1",
+		"FAIRLEAD_BRIDGE": "a", "FAIRLEAD_CA_FILE": "a", "FAIRLEAD_RUN": "a", "FAIRLEAD_CLOUDDRIVER_HOME": "a",
+	} {
+		t.Setenv(name, value)
+	}
+	c, err := Load(Options{Root: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	got := map[string]string{}
+	for _, note := range c.Notes {
+		if note.Warning && strings.HasPrefix(note.Key, environmentPrefix) {
+			got[note.Key] = strings.TrimPrefix(note.Text, "unknown environment variable; did you mean ")
+		}
+	}
+	want := map[string]string{
+		"FAIRLEAD_CLOUDDRIVER_NO_PROXY": "FAIRLEAD_CLOUDDRIVER_NOPROXY?",
+		"FAIRLEAD_ACOUNT":               "FAIRLEAD_ACCOUNT?",
+		"FAIRLEAD_SERVR_PORT":           "FAIRLEAD_SERVER_PORT?",
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
 func TestSchema_IsUpToDate(t *testing.T) {
 	got, err := Schema()
 	if err != nil {

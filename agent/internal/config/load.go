@@ -25,7 +25,7 @@ type Options struct {
 	// Root is a directory that is prepended to the default paths of the configuration, the token and the CA pin. Only
 	// tests set it.
 	Root string
-	// Getenv reads the environment. The default is os.Getenv.
+	// Getenv reads the environment. The default is os.Getenv, in which case misspelled variables are reported.
 	Getenv func(string) string
 }
 
@@ -56,8 +56,10 @@ func Load(o Options) (*Config, error) {
 // Inspect is like Load, but returns the configuration even if the agent has no credentials for the bridge yet. In that
 // case, the second result is an error that explains which settings to add.
 func Inspect(o Options) (c *Config, missing, loadErr error) {
+	var variableNotes []Note
 	if o.Getenv == nil {
 		o.Getenv = os.Getenv
+		variableNotes = findMisspelledVariables(os.Environ())
 	}
 	files, notes, err := findFiles(o)
 	if err != nil {
@@ -93,7 +95,7 @@ func Inspect(o Options) (c *Config, missing, loadErr error) {
 		return nil, missing, err
 	}
 	c.Files, c.Fingerprint = files, hex.EncodeToString(sum.Sum(nil))
-	c.Notes = append(notes, c.Notes...)
+	c.Notes = slices.Concat(notes, variableNotes, c.Notes)
 	return c, missing, nil
 }
 
