@@ -21,6 +21,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge"
 	"github.com/fairlead/fairlead/bridge/internal/cli"
+	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/internal/container"
 	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/proto/logs"
@@ -63,19 +64,20 @@ Environment variables override settings in the configuration file.`,
 	root.PersistentFlags().StringVar(&file, "config", os.Getenv("FAIRLEAD_CONFIG"),
 		"path to the bridge configuration (env FAIRLEAD_CONFIG); if unset, only environment variables are used")
 
-	config := &cobra.Command{
+	configCommand := &cobra.Command{
 		Use:   "config",
 		Short: "Validate the bridge configuration and list its settings",
 		Example: `  fairlead-bridge config check --config fairlead-bridge.yml
   fairlead-bridge config keys`,
 	}
-	config.AddCommand(
+	configCommand.AddCommand(
 		&cobra.Command{
 			Use:     "check",
 			Short:   "Validate the bridge configuration without starting the bridge",
 			Example: `  fairlead-bridge config check --config fairlead-bridge.yml`,
 			Args:    cobra.NoArgs,
 			RunE: func(c *cobra.Command, _ []string) error {
+				printVariableWarnings(c.ErrOrStderr())
 				if _, err := bridge.LoadConfig(file); err != nil {
 					return err
 				}
@@ -152,7 +154,7 @@ Use this command to back up the keys from a container that has no shell.`,
 			},
 		},
 		newKeyDropCommand())
-	root.AddCommand(config, key)
+	root.AddCommand(configCommand, key)
 	return root
 }
 
@@ -189,6 +191,7 @@ func run(ctx context.Context, file string, stderr io.Writer) error {
 	container.SetMemoryLimit()
 	cfg, err := bridge.LoadConfig(file)
 	if err != nil {
+		printVariableWarnings(stderr) // A misspelled variable can be the reason that a required setting is missing.
 		return err
 	}
 	log := bridge.NewLog(cfg, stderr)
@@ -200,6 +203,9 @@ func run(ctx context.Context, file string, stderr io.Writer) error {
 	for _, note := range cfg.Notes {
 		log.Warn("configuration uses a deprecated setting", "key", note)
 	}
+	for _, warning := range config.VariableWarnings(os.Environ()) {
+		log.Warn("possible typo in the configuration", "detail", warning)
+	}
 	b, err := bridge.New(cfg, bridge.Version(), log)
 	if err != nil {
 		return err
@@ -210,6 +216,12 @@ func run(ctx context.Context, file string, stderr io.Writer) error {
 	defer wg.Wait()
 	defer stop()
 	return b.Run(b.SidecarContext(ctx))
+}
+
+func printVariableWarnings(stderr io.Writer) {
+	for _, warning := range config.VariableWarnings(os.Environ()) {
+		fmt.Fprintln(stderr, "Warning:", logs.EscapeControlCharacters(warning))
+	}
 }
 
 func printKeys(out io.Writer) error {

@@ -58,3 +58,30 @@ func TestCommands_CheckConfigAndCreateKeys(t *testing.T) {
 		t.Errorf("%s, %v", out, err)
 	}
 }
+
+func TestCommands_WarnAboutMisspelledVariables(t *testing.T) {
+	for name, value := range map[string]string{
+		"FAIRLEAD_KEY_FILE": filepath.Join(t.TempDir(), "absent"), "FAIRLEAD_DATABASE_DSN": "u@tcp(127.0.0.1:1)/d",
+		"FAIRLEAD_PLUGIN_SECRET_FILE": filepath.Join(t.TempDir(), "secret"),
+		"FAIRLEAD_ADMIN_TOKEN_FILE":   filepath.Join(t.TempDir(), "token"),
+
+		"FAIRLEAD_ACCOUNTS_CIRCUIT_BREAKER_PRECENT": "hunter2",
+	} {
+		t.Setenv(name, value)
+	}
+	checkOutput, err := execute(t, "config", "check")
+	if err != nil {
+		t.Error(err)
+	}
+	startOutput, err := execute(t)
+	if err == nil {
+		t.Error("the bridge started without its encryption key")
+	}
+
+	const want = "FAIRLEAD_ACCOUNTS_CIRCUIT_BREAKER_PRECENT; did you mean FAIRLEAD_ACCOUNTS_CIRCUIT_BREAKER_PERCENT?"
+	for _, output := range []string{checkOutput, startOutput} {
+		if !strings.Contains(output, want) || strings.Contains(output, "hunter2") {
+			t.Errorf("got %q, want %q without the value", output, want)
+		}
+	}
+}

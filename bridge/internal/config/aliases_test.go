@@ -137,9 +137,9 @@ func TestParse_AnEmptyLimitIsUnset(t *testing.T) {
 
 func TestParse_ErrorsHaveTheCurrentNameAndTheSource(t *testing.T) {
 	for want, source := range map[string]settingSource{
-		"bridge.yml:1: groupBrake: accounts.circuitBreakerPercent: invalid": {file: "accounts: {groupBrake: 101}"},
-		"bridge.yml:1: outlive: plugin.shutdownTimeout: ":                   {file: "plugin: {outlive: soon}"},
-		"bridge.yml:1: accounts.maximum: ":                                  {file: "accounts: {groupBrake: 1, maximum: a}"},
+		"bridge.yml:1: accounts.circuitBreakerPercent: invalid": {file: "accounts: {groupBrake: 101}"},
+		"bridge.yml:1: plugin.shutdownTimeout: ":                {file: "plugin: {outlive: soon}"},
+		"bridge.yml:1: accounts.maximum: ":                      {file: "accounts: {groupBrake: 1, maximum: a}"},
 
 		"FAIRLEAD_AGENTS_OWN: agents.directAddress: ":     {variables: []string{"FAIRLEAD_AGENTS_OWN=a"}},
 		"bridge.yml:1: cache.groupBrake: unknown setting": {file: "cache: {groupBrake: 1}"},

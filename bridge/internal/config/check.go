@@ -45,16 +45,18 @@ func CheckContent(file string, content []byte, lookupEnv func(string) (string, b
 	_, err := parseWithEnv(file, content, lookupEnv, func(c *Config) []error {
 		result.Warnings = c.Doubts()
 		result.DisablesDynamicAccounts = c.Accounts.Dynamic.Disabled
-		return slices.DeleteFunc(c.validate(), func(problem error) bool {
-			unset, ok := errors.AsType[missingSettingError](problem)
-			if ok {
-				result.MissingVariables = append(result.MissingVariables, findKey(unset.path).Environment())
-			}
-			return ok
-		})
+		return c.validate()
 	})
-	if joined, ok := err.(interface{ Unwrap() []error }); ok { // parseWithEnv returns the result of errors.Join.
-		result.Problems = joined.Unwrap()
+	joined, ok := err.(interface{ Unwrap() []error }) // parseWithEnv returns the result of errors.Join.
+	if !ok {
+		return result
+	}
+	for _, problem := range joined.Unwrap() {
+		if unset, isUnset := errors.AsType[missingSettingError](problem); isUnset {
+			result.MissingVariables = append(result.MissingVariables, findKey(unset.path).Environment())
+		} else {
+			result.Problems = append(result.Problems, problem)
+		}
 	}
 	return result
 }

@@ -300,8 +300,14 @@ func parseWithEnv(file string, content []byte, lookupEnv func(string) (string, b
 			c.Name = host
 		}
 	}
-	sources, fileProblems := decodeFile(c, file, content, lookupEnv)
+	sources, fileProblems, syntaxErr := decodeFile(c, file, content)
 	problems = append(problems, fileProblems...)
+	if syntaxErr != nil {
+		problems = append(problems, syntaxErr)
+	}
+	if _, isInFile := sources[failAfterPath]; isInFile {
+		_, c.FailAfterOverridden = lookupEnv(findKey(failAfterPath).Environment())
+	}
 	for i := range keys {
 		k := &keys[i]
 		variable, value, err := k.findVariable(lookupEnv)
@@ -311,18 +317,28 @@ func parseWithEnv(file string, content []byte, lookupEnv func(string) (string, b
 		if variable == "" {
 			continue
 		}
-		sources[k.Path] = variable
-		if err := setFromString(k.field(c), value); err != nil {
-			problems = append(problems, fmt.Errorf("%s: %w", variable, err))
+		if err := k.setFromVariable(c, variable, value); err != nil {
+			problems = append(problems, err)
+			continue
 		}
+		sources[k.Path] = valueSource{location: variable}
 	}
+	if syntaxErr != nil {
+		return nil, errors.Join(problems...)
+	}
+
 	_, c.Cache.IsCheckIntervalSet = sources["cache.checkInterval"]
 	for _, field := range []*string{&c.Log.Level, &c.Log.Format, &c.Operations.Mode} {
 		*field = strings.ToLower(*field)
 	}
-	if len(problems) == 0 {
-		for _, problem := range append(c.validateFilePaths(), validate(c)...) {
-			problems = append(problems, sources.locate(problem))
+	// After a decoding problem, a setting can be unset only because its name or its value is wrong. In that case, report
+	// only the values that the user set.
+	isFullyDecoded := len(problems) == 0
+	for _, problem := range append(c.validateFilePaths(), validate(c)...) {
+		if source, isSet := sources.find(problem); isSet {
+			problems = append(problems, source.annotate(problem))
+		} else if isFullyDecoded {
+			problems = append(problems, problem)
 		}
 	}
 	if len(problems) > 0 {

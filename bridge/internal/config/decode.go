@@ -24,24 +24,24 @@ type decoder struct {
 	omittedPrefix string
 	// earlierName is the name of the key that is being decoded, if the key has been renamed since.
 	earlierName string
+	// mistypedPaths lists the settings whose values have the wrong type. Further problems of such a setting would
+	// describe its zero value, so they are omitted.
+	mistypedPaths []string
 }
 
-// sourceOf returns FILE:LINE for a node, followed by the setting's earlier name if the file uses that name.
-func (r *decoder) sourceOf(node *yaml.Node) string {
-	if r.earlierName != "" {
-		return fmt.Sprintf("%s:%d: %s", r.file, node.Line, r.earlierName)
-	}
-	return fmt.Sprintf("%s:%d", r.file, node.Line)
+// sourceOf returns the source of a node of the key that is being decoded.
+func (r *decoder) sourceOf(node *yaml.Node) valueSource {
+	return valueSource{location: fmt.Sprintf("%s:%d", r.file, node.Line), earlierName: r.earlierName}
 }
 
 // maxProblems limits the reported problems, because a few bytes of input can cause a long message.
 const maxProblems = 200
 
 func (r *decoder) addProblem(node *yaml.Node, path, format string, args ...any) {
-	if len(r.problems) >= maxProblems {
+	if len(r.problems) >= maxProblems || slices.Contains(r.mistypedPaths, path) {
 		return
 	}
-	r.problems = append(r.problems, fmt.Errorf("%s: %w", r.sourceOf(node), &groupspec.FieldError{
+	r.problems = append(r.problems, r.sourceOf(node).annotate(&groupspec.FieldError{
 		Field: strings.TrimPrefix(path, r.omittedPrefix), Description: fmt.Sprintf(format, args...)}))
 }
 
@@ -175,6 +175,7 @@ func (r *decoder) decodeValue(n *yaml.Node, path, want string, into any) {
 	}
 	if err := decodeInto(into, n); err != nil {
 		r.addProblem(n, path, "expected %s", want)
+		r.mistypedPaths = append(r.mistypedPaths, path)
 	}
 }
 

@@ -71,8 +71,14 @@ Use ~accounts.policies~ to set the log level, limits, health settings and life c
 
 ## Changing policies
 
-The bridge checks its configuration file every few seconds. Changes to ~cache.policies~, ~accounts.policies~, ~accounts.groups~, ~health~ and the [identity rules of agents](../secure/agent-identity.md#change-the-rules) take effect immediately. Changing kinds or filters makes the agent list the account's resources again.
-If the file is invalid, the bridge logs the error and keeps its previous configuration. Changes to other settings and to environment variables require a restart.
+The bridge checks its configuration file every few seconds. Changes to these settings take effect immediately:
+
+* ~cache.policies~. Changing kinds or filters makes the agent list the account's resources again.
+* ~accounts.policies~, ~accounts.groups~ and ~accounts.circuitBreakerPercent~.
+* ~health.failAfter~ and ~health.rules~.
+* The [identity rules of agents](../secure/agent-identity.md#change-the-rules): ~agents.certificates~, ~agents.serviceAccounts~, ~agents.tls.clientCaFile~ and ~agents.tls.clientCrlFile~.
+
+If the file is invalid, the bridge logs the error and keeps its previous configuration. Changes to other settings require a restart, and the bridge logs their names. Changes to environment variables also require a restart.
 `, "~", "`")
 
 func TestDocs_ListEveryKey(t *testing.T) {
@@ -80,6 +86,7 @@ func TestDocs_ListEveryKey(t *testing.T) {
 	page.WriteString("# Bridge configuration\n\nStart the bridge with `fairlead-bridge --config fairlead-bridge.yml`. " +
 		"To validate the file without starting the bridge, run `fairlead-bridge config check --config fairlead-bridge.yml`. " +
 		"Every setting has an environment variable that overrides the file. Unknown settings are rejected. " +
+		"An unknown variable is ignored, with a warning if its name is close to a known one. " +
 		"[Earlier names](compatibility.md#renamed-bridge-settings) keep working.\n\n" +
 		"| Setting | Environment variable | Default | Description |\n|---|---|---|---|\n")
 	for _, k := range Keys() {

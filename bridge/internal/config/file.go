@@ -11,34 +11,18 @@ import (
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// valueSources maps the path of each setting that the user set to its source: FILE:LINE, or an environment variable.
-type valueSources map[string]string
-
-// locate prefixes a validation error with the source of its setting. Every such error starts with the setting's path.
-func (s valueSources) locate(problem error) error {
-	path := problem.Error()
-	if end := strings.IndexAny(path, ":[ "); end >= 0 {
-		path = path[:end]
-	}
-	if source, ok := s[path]; ok {
-		return fmt.Errorf("%s: %w", source, problem)
-	}
-	return problem
-}
-
-// decodeFile applies the settings in content to c. It returns their sources and the problems that it finds.
-func decodeFile(c *Config, file string, content []byte, lookupEnv func(string) (string, bool)) (valueSources, []error) {
+// decodeFile applies the settings in content to c. It returns their sources and their problems, or an error if content
+// is not a YAML document.
+func decodeFile(c *Config, file string, content []byte) (valueSources, []error, error) {
 	r := &decoder{cfg: c, file: file, sources: valueSources{}}
 	root, err := textfile.ParseYAMLDocument(file, content)
 	if err != nil {
-		return r.sources, []error{err}
+		return r.sources, nil, err
 	}
 	if root != nil {
 		r.decodeSection(root, "")
 	}
-	_, inEnvironment := lookupEnv(findKey(failAfterPath).Environment())
-	c.FailAfterOverridden = r.sources[failAfterPath] != "" && inEnvironment
-	return r.sources, r.problems
+	return r.sources, r.problems, nil
 }
 
 // decodeSection decodes the keys of a section. path is empty for the top level, and otherwise ends in a dot.
@@ -64,7 +48,7 @@ func (r *decoder) decodeSetting(k *Key, n *yaml.Node) {
 	if yamltree.IsNull(n) {
 		return
 	}
-	r.sources[k.Path] = r.sourceOf(n)
+	problemsBefore := len(r.problems)
 	field := k.field(r.cfg)
 	list, isList := field.(*[]string)
 	policies, isPolicies := field.(*[]CachePolicy)
@@ -89,6 +73,9 @@ func (r *decoder) decodeSetting(k *Key, n *yaml.Node) {
 		}
 	default:
 		r.addProblem(n, k.Path, "expected %s", describeType(field))
+	}
+	if len(r.problems) == problemsBefore {
+		r.sources[k.Path] = r.sourceOf(n)
 	}
 }
 

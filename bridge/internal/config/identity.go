@@ -9,7 +9,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // listSetting is a setting whose value is a list of YAML mappings. Each such setting has its own decode method.
@@ -92,21 +91,6 @@ func issuerFieldDecoders(r *decoder, rule *identity.TokenRule) fieldDecoders {
 		"jwksURL":  stringField(&rule.JWKSURL), "caFile": stringField(&rule.CAFile),
 		"tokenFile": stringField(&rule.TokenFile),
 	}
-}
-
-// parseListSetting parses a list from a YAML or JSON string, such as an environment variable.
-func parseListSetting(into listSetting, text string) error {
-	var document yaml.Node
-	err := safeyaml.Unmarshal([]byte(text), &document)
-	if safeyaml.IsRejection(err) {
-		return err
-	}
-	if err != nil || len(document.Content) == 0 {
-		return errors.New("expected a list of rules in YAML or JSON")
-	}
-	r := &decoder{file: "value"}
-	into.decode(r, document.Content[0], "rules")
-	return errors.Join(r.problems...)
 }
 
 // validateIdentity validates the authentication settings, the per-account cache limits and the audit retention.

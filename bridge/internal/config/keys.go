@@ -46,6 +46,21 @@ func (c *Config) Settings() []Setting {
 	return list
 }
 
+// ChangedSettings returns the paths of the settings that differ between two configurations.
+func ChangedSettings(before, after *Config) (paths []string) {
+	for _, k := range keys {
+		isChanged := !reflect.DeepEqual(k.field(before), k.field(after))
+		// Setting the interval to its default value also has an effect.
+		if k.Path == "cache.checkInterval" && before.Cache.IsCheckIntervalSet != after.Cache.IsCheckIntervalSet {
+			isChanged = true
+		}
+		if isChanged {
+			paths = append(paths, k.Path)
+		}
+	}
+	return paths
+}
+
 // DSNPassword returns the password in a DSN, or "" if there is none.
 func DSNPassword(text string) string { return dsn.Password(text) }
 
@@ -358,8 +373,9 @@ func describeType(field any) string {
 	return reflect.TypeOf(field).String()
 }
 
-// setFromString parses value and stores it in field. Lists are comma-separated.
-func setFromString(field any, value string) (err error) {
+// setFromString parses value and stores it in field. Lists of strings are comma-separated. An invalid
+// value leaves field unchanged.
+func setFromString(field any, value string) error {
 	value = strings.TrimSpace(value)
 	switch f := field.(type) {
 	case *string:
@@ -371,16 +387,20 @@ func setFromString(field any, value string) (err error) {
 		case "false", "no", "off", "0", "":
 			*f = false
 		default:
-			err = invalidValueError(field, value)
+			return invalidValueError(field, value)
 		}
 	case *int:
-		if *f, err = strconv.Atoi(value); err != nil {
-			err = invalidValueError(field, value)
+		number, err := strconv.Atoi(value)
+		if err != nil {
+			return invalidValueError(field, value)
 		}
+		*f = number
 	case *time.Duration:
-		if *f, err = time.ParseDuration(value); err != nil {
-			err = invalidValueError(field, value)
+		duration, err := time.ParseDuration(value)
+		if err != nil {
+			return invalidValueError(field, value)
 		}
+		*f = duration
 	case *[]string:
 		*f = nil
 		for part := range strings.SplitSeq(value, ",") {
@@ -388,12 +408,10 @@ func setFromString(field any, value string) (err error) {
 				*f = append(*f, part)
 			}
 		}
-	case *[]CachePolicy:
-		*f, err = parseCachePolicies(value)
-	case listSetting:
-		err = parseListSetting(f, value)
+	default:
+		return invalidValueError(field, value)
 	}
-	return err
+	return nil
 }
 
 func invalidValueError(field any, value string) error {

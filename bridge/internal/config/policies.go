@@ -1,14 +1,11 @@
 package config
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/fairlead/fairlead/internal/safeyaml"
 )
 
 // CachePolicy controls what is cached for the matching accounts. It corresponds to the settings cacheKinds,
@@ -119,22 +116,4 @@ func (r *decoder) validateCachePolicy(n *yaml.Node, path string, p *CachePolicy)
 			}
 		}
 	}
-}
-
-// parseCachePolicies parses cache.policies from a YAML or JSON string, such as an environment variable.
-func parseCachePolicies(text string) ([]CachePolicy, error) {
-	var document yaml.Node
-	err := safeyaml.Unmarshal([]byte(text), &document)
-	if safeyaml.IsRejection(err) {
-		return nil, err
-	}
-	if err != nil || len(document.Content) == 0 {
-		return nil, fmt.Errorf("%q is not a list of policies in YAML or JSON", text)
-	}
-	r := &decoder{file: "value"}
-	list := r.decodeCachePolicies(document.Content[0])
-	if len(r.problems) > 0 {
-		return nil, r.problems[0]
-	}
-	return list, nil
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"os"
-	"reflect"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +16,13 @@ import (
 // pollInterval is how often the configuration file is read. A change applies only after two reads return the same
 // content, so that a partially written file is ignored.
 const pollInterval = 2 * time.Second
+
+// reloadableSettings lists the settings that take effect without a restart, through Policies or Watcher.loadRules.
+var reloadableSettings = []string{
+	"cache.policies", "accounts.policies", "accounts.groups", "accounts.circuitBreakerPercent",
+	"health.failAfter", "health.rules",
+	"agents.certificates", "agents.serviceAccounts", "agents.tls.clientCaFile", "agents.tls.clientCrlFile",
+}
 
 // Watcher polls the configuration file and updates Policies.
 type Watcher struct {
@@ -92,8 +99,11 @@ func (w *Watcher) reload() {
 	} else if cfg.FailAfterOverridden && !w.cfg.FailAfterOverridden {
 		w.logWarnings(cfg)
 	}
-	if !reflect.DeepEqual(withoutReloadable(cfg), withoutReloadable(w.cfg)) {
-		w.log.Warn("some configuration changes require a bridge restart", "file", w.cfg.File)
+	needRestart := slices.DeleteFunc(config.ChangedSettings(w.cfg, cfg), func(path string) bool {
+		return slices.Contains(reloadableSettings, path)
+	})
+	if len(needRestart) > 0 {
+		w.log.Warn("some configuration changes require a bridge restart", "file", w.cfg.File, "settings", needRestart)
 	}
 }
 
@@ -101,14 +111,4 @@ func (w *Watcher) logWarnings(cfg *config.Config) {
 	for _, warning := range cfg.Doubts() {
 		w.log.Warn("possible typo in the configuration", "detail", warning)
 	}
-}
-
-func withoutReloadable(c *config.Config) config.Config {
-	stripped := *c
-	stripped.Cache.Policies, stripped.Accounts.Policies, stripped.Accounts.Groups = nil, nil, nil
-	stripped.Accounts.GroupBrake = 0
-	stripped.Health, stripped.FailAfterOverridden = config.Health{}, false
-	stripped.Agents.Certificates, stripped.Agents.ServiceAccounts = nil, nil
-	stripped.Agents.TLS.ClientCAFile, stripped.Agents.TLS.ClientCRLFile = "", ""
-	return stripped
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/halfiles"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
-	"github.com/fairlead/fairlead/internal/spelling"
 )
 
 // checkBridgeConfig validates the configuration with the container's variables, as the bridge does when it starts. A
@@ -45,15 +44,8 @@ func (r *renderer) checkBridgeConfig(bridge *corev1.Container) error {
 
 // warnAboutMisspelledVariables names the added variables that the bridge ignores, and that resemble one of its own.
 func (r *renderer) warnAboutMisspelledVariables() {
-	var known []string
-	for _, key := range config.Keys() {
-		known = append(known, key.Environment())
-	}
 	for _, v := range r.Bridge.Extras.Env {
-		if slices.ContainsFunc(config.Keys(), func(k config.Key) bool { return k.EarlierEnvironment() == v.Name }) {
-			continue
-		}
-		if match := spelling.ClosestMatch(v.Name, known, 3); match != "" && !slices.Contains(known, v.Name) {
+		if match := config.SuggestVariable(v.Name); match != "" {
 			r.Warn("The bridge ignores %s; did you mean %s?", v.Name, match)
 		}
 	}

@@ -1,0 +1,75 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/internal/safeyaml"
+	"github.com/fairlead/fairlead/internal/spelling"
+)
+
+// maxVariableEdits is how much a misspelled variable can differ from a known one. It is small, because Kubernetes, the
+// CLI and the agent have variables with the same prefix.
+const maxVariableEdits = 2
+
+// SuggestVariable returns the bridge's environment variable that name probably misspells. It returns "" if the bridge
+// reads name, or no similar variable.
+func SuggestVariable(name string) string {
+	known := []string{FileVariable}
+	for _, k := range keys {
+		known = append(known, k.Environment())
+		if earlierName := k.EarlierEnvironment(); earlierName != "" {
+			known = append(known, earlierName)
+		}
+	}
+	if slices.Contains(known, name) {
+		return ""
+	}
+	return spelling.ClosestMatch(name, known, maxVariableEdits+1)
+}
+
+// VariableWarnings returns a warning for each misspelled variable in environ, which has the format of os.Environ. The
+// warnings omit the values, which can be secrets.
+func VariableWarnings(environ []string) (warnings []string) {
+	for _, variable := range environ {
+		name, _, _ := strings.Cut(variable, "=")
+		if match := SuggestVariable(name); match != "" {
+			warnings = append(warnings,
+				fmt.Sprintf("the bridge ignores the environment variable %s; did you mean %s?", name, match))
+		}
+	}
+	slices.Sort(warnings)
+	return warnings
+}
+
+// setFromVariable sets the key to the value of an environment variable. Errors start with the variable's name.
+func (k Key) setFromVariable(c *Config, variable, value string) error {
+	r := &decoder{cfg: c, file: variable}
+	var decode func(*yaml.Node)
+	switch field := k.field(c).(type) {
+	case *[]CachePolicy:
+		decode = func(n *yaml.Node) { *field = r.decodeCachePolicies(n) }
+	case listSetting:
+		decode = func(n *yaml.Node) { field.decode(r, n, k.Path) }
+	default:
+		if err := setFromString(field, value); err != nil {
+			return fmt.Errorf("%s: %w", variable, err)
+		}
+		return nil
+	}
+
+	var document yaml.Node
+	err := safeyaml.Unmarshal([]byte(strings.TrimSpace(value)), &document)
+	if safeyaml.IsRejection(err) {
+		return fmt.Errorf("%s: %w", variable, err)
+	}
+	if err != nil || len(document.Content) == 0 {
+		return fmt.Errorf("%s: expected %s in YAML or JSON", variable, k.Kind())
+	}
+	decode(document.Content[0])
+	return errors.Join(r.problems...)
+}
