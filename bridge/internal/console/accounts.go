@@ -162,7 +162,7 @@ func (c *Console) handleAccounts(req *pageRequest) error {
 // account that has both an unhealthy application and a problem of its own matches two.
 func healthFilters() []string {
 	return []string{string(accounthealth.Disconnected), string(accounthealth.Degraded), unhealthyApplicationsState,
-		partlyCachedState, string(accounthealth.Paused), string(accounthealth.Frozen),
+		partlyCachedState, waitingState, string(accounthealth.Paused), string(accounthealth.Frozen),
 		string(accounthealth.Reconnecting), string(accounthealth.Healthy)}
 }
 
@@ -170,6 +170,9 @@ func healthFilters() []string {
 func ownHealth(a *adminv1.Account) string {
 	if isPartlyCached(a) {
 		return partlyCachedState
+	}
+	if accounthealth.IsWaiting(a) {
+		return waitingState
 	}
 	return string(accounthealth.ForAccount(a))
 }

@@ -100,6 +100,9 @@ func ConnectionStatus(a *adminv1.Account) string {
 	if IsNotLoaded(a) {
 		return "Not loaded"
 	}
+	if IsWaiting(a) {
+		return "Waiting"
+	}
 	if IsReconnecting(a) {
 		return "Connecting"
 	}
@@ -118,6 +121,18 @@ func ConnectionStatus(a *adminv1.Account) string {
 		return "Removing"
 	}
 	return "Disconnected"
+}
+
+// WaitingLabel is displayed instead of Degraded for an account for which IsWaiting is true, because waiting is a normal
+// step of a move. It is not a value of the API.
+const WaitingLabel = "Waiting for adopt"
+
+// Label returns the display text for an account's health.
+func Label(a *adminv1.Account) string {
+	if IsWaiting(a) {
+		return WaitingLabel
+	}
+	return ForAccount(a).String()
 }
 
 // WaitingAdvice is the next step for an account for which IsWaiting is true.

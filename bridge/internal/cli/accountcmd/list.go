@@ -126,7 +126,7 @@ func accountCells(a *adminv1.Account, wide bool, now time.Time) []string {
 	} else if a.GetPolling() && a.GetState() == "connected" {
 		kinds = "polling"
 	}
-	cells := []string{a.GetName(), accounthealth.ForAccount(a).String(), accounthealth.ConnectionStatus(a),
+	cells := []string{a.GetName(), accounthealth.Label(a), accounthealth.ConnectionStatus(a),
 		a.GetAgent(), lastSeen, a.GetServerVersion(), accounthealth.FormatNamespaceCount(a), kinds}
 	if wide {
 		cells = append(cells, output.FormatAgo(a.GetSince(), now), fmt.Sprint(a.GetEpoch()),

@@ -62,8 +62,12 @@ func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
 		return
 	}
 	names := map[accounthealth.Health][]string{}
-	var incomplete []string
+	var waiting, incomplete []string
 	for _, a := range accounts {
+		if accounthealth.IsWaiting(a) {
+			waiting = append(waiting, a.GetName())
+			continue
+		}
 		health := accounthealth.ForAccount(a)
 		names[health] = append(names[health], a.GetName())
 		if len(a.GetListFailures()) > 0 {
@@ -81,6 +85,10 @@ func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
 			text += " (" + output.TruncateList(list) + ")"
 		}
 		fmt.Fprintf(w, "  %s\t%s\n", health, output.OneLine(text))
+	}
+	if len(waiting) > 0 {
+		fmt.Fprintf(w, "  %s\t%d (%s)\n", accounthealth.WaitingLabel, len(waiting),
+			output.OneLine(output.TruncateList(waiting)))
 	}
 	if len(incomplete) > 0 {
 		output.PrintRow(w, "NOT FULLY CACHED", fmt.Sprintf("%d (%s)", len(incomplete), output.TruncateList(incomplete)))
