@@ -1,13 +1,17 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/internal/testing/fakeplugin"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -163,4 +167,39 @@ func TestHandover_ComparesHundredAccounts(t *testing.T) {
 	f.awaitOutput("adopt --accounts own-0", "1 ready")
 	f.expectOutput(cmdutil.ExitCheckFailed, "adopt", "99 ready, 0 already migrated, 1 blocked.",
 		"own-57: environment:", "100 of 100 accounts compared.")
+}
+
+// managerFlag returns the flag that runs a command with the account-manager role for the accounts prod*.
+func (f *armoryFixture) managerFlag() string {
+	f.t.Helper()
+	_, body := f.Post("/fairlead.admin.v1.AdminService/CreateToken", `{"role":"account-manager","accounts":["prod*"]}`)
+	var created struct{ Token string }
+	must.NoError(f.t, json.Unmarshal([]byte(body), &created))
+	file := filepath.Join(f.t.TempDir(), "token")
+	must.NoError(f.t, os.WriteFile(file, []byte(created.Token), 0o600))
+	return " --token-file " + file
+}
+
+func TestHandover_AdoptWithoutOperatorRoleIsDenied(t *testing.T) {
+	t.Parallel()
+	f, _ := newHandoverFixture(t)
+	f.ConnectWaitingAgent("own", matchingProd())
+	f.awaitOutput("adopt", "prod ready")
+
+	out := f.expectOutput(cmdutil.ExitDenied, "adopt --apply --accounts prod"+f.managerFlag(), "an operator's token")
+	if strings.Contains(out, "To roll back") || strings.Contains(out, "to resume") {
+		t.Errorf("the command offers to roll back or resume, although nothing has moved:\n%s", out)
+	}
+}
+
+func TestHandover_WaitingAccountIsNotShownAsDegraded(t *testing.T) {
+	t.Parallel()
+	f, _ := newHandoverFixture(t)
+	f.ConnectWaitingAgent("own", matchingProd())
+	f.awaitOutput("status", "the built-in provider still serves prod")
+
+	f.expectOutput(0, "status", "ACCOUNTS 1 Waiting for adopt 1 (prod)")
+	f.expectOutput(0, "account list", "prod Waiting for adopt Waiting")
+	f.expectOutput(0, "account show prod", "HEALTH Waiting for adopt", "CONNECTION Waiting")
+	f.expectOutput(0, "account list --state degraded -o json", `"health": "degraded"`, `"state": "refused"`)
 }

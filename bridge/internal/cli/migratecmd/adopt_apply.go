@@ -35,6 +35,8 @@ type adoptRun struct {
 	unverifiedAccounts, deactivatedAccounts []string
 	waveID                                  uint64
 	operationCount                          int
+	// hasMigrated is true once a bridge has moved an account for this run. A wave can exist without any account.
+	hasMigrated bool
 }
 
 func (a *adoptFlags) runApply(d *migrationClient, plan *adminv1.PlanMigrationResponse) error {
@@ -155,11 +157,13 @@ func (w *adoptRun) migrateNextWave(size uint32) error {
 		return err
 	}
 	w.waveID = response.GetWave()
+	if slices.ContainsFunc(response.GetResults(), (*adminv1.MigrationResult).GetDone) {
+		w.hasMigrated = true
+	}
 	before := len(w.remainingAccounts)
 	for _, r := range response.GetResults() {
 		if w.remainingAccounts[r.GetAccount()] && !r.GetDone() {
-			return fmt.Errorf("account %s: %s; run the same command again to resume", output.OneLine(r.GetAccount()),
-				output.OneLine(r.GetReason()))
+			return notMigratedError(r)
 		}
 		delete(w.remainingAccounts, r.GetAccount())
 	}
@@ -170,6 +174,15 @@ func (w *adoptRun) migrateNextWave(size uint32) error {
 		return errors.New("no account could be migrated; run \"fairlead adopt\" to see why")
 	}
 	return nil
+}
+
+// notMigratedError returns the reason why an account did not move, and the next step.
+func notMigratedError(r *adminv1.MigrationResult) error {
+	text := output.OneLine("account " + r.GetAccount() + ": " + r.GetReason())
+	if isDenied(r) {
+		return cmdutil.NewError(cmdutil.ExitDenied, text+"; "+deniedHelp)
+	}
+	return errors.New(text + "; run the same command again to resume")
 }
 
 // migratedCount returns how many of the ready accounts have been migrated and verified.
@@ -201,7 +214,7 @@ func (w *adoptRun) printSummary(plan *adminv1.PlanMigrationResponse, alreadyMigr
 	printAccounts(w.deactivatedAccounts, "deactivated and served by Clouddriver")
 	printComparisons(out, plan.GetSteps())
 	printBlockedAccounts(out, plan.GetSteps())
-	if w.waveID != 0 {
+	if w.hasMigrated {
 		fmt.Fprintf(out, "\nTo roll back: %s\n", w.commandLine("--rollback --yes"))
 	}
 	return nil

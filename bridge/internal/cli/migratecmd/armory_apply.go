@@ -163,7 +163,7 @@ func printApplyResults(o *cmdutil.Options, c *cobra.Command, applied *adminv1.Ap
 			output.PrintRow(w, r.GetAccount(), labels[r.GetAccount()], current[r.GetAccount()].GetPlace(),
 				r.GetReason())
 		}
-		if wave != nil {
+		if len(wave.GetAccounts()) > 0 {
 			n := countStatuses(wave.GetAccounts())
 			fmt.Fprintf(w, "\nWave %d: %d usable, %d stored, %d failed, %d pending.\nTo roll back: fairlead migrate armory --rollback --wave %[1]d --yes\n",
 				wave.GetWave(), n.usable, n.stored, n.failed, n.pending)
@@ -171,6 +171,10 @@ func printApplyResults(o *cmdutil.Options, c *cobra.Command, applied *adminv1.Ap
 	})
 	if err == nil && total == 0 {
 		return cmdutil.NewError(cmdutil.ExitNotFound, "no accounts were migrated")
+	}
+	if err == nil && slices.ContainsFunc(applied.GetResults(), isDenied) {
+		return cmdutil.NewError(cmdutil.ExitDenied,
+			fmt.Sprintf("%d of %d accounts are not migrated or not usable yet; %s", failed, total, deniedHelp))
 	}
 	if err == nil && failed > 0 {
 		err = fmt.Errorf("%d of %d accounts are not migrated or not usable yet; run the same command again to resume", failed, total)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -18,6 +19,14 @@ import (
 const wavePollInterval = time.Second
 
 const resumeHelp = "Changes that already started continue on the bridges. Run the same command again to resume."
+
+// deniedHelp replaces the advice to resume after a denial, which the same token would get again.
+const deniedHelp = "use an operator's token (--token-file), or ask an operator to run the command"
+
+// isDenied reports whether the user's role does not allow the migration of an account.
+func isDenied(r *adminv1.MigrationResult) bool {
+	return reasoncode.Code(r.GetReasonCode()) == reasoncode.PermissionDenied
+}
 
 // migrationClient calls the migration API for one run of "adopt" or "migrate armory". The two commands differ only in
 // how they select accounts, verify a wave and print results.
