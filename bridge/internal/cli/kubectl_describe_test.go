@@ -77,3 +77,22 @@ func TestKubectl_DescribesResourcesWithTheirEvents(t *testing.T) {
 	expectOutput(t, "kubectl shop-1 -- describe pod web -o json", cmdutil.ExitFailed, "-o is not supported")
 	expectOutput(t, "kubectl shops -- describe pod web", cmdutil.ExitUsage, "specify one of its members")
 }
+
+func TestKubectl_UsageErrorsNameDescribe(t *testing.T) {
+	t.Parallel()
+	newGroupFixture(t)
+	const flags = "(describe supports --all-namespaces --field-selector --namespace --record "
+	for line, want := range map[string]string{
+		"describe pod web --show-events=false": flags,
+		"describe --help":                      flags,
+		"describe -f web.yml --bogus":          flags,
+		"describe":                             "type of resource to describe.",
+		"describe pods,services web":           "describe: a name can be combined with only one kind",
+		"describe pods,":                       "describe: empty kind",
+		"descibe pods":                         "delete, describe, get",
+		"exec web":                             "delete, describe, get",
+		"-n shop":                              "delete, describe, get",
+	} {
+		expectOutput(t, "kubectl shop-1 -- "+line, cmdutil.ExitFailed, want)
+	}
+}

@@ -23,8 +23,6 @@ import (
 	"github.com/fairlead/fairlead/internal/redact"
 )
 
-const describeVerb = "describe"
-
 // describer implements "describe" with "get" commands, so it works with every bridge and agent. It prints YAML, because
 // kubectl's describers need a direct connection to the API server.
 type describer struct {
@@ -38,14 +36,14 @@ type describer struct {
 func describeAsGet(arguments []string) (kubectl.ClientCommand, error) {
 	var get kubectl.ClientCommand
 	for i := 0; i < len(arguments) && get.Verb != "get"; i++ {
-		if arguments[i] == describeVerb { // It can also be the value of a flag.
+		if arguments[i] == kubectl.DescribeVerb { // It can also be the value of a flag.
 			get = kubectl.SplitClientFlags(slices.Concat(arguments[:i], []string{"get"}, arguments[i+1:]))
 		}
 	}
 	if get.OutputFormat != "" {
 		return get, errors.New(`describe: -o is not supported; use "get" to choose a format`)
 	}
-	return get, nil
+	return get, get.ValidateAsDescribe()
 }
 
 // describe prints each resource that a "get" command line returns, with its events. After kubectl has failed, it

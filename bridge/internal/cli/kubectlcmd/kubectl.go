@@ -52,7 +52,10 @@ This command returns the exit code of the kubectl command.`,
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			command := kubectl.SplitClientFlags(args[1:])
-			if command.Verb == describeVerb {
+			if err := command.ValidateVerb(); err != nil {
+				return err
+			}
+			if command.Verb == kubectl.DescribeVerb {
 				return runDescribe(o, c, args[0], args[1:], timeout)
 			}
 			return run(o, c, args[0], command, timeout)

@@ -5,6 +5,9 @@ import (
 	"strings"
 )
 
+// DescribeVerb is the verb that the CLI implements with "get". Parse rejects it.
+const DescribeVerb = "describe"
+
 // ClientCommand is a user's command line, split into what the CLI does and what the bridge does.
 type ClientCommand struct {
 	Verb string
@@ -60,6 +63,33 @@ func SplitClientFlags(arguments []string) ClientCommand {
 		c.Arguments = append([]string{"-o", "json"}, c.Arguments...)
 	}
 	return c
+}
+
+// ValidateVerb returns an error unless the CLI or the bridge implements the command's verb.
+func (c ClientCommand) ValidateVerb() error {
+	supported := append(supportedVerbs(), DescribeVerb)
+	if slices.Contains(supported, c.Verb) {
+		return nil
+	}
+	return verbError(c.Verb, supported)
+}
+
+// ValidateAsDescribe validates the "get" command that implements a "describe", so that errors name the verb and the
+// flags that the user has. The command must have no OutputFormat.
+func (c ClientCommand) ValidateAsDescribe() error {
+	arguments := c.Arguments[2:] // SplitClientFlags has prepended "-o json".
+	verbIndex := findVerb(arguments)
+	f := newFlags(DescribeVerb)
+	f.addReadFlags()
+	positional, err := f.parse(slices.Concat(arguments[:verbIndex], arguments[verbIndex+1:]))
+	if err != nil {
+		return err
+	}
+	if len(c.Filenames) > 0 {
+		positional = append(positional, "kind/name") // The files name the resources.
+	}
+	_, err = f.parseReadTarget(positional)
+	return err
 }
 
 // flagValue returns the value in one or two arguments, or "" if they are not a flag with one of the prefixes.

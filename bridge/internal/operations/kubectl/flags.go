@@ -89,6 +89,12 @@ func (f *flags) addIgnoreNotFoundFlag() {
 	f.flagSet.BoolVar(&f.ignoreNotFound, "ignore-not-found", false, "")
 }
 
+func (f *flags) addReadFlags() {
+	f.addLabelSelectorFlag()
+	f.addFieldSelectorFlag()
+	f.addAllNamespacesFlag()
+}
+
 func (f *flags) addServerSideFlags() {
 	f.flagSet.BoolVar(&f.serverSideApply, "server-side", false, "")
 	f.flagSet.BoolVar(&f.forceConflicts, "force-conflicts", false, "")

@@ -33,15 +33,12 @@ var unsupportedVerbs = []string{
 func Parse(arguments []string, stdin []byte) (op *linkv1.Operation, mutation bool, err error) {
 	verbIndex := findVerb(arguments)
 	if verbIndex < 0 {
-		return nil, false, usageErrorf("no command specified; supported commands: %s", supportedVerbs())
+		return nil, false, verbError("", supportedVerbs())
 	}
 	name := arguments[verbIndex]
 	parse, ok := verbParsers[name]
 	if !ok {
-		if slices.Contains(unsupportedVerbs, name) {
-			return nil, false, usageErrorf("%s is not supported on this account; supported commands: %s", name, supportedVerbs())
-		}
-		return nil, false, usageErrorf("unknown command %q; supported commands: %s", name, supportedVerbs())
+		return nil, false, verbError(name, supportedVerbs())
 	}
 	positional := slices.Concat(arguments[:verbIndex], arguments[verbIndex+1:])
 	op, err = parse(newFlags(name), positional, stdin)
@@ -86,15 +83,23 @@ func findVerb(arguments []string) int {
 	return -1
 }
 
-func supportedVerbs() string {
-	return strings.Join(slices.Sorted(maps.Keys(verbParsers)), ", ")
+func supportedVerbs() []string { return slices.Collect(maps.Keys(verbParsers)) }
+
+// verbError returns the error for a verb that is missing or not among the supported ones.
+func verbError(verb string, supported []string) error {
+	list := strings.Join(slices.Sorted(slices.Values(supported)), ", ")
+	if verb == "" {
+		return usageErrorf("no command specified; supported commands: %s", list)
+	}
+	if slices.Contains(unsupportedVerbs, verb) {
+		return usageErrorf("%s is not supported on this account; supported commands: %s", verb, list)
+	}
+	return usageErrorf("unknown command %q; supported commands: %s", verb, list)
 }
 
 func parseGet(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error) {
 	f.addOutputFlag()
-	f.addLabelSelectorFlag()
-	f.addFieldSelectorFlag()
-	f.addAllNamespacesFlag()
+	f.addReadFlags()
 	positional, err := f.parse(arguments)
 	if err != nil {
 		return nil, err
@@ -102,10 +107,16 @@ func parseGet(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error)
 	if err := f.requireJSON(); err != nil {
 		return nil, err
 	}
+	return f.parseReadTarget(positional)
+}
+
+// parseReadTarget returns the operation that reads the resources of a "get" or a "describe".
+func (f *flags) parseReadTarget(positional []string) (*linkv1.Operation, error) {
 	if hasMultipleResources(positional) {
 		return f.parseGetMultiple(positional)
 	}
-	kinds, name, err := parseTarget("get", positional)
+	verb := f.flagSet.Name()
+	kinds, name, err := parseTarget(verb, positional)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +136,8 @@ func parseGet(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error)
 		return nil, usageErrorf("name cannot be provided when a selector is specified")
 	}
 	if len(kinds) != 1 {
-		return nil, usageErrorf("get: a name can be combined with only one kind, got %s %s", strings.Join(kinds, ","), name)
+		return nil, usageErrorf("%s: a name can be combined with only one kind, got %s %s", verb,
+			strings.Join(kinds, ","), name)
 	}
 	return &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: &linkv1.Get{
 		Kind: kinds[0], Namespace: f.namespace, Name: name,

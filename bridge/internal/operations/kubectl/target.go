@@ -10,8 +10,8 @@ import (
 // parseTarget parses "KIND1,KIND2", "KIND NAME" or "KIND/NAME".
 func parseTarget(verb string, positional []string) (kinds []string, name string, err error) {
 	switch {
-	case len(positional) == 0 && verb == "get":
-		return nil, "", usageErrorf("You must specify the type of resource to get.")
+	case len(positional) == 0 && slices.Contains([]string{"get", DescribeVerb}, verb):
+		return nil, "", usageErrorf("You must specify the type of resource to %s.", verb)
 	case len(positional) == 0:
 		return nil, "", usageErrorf("You must provide one or more resources by argument or filename.")
 	case len(positional) > 2:
@@ -70,7 +70,7 @@ func (f *flags) parseGetMultiple(positional []string) (*linkv1.Operation, error)
 	}
 	pairs := positional
 	if len(positional)*len(positional[0]) > maxResourceNamesBytes {
-		return nil, usageErrorf("get: too many resources in one command (%d)", len(positional))
+		return nil, usageErrorf("%s: too many resources in one command (%d)", f.flagSet.Name(), len(positional))
 	}
 	if !strings.Contains(positional[0], "/") {
 		pairs = make([]string, 0, len(positional)-1)
@@ -82,7 +82,7 @@ func (f *flags) parseGetMultiple(positional []string) (*linkv1.Operation, error)
 		}
 	}
 	for _, p := range pairs {
-		if _, _, err := parseSingleTarget("get", []string{p}); err != nil {
+		if _, _, err := parseSingleTarget(f.flagSet.Name(), []string{p}); err != nil {
 			return nil, err
 		}
 		if !strings.Contains(p, "/") {
