@@ -128,3 +128,23 @@ func TestPages_FitLongNamesAndVersions(t *testing.T) {
 		}
 	}
 }
+
+func TestFilters_FitLongestGroupName(t *testing.T) {
+	t.Parallel()
+	requireBrowser(t)
+	f := newShopsFixture(t)
+	name := strings.Repeat("g", 253)
+	f.mustCall("SetGroup", fmt.Sprintf(`{"definition":%q}`, `{"name":"`+name+`","accounts":["none-*"]}`))
+
+	b := f.startBrowser(f.adminToken())
+	b.open("/console/rollouts")
+	if !evaluate[bool](b, `[...document.querySelectorAll("option")].some((o) => o.text.length === 253)`) {
+		t.Fatal("no filter offers the group")
+	}
+	for _, width := range []int64{390, 800, 1280} {
+		b.do(chromedp.EmulateViewport(width, 900))
+		for _, fault := range evaluate[[]string](b, overflowExpr) {
+			t.Errorf("at %d px: %q", width, fault)
+		}
+	}
+}
