@@ -34,6 +34,7 @@ func cacheFindings(a accounts.Account) (findings []problem.Finding) {
 	add(reasoncode.CacheMismatch, problem.Fault, "resync",
 		"stop any program or trigger that changes the cats_v1 tables, check that the agent may get these kinds, and resync")
 	add(reasoncode.ResourcesOmitted, problem.Warning, "resync",
-		"rename, shrink or exclude the resource, or raise the limit and resync")
+		"rename, shrink or exclude the resource, or raise a size limit or quota, and resync. "+
+			"The limit on IDs cannot be raised: use a shorter account, namespace or resource name")
 	return findings
 }
