@@ -53,6 +53,18 @@ func TestEnvironment_DefinesInClusterAccount(t *testing.T) {
 	}
 }
 
+func TestLoad_NamesAMisspelledVariableIfItFails(t *testing.T) {
+	t.Setenv("FAIRLEAD_TOKN", "hunter2")
+	_, err := Load(Options{Root: t.TempDir()})
+	if err == nil {
+		t.Fatal("loaded a configuration without credentials")
+	}
+	text := err.Error()
+	if !strings.Contains(text, "did you mean FAIRLEAD_TOKEN?") || strings.Contains(text, "hunter2") {
+		t.Errorf("got %q, want a suggestion without the value", text)
+	}
+}
+
 func TestEnvironment_WarnsAboutMisspelledVariables(t *testing.T) {
 	t.Setenv("FAIRLEAD_TOKEN", "token")
 	for name, value := range map[string]string{

@@ -47,19 +47,31 @@ var yamlExtensions = []string{".yml", ".yaml"}
 // The returned error joins all errors in the file. Errors in individual accounts are in Config.Refused.
 func Load(o Options) (*Config, error) {
 	c, missing, err := Inspect(o)
-	if err != nil || missing != nil {
-		return nil, errors.Join(err, missing)
+	if err == nil && missing == nil {
+		return c, nil
 	}
-	return c, nil
+
+	problems := []error{err, missing}
+	for _, note := range variableNotes(o) { // A misspelled variable can be the reason that a setting is missing.
+		problems = append(problems, fmt.Errorf("%s: %s", note.Key, note.Text))
+	}
+	return nil, errors.Join(problems...)
+}
+
+// variableNotes returns the warnings about the process's variables, unless the options replace them.
+func variableNotes(o Options) []Note {
+	if o.Getenv != nil {
+		return nil
+	}
+	return findMisspelledVariables(os.Environ())
 }
 
 // Inspect is like Load, but returns the configuration even if the agent has no credentials for the bridge yet. In that
 // case, the second result is an error that explains which settings to add.
 func Inspect(o Options) (c *Config, missing, loadErr error) {
-	var variableNotes []Note
+	misspelled := variableNotes(o)
 	if o.Getenv == nil {
 		o.Getenv = os.Getenv
-		variableNotes = findMisspelledVariables(os.Environ())
 	}
 	files, notes, err := findFiles(o)
 	if err != nil {
@@ -95,7 +107,7 @@ func Inspect(o Options) (c *Config, missing, loadErr error) {
 		return nil, missing, err
 	}
 	c.Files, c.Fingerprint = files, hex.EncodeToString(sum.Sum(nil))
-	c.Notes = slices.Concat(notes, variableNotes, c.Notes)
+	c.Notes = slices.Concat(notes, misspelled, c.Notes)
 	return c, missing, nil
 }
 

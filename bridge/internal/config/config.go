@@ -331,8 +331,8 @@ func parseWithEnv(file string, content []byte, lookupEnv func(string) (string, b
 	for _, field := range []*string{&c.Log.Level, &c.Log.Format, &c.Operations.Mode} {
 		*field = strings.ToLower(*field)
 	}
-	// After a decoding problem, a setting can be unset only because its name or its value is wrong. In that case, report
-	// only the values that the user set.
+	// After a decoding problem, a setting can be unset only because its name or its value is wrong. In that case,
+	// report only the values that the user set.
 	isFullyDecoded := len(problems) == 0
 	for _, problem := range append(c.validateFilePaths(), validate(c)...) {
 		if source, isSet := sources.find(problem); isSet {

@@ -29,7 +29,25 @@ func SuggestVariable(name string) string {
 	if slices.Contains(known, name) {
 		return ""
 	}
-	return spelling.ClosestMatch(name, known, maxVariableEdits+1)
+	if match := spelling.ClosestMatch(name, known, maxVariableEdits+1); match != "" {
+		return match
+	}
+	return findWithOneMoreWord(name, known)
+}
+
+// findWithOneMoreWord returns the known variable that consists of name and a last word, such as _FILE, or "". It
+// ignores a name that is only a section, such as FAIRLEAD_CACHE, because other programs use those.
+func findWithOneMoreWord(name string, known []string) string {
+	if strings.Count(name, "_") < 2 {
+		return ""
+	}
+	for _, variable := range known {
+		lastWord, hasPrefix := strings.CutPrefix(variable, name+"_")
+		if hasPrefix && !strings.Contains(lastWord, "_") {
+			return variable
+		}
+	}
+	return ""
 }
 
 // VariableWarnings returns a warning for each misspelled variable in environ, which has the format of os.Environ. The

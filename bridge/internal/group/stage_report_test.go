@@ -138,7 +138,8 @@ func TestReportStage_IgnoresInconclusiveReports(t *testing.T) {
 		"previous run":    {StageStatus: "TERMINAL", ClouddriverTask: "earlier"},
 		"unknown rollout": {RolloutId: "other", Canceled: true},
 		"near its timeout": {Timeline: &clouddriverv1.StageTimeline{StageId: "stage",
-			Stages: []*clouddriverv1.StageTimeline_Stage{{Id: "stage", Status: "RUNNING", TimeoutMs: new(int64(1000))}}}},
+			Stages: []*clouddriverv1.StageTimeline_Stage{
+				{Id: "stage", Status: "RUNNING", TimeoutMs: new(int64(1000))}}}},
 	} {
 		runInCanary(t, name, func(t *testing.T, w *fixture, _ *fakeBridge) {
 			w.reportStages(t, 30*time.Second, report)
