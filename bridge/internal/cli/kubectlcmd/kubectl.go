@@ -53,7 +53,9 @@ This command returns the exit code of the kubectl command.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			command := kubectl.SplitClientFlags(args[1:])
 			if err := command.ValidateVerb(); err != nil {
-				return err
+				// Fail like kubectl, as the bridge does for other invalid commands.
+				fmt.Fprintln(c.ErrOrStderr(), "error:", output.OneLine(err.Error()))
+				return cmdutil.SilentExitError(cmdutil.ExitFailed)
 			}
 			if command.Verb == kubectl.DescribeVerb {
 				return runDescribe(o, c, args[0], args[1:], timeout)
