@@ -131,6 +131,21 @@ func TestClouddriver_OrdersJarsLikeStartScript(t *testing.T) {
 	}
 }
 
+func TestServiceOfRelease_SelectsAmongSeveralClouddrivers(t *testing.T) {
+	cache := newIsolatedCache(t)
+	homes := []string{fakeDistribution(t, "5.95.0", "2.7.18"), fakeDistribution(t, "2026.2.3", "3.5.16")}
+	t.Setenv(homeVariable, strings.Join(homes, string(filepath.ListSeparator)))
+
+	found, err := cache.ServiceOfRelease(t.Context(), "clouddriver", "2026.2.3")
+	if err != nil || found.Version != "2026.2.3" {
+		t.Errorf("got %+v and error %v, want 2026.2.3", found, err)
+	}
+	_, err = cache.ServiceOfRelease(t.Context(), "clouddriver", "2025.4.0")
+	if _, isMissing := errors.AsType[*MissingError](err); !isMissing || !strings.Contains(err.Error(), "2025.4.0") {
+		t.Errorf("got %v, want a missing release", err)
+	}
+}
+
 func TestClouddriver_SelectsNewestMatchingRelease(t *testing.T) {
 	cache := newIsolatedCache(t)
 	home, err := os.UserHomeDir()

@@ -34,6 +34,30 @@ func (c *Cache) Service(ctx context.Context, name string) (*Distribution, error)
 	return readDistribution(name, home)
 }
 
+// ServiceOfRelease is like Service, but selects a release if FAIRLEAD_CLOUDDRIVER_HOME lists several directories. The
+// variables of the other services have only one.
+func (c *Cache) ServiceOfRelease(ctx context.Context, name, release string) (*Distribution, error) {
+	homes := filepath.SplitList(os.Getenv(homeVariable))
+	if name != "clouddriver" || len(homes) < 2 {
+		return c.Service(ctx, name)
+	}
+	if err := c.Scope.RequireFull(name); err != nil {
+		return nil, err
+	}
+
+	for _, home := range homes {
+		candidates, err := homeCandidates(home)
+		if err != nil {
+			return nil, err
+		}
+		if candidates[0].version.matches(release) {
+			return readDistribution(name, home)
+		}
+	}
+	return nil, &MissingError{Part: name, Text: "Clouddriver " + release + " was not found",
+		Cause: fmt.Errorf("%s lists only other releases", homeVariable)}
+}
+
 // findServiceHome returns the directory of a service, which has passed validate.
 func (c *Cache) findServiceHome(ctx context.Context, name string, validate func(home string) error) (string, error) {
 	image := strings.Replace(officialImage(""), "/clouddriver:", "/"+name+":", 1)

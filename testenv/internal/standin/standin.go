@@ -57,7 +57,7 @@ add_libraries "$1" "$home/lib/server/libjvm.so"
 ln -s "$2" usr/bin/kubectl
 echo spinnaker:x:10111:10111::/home/spinnaker:/bin/sh >etc/passwd`}
 	for _, name := range []string{"clouddriver", "fiat", "front50", "gate", "orca"} {
-		distribution, err := cache.Service(ctx, name)
+		distribution, err := cache.ServiceOfRelease(ctx, name, tag)
 		if err != nil {
 			return nil, err
 		}
