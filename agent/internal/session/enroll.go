@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/wake"
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -123,7 +124,7 @@ func (s *Session) ensureCertificate(ctx context.Context, address string) (*tls.C
 		return nil, err
 	}
 	current, due := s.cfg.Credential.Certificate(time.Now())
-	if !due && !s.hasTokenChanged() {
+	if !due && !s.shouldSwitchToken(ctx) {
 		return current, nil
 	}
 	err := s.enroll(ctx, address)
@@ -149,6 +150,19 @@ func (s *Session) ensureCertificate(ctx context.Context, address string) (*tls.C
 func (s *Session) hasTokenChanged() bool {
 	token, err := s.cfg.EnrollmentToken()
 	return err == nil && token != "" && !s.cfg.Credential.MatchesToken(token)
+}
+
+// shouldSwitchToken reports whether the agent should enroll with a changed token. A join token works with only one key,
+// so the agent first makes sure that the store has its own. Another stored key belongs to a newer pod, and presenting
+// that pod's token would either lock it out, or look like the use of a stolen token.
+func (s *Session) shouldSwitchToken(ctx context.Context) bool {
+	if !s.hasTokenChanged() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
+	defer cancel()
+	_, err := s.cfg.Credential.RepairStore(ctx)
+	return reasoncode.FromError(err) != reasoncode.Mismatch
 }
 
 // hasUntriedToken reports whether the enrollment token differs from the one that the agent used last.
@@ -302,7 +316,7 @@ func (c *connection) runRenewLoop(address string) {
 	// switchedAt is when a certificate was issued for a changed token.
 	var switchedAt, nextAttemptAt time.Time
 	for idlePolls := 0; ; {
-		now, tokenChanged := time.Now(), s.hasTokenChanged()
+		now, tokenChanged := time.Now(), s.shouldSwitchToken(c.ctx)
 		if (tokenChanged || !now.Before(s.cfg.Credential.RenewAt())) && !now.Before(nextAttemptAt) {
 			nextAttemptAt = now.Add(renewRetryDelay)
 			if err := s.enroll(c.ctx, address); err != nil && c.ctx.Err() == nil {

@@ -12,9 +12,11 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func TestIdentityProblems_ReportsOverdueRenewal(t *testing.T) {
-	s, now := &Session{cfg: Config{Credential: identity.NewCredential(nil, "agent")}}, time.Now()
-	request, _, err := s.cfg.Credential.CreateCSR(t.Context())
+// newEnrolledCredential returns a credential with a certificate for token from a fake CA. store may be nil.
+func newEnrolledCredential(t *testing.T, store identity.Store, token string, now time.Time) *identity.Credential {
+	t.Helper()
+	credential := identity.NewCredential(store, "agent")
+	request, _, err := credential.CreateCSR(t.Context())
 	must.NoError(t, err)
 	csr, err := x509.ParseCertificateRequest(request)
 	must.NoError(t, err)
@@ -22,7 +24,13 @@ func TestIdentityProblems_ReportsOverdueRenewal(t *testing.T) {
 	must.NoError(t, err)
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, csr.PublicKey, ca)
 	must.NoError(t, err)
-	must.NoError(t, s.cfg.Credential.SetCertificate(t.Context(), now, "t", [][]byte{der}, 24*time.Hour, 16*time.Hour))
+	must.NoError(t, credential.SetCertificate(t.Context(), now, token, [][]byte{der}, 24*time.Hour, 16*time.Hour))
+	return credential
+}
+
+func TestIdentityProblems_ReportsOverdueRenewal(t *testing.T) {
+	now := time.Now()
+	s := &Session{cfg: Config{Credential: newEnrolledCredential(t, nil, "t", now)}}
 	s.identityMonitor.renewalError.Store(new("the cause"))
 	for hours, want := range map[time.Duration]string{17: "", 19: "Expiring", 25: "Expired"} {
 		list, got := s.identityProblems(now.Add(hours*time.Hour)), ""
