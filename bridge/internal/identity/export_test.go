@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"context"
 	"crypto/x509"
 	"time"
 )
@@ -21,3 +22,6 @@ func (a *Authority) RenewWithoutEnrollmentTime(der []byte) ([]byte, error) {
 	c.URIs[0].RawQuery = ""
 	return a.issueClientCertificate(c.URIs[0], c.PublicKey, agentCertificateTTL, time.Now())
 }
+
+// Poll runs one iteration of Run.
+func (t *TokenManager) Poll(ctx context.Context) error { return t.poll(ctx) }

@@ -135,16 +135,63 @@ func TestRestore_LeavesJoinTokenToOriginalAgent(t *testing.T) {
 	}
 }
 
-func TestRestore_RunningBridgeRepeatsRevocation(t *testing.T) {
-	t.Parallel()
-	f := newRestoreFixture(t, storetest.Start(t).NewDatabase(t))
-	id, err := f.connect(f.original)
+// revocationFixture has a token that a running bridge revoked after a backup. The test decides when the bridge polls.
+type revocationFixture struct {
+	t       *testing.T
+	db      *storetest.DB
+	store   *store.Store
+	tokens  *identity.TokenManager
+	restore func()
+}
+
+func newRevocationFixture(t *testing.T) *revocationFixture {
+	f := &revocationFixture{t: t, db: storetest.Start(t).NewDatabase(t)}
+	f.store = f.db.Open(t)
+	f.tokens = identity.NewTokenManager(f.store, slog.New(slog.DiscardHandler))
+	f.advanceMark()
+	id, _, err := f.tokens.CreateFromSpec(t.Context(), identity.TokenSpec{Patterns: []string{"prod"}})
 	must.NoError(t, err)
-	must.NoError(t, f.tokens.Revoke(t.Context(), id.TokenID))
+	f.poll()
+
+	f.restore = backup.Take(t, f.db.DSN)
+	must.NoError(t, f.tokens.Revoke(t.Context(), id))
+	return f
+}
+
+func (f *revocationFixture) poll() { must.NoError(f.t, f.tokens.Poll(f.t.Context())) }
+
+func (f *revocationFixture) advanceMark() {
+	must.NoError(f.t, f.store.AdvanceMark(f.t.Context(), "running"))
+}
+
+func (f *revocationFixture) expectRevoked() {
+	f.t.Helper()
+	if revoked := f.db.CountRows(f.t, "fairlead_token", "revoked <> 0"); revoked != 1 {
+		f.t.Errorf("got %d revoked tokens, want 1", revoked)
+	}
+}
+
+func TestRestore_RepeatsRevocationAfterLostLogEntry(t *testing.T) {
+	t.Parallel()
+	f := newRevocationFixture(t)
+	f.poll()
 	f.restore()
-	must.Eventually(t, 30*time.Second, "the token is revoked again", func() bool {
-		return f.db.CountRows(t, "fairlead_token", "revoked <> 0") == 1
-	})
+	f.poll()
+	f.expectRevoked()
+}
+
+// A dump replaces the change log before the tokens. If the bridge first polls between the two, it has read no entry
+// that could be missed later, so only its mark reveals the restore.
+func TestRestore_RepeatsRevocationAfterLostMark(t *testing.T) {
+	t.Parallel()
+	f := newRevocationFixture(t)
+	revocationEntry := f.db.QueryStrings(t, "SELECT MAX(id) FROM fairlead_change")[0]
+	f.db.Exec(t, "DELETE FROM fairlead_change WHERE id = "+revocationEntry)
+	f.poll()
+	f.restore()
+	f.advanceMark()
+	f.poll()
+	f.expectRevoked()
 }
 
 // detectRestore returns a mark that the database has lost, as an agent does when it connects.
