@@ -254,6 +254,8 @@ func testReleasedAccount(t *testing.T, d *storetest.DB) {
 	other := newFixture(t, d, "other", cache.Options{})
 	otherAgent := newSimulatedAgent(other, "a", allKinds()...)
 	other.waitFor("the other bridge refuses it too", func() bool { return otherAgent.rejectionReason() != "" })
+	// Either agent can get the account, so both must observe the same cluster.
+	otherAgent.put(newWorkload("web", 6)...)
 
 	if found, err := w.registry.ResumeAccount(t.Context(), "a"); err != nil || !found {
 		t.Fatal(found, err)
