@@ -38,6 +38,7 @@ type agentSession struct {
 	// the unsent results.
 	runningHandoverChecks  []*linkv1.HandoverCheck
 	pendingHandoverResults queue[*linkv1.HandoverCheckResult]
+	sentPermissions        permissionList
 }
 
 func (s *agentSession) isOpen() bool { return s != nil && s.welcome != nil && !s.ended }
@@ -346,11 +347,18 @@ func (a *Agent) nextClusterInfoFrame() *linkv1.SessionUp {
 	for _, acc := range a.accountList {
 		if acc.clusterInfoPending {
 			acc.clusterInfoPending = false
-			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: acc.clusterInfo}}
+			return a.session.clusterInfoFrame(acc.clusterInfo)
 		}
 	}
 	a.session.clusterInfoPending = false
 	return nil
+}
+
+func (s *agentSession) clusterInfoFrame(facts *linkv1.Facts) *linkv1.SessionUp {
+	if Capability(s.welcome.GetCapability()) >= omitsRepeatedPermissions {
+		facts = s.sentPermissions.omitFrom(facts)
+	}
+	return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: facts}}
 }
 
 // buildHello returns the Hello frame, which includes the last epoch of each account. The bridge compares those epochs

@@ -135,7 +135,8 @@ type Bridge struct {
 	accountList             []*bridgeAccount
 	resumeRequestsByAccount map[string]*linkv1.Resume
 	// clusterInfoBytes is the total size of the latest cluster information of all accounts.
-	clusterInfoBytes int
+	clusterInfoBytes    int
+	receivedPermissions permissionList
 	// pendingRemovals lists the removed accounts that the registry has not confirmed. declareInProgress is true from a
 	// Declare action until DeclareDone. declareQueued is true if another Declare must follow.
 	pendingRemovals                  []string

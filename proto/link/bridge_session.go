@@ -142,6 +142,7 @@ const (
 // so that an agent cannot write to another agent's accounts. Information that exceeds a size limit is replaced with an
 // error message.
 func (b *Bridge) receiveClusterInfo(f *linkv1.Facts) {
+	b.receivedPermissions.restoreIn(f.GetAccess())
 	acc := b.accounts[f.GetAccount()]
 	size := proto.Size(f)
 	if size > maxClusterInfoBytes {

@@ -28,6 +28,8 @@ const (
 	HandoverChecks Capability = 6
 	// Audits is the level that an agent needs to compare the digests of an Audit frame with its records.
 	Audits Capability = 6
+	// omitsRepeatedPermissions is the level that a bridge needs to read AccessReport.same_permissions.
+	omitsRepeatedPermissions Capability = 6
 	// Oldest is the lowest peer capability that this build supports. It is the level of the first release, 0.1.0.
 	Oldest Capability = 2
 )

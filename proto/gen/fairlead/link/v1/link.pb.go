@@ -2073,10 +2073,13 @@ type AccessReport struct {
 	TerminatingNamespaces []string `protobuf:"bytes,6,rep,name=terminating_namespaces,json=terminatingNamespaces,proto3" json:"terminating_namespaces,omitempty"`
 	// The reviewed permissions, such as "patch deployments.apps", the most important first. If there are none, the bridge
 	// keeps the previous permissions and scopes.
-	Permissions   []string       `protobuf:"bytes,7,rep,name=permissions,proto3" json:"permissions,omitempty"`
-	Scopes        []*AccessScope `protobuf:"bytes,8,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Permissions []string       `protobuf:"bytes,7,rep,name=permissions,proto3" json:"permissions,omitempty"`
+	Scopes      []*AccessScope `protobuf:"bytes,8,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	// The permissions are omitted, because they equal the session's last list of 1 byte to 16 KiB, measured with a
+	// newline between the names. That list may have been for another account. Capability 6. This field is never stored.
+	SamePermissions bool `protobuf:"varint,9,opt,name=same_permissions,json=samePermissions,proto3" json:"same_permissions,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AccessReport) Reset() {
@@ -2163,6 +2166,13 @@ func (x *AccessReport) GetScopes() []*AccessScope {
 		return x.Scopes
 	}
 	return nil
+}
+
+func (x *AccessReport) GetSamePermissions() bool {
+	if x != nil {
+		return x.SamePermissions
+	}
+	return false
 }
 
 // AccessScope is a set of namespaces in which an account has the same permissions.
@@ -8351,7 +8361,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x06access\x18\n" +
 	" \x01(\v2\x1e.fairlead.link.v1.AccessReportR\x06access\x12F\n" +
 	"\x0eshort_sessions\x18\v \x01(\v2\x1f.fairlead.link.v1.ShortSessionsR\rshortSessions\x12F\n" +
-	"\x0eblocked_change\x18\f \x01(\v2\x1f.fairlead.link.v1.BlockedChangeR\rblockedChange\"\xd3\x02\n" +
+	"\x0eblocked_change\x18\f \x01(\v2\x1f.fairlead.link.v1.BlockedChangeR\rblockedChange\"\xfe\x02\n" +
 	"\fAccessReport\x12\x18\n" +
 	"\apending\x18\x01 \x01(\bR\apending\x12\x18\n" +
 	"\afailure\x18\x02 \x01(\tR\afailure\x12!\n" +
@@ -8360,7 +8370,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x12missing_namespaces\x18\x05 \x03(\tR\x11missingNamespaces\x125\n" +
 	"\x16terminating_namespaces\x18\x06 \x03(\tR\x15terminatingNamespaces\x12 \n" +
 	"\vpermissions\x18\a \x03(\tR\vpermissions\x125\n" +
-	"\x06scopes\x18\b \x03(\v2\x1d.fairlead.link.v1.AccessScopeR\x06scopes\"G\n" +
+	"\x06scopes\x18\b \x03(\v2\x1d.fairlead.link.v1.AccessScopeR\x06scopes\x12)\n" +
+	"\x10same_permissions\x18\t \x01(\bR\x0fsamePermissions\"G\n" +
 	"\vAccessScope\x12\x1e\n" +
 	"\n" +
 	"namespaces\x18\x01 \x03(\tR\n" +
