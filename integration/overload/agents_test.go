@@ -123,6 +123,7 @@ func (p *fixture) sendManyFacts(ctx context.Context) (string, error) {
 			return "", err
 		}
 	}
+	go s.SendHeartbeats() // Storing this many accounts can take longer than a session may be silent.
 	return p.awaitProblem(ctx, accounts[count-1].GetName(), "bytes")
 }
 

@@ -85,7 +85,7 @@ func (s *Session) Attach(account string) (*Inventory, error) {
 		}
 		if w := frame.GetWelcome(); w != nil {
 			secret = w.GetSessionSecret()
-			go s.sendHeartbeats()
+			go s.SendHeartbeats()
 		}
 		if attached := frame.GetAttached(); attached.GetAccount() == account {
 			epoch = attached.GetEpoch()
@@ -121,7 +121,8 @@ func (s *Session) WaitForClose() error {
 	}
 }
 
-func (s *Session) sendHeartbeats() {
+// SendHeartbeats keeps the session open, and returns when it ends. The caller must not send on the session meanwhile.
+func (s *Session) SendHeartbeats() {
 	for n := uint64(1); ; n++ {
 		select {
 		case <-s.ctx.Done():
