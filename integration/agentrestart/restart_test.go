@@ -25,7 +25,7 @@ const (
 	numAccounts = 20
 	// maxRestartBytes is below the budget for 20 accounts of 5,000 objects, which is 1 KiB plus one byte per object, or
 	// 101 kB. The cost does not depend on the objects, so these accounts have few. That also avoids the heartbeats of a
-	// long list, and a restart takes 69 kB. make bench-cache measures with all objects.
+	// long list, and a restart takes 73 kB. make bench-cache measures with all objects.
 	maxRestartBytes = 80_000
 )
 
