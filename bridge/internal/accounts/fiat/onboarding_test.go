@@ -2,6 +2,7 @@ package fiat
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"testing"
 	"time"
@@ -49,6 +50,27 @@ func TestSyncer_DoesNotDelaySingleAccount(t *testing.T) {
 		f.set(true, append(all, newAccount("single"))...)
 		f.expectSyncs("a 5s", "a 2m5s")
 	})
+}
+
+func TestSyncer_DoesNotDelayAccountAfterOneStalledSync(t *testing.T) {
+	for name, stalled := range map[string]fakeBehavior{
+		"success": {syncDuration: 45 * time.Second},
+		"failure": {syncDuration: 45 * time.Second, status: http.StatusGatewayTimeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runFixture(t, []string{"a"}, func(_ *testing.T, f *fixture) {
+				usual := fakeBehavior{syncDuration: 3 * time.Second}
+				f.setBehavior(usual)
+				all := f.onboard(1, 30*time.Second)
+				f.setBehavior(stalled)
+				time.Sleep(80 * time.Second)
+				f.setBehavior(usual)
+				f.set(true, append(all, newAccount("next"))...)
+				// The second sync stalls. The third waits only for the pause that follows every sync.
+				f.expectSyncs("a 5s", "a 1m0s", "a 2m30s", "a 3m3s")
+			})
+		})
+	}
 }
 
 func TestSyncer_DoesNotDelayOtherChangesDuringOnboarding(t *testing.T) {

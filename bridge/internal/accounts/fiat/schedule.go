@@ -40,6 +40,8 @@ type schedule struct {
 	urgentChangedAt time.Time
 	// additionsNotBefore is the earliest start of a sync that only adds accounts.
 	additionsNotBefore time.Time
+	// lastDuration is how long the last sync took, or zero before the first one.
+	lastDuration time.Duration
 	// failedSyncs counts the failed syncs since changedAt.
 	failedSyncs int
 	// notBefore is the earliest start of the next sync, and backoff is the pause after the last failed sync. New
@@ -96,10 +98,21 @@ func (s *schedule) recordLocalChange(now time.Time) {
 
 // recordLoad counts a sync against the rate limit of additions, unless it was urgent.
 func (s *schedule) recordLoad(start, end time.Time) {
+	cost := s.estimateCost(end.Sub(start))
+	s.lastDuration = end.Sub(start)
 	if s.urgentChangedAt.IsZero() {
-		interval := additionIntervalFactor * end.Sub(start)
+		interval := additionIntervalFactor * cost
 		s.additionsNotBefore = later(s.additionsNotBefore, start.Add(-(maxAdditionBurst-1)*interval)).Add(interval)
 	}
+}
+
+// estimateCost returns the shorter of the last two durations. A single slow sync shows that Fiat stalled, not that its
+// syncs are expensive.
+func (s *schedule) estimateCost(duration time.Duration) time.Duration {
+	if s.lastDuration == 0 {
+		return duration
+	}
+	return min(duration, s.lastDuration)
 }
 
 // recordSuccess records a completed sync. The pause that follows is at least as long as the sync.
