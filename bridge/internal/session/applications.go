@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"maps"
 	"time"
 
 	"github.com/fairlead/fairlead/proto/cats"
@@ -24,9 +23,7 @@ func (s *Service) newApplicationCheck() func(context.Context) error {
 // checkApplicationRows requests a comparison for each account whose application rows have changed since they were last
 // compared.
 func (s *Service) checkApplicationRows(ctx context.Context, sampler *applicationSampler) error {
-	s.mu.Lock()
-	holders := maps.Clone(s.cachingSessions)
-	s.mu.Unlock()
+	holders := s.allHolders()
 	group := &linkv1.Group{Type: string(cats.Applications)}
 	compared := make(map[string]*link.Rows, len(holders))
 	for account, sess := range holders {

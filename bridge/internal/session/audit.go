@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -138,10 +137,7 @@ func (a *auditor) markRelocatedGroups() {
 
 // auditCandidates returns the accounts that this bridge caches, in random order.
 func (s *Service) auditCandidates() []auditCandidate {
-	s.mu.Lock()
-	holders := maps.Clone(s.cachingSessions)
-	s.mu.Unlock()
-
+	holders := s.allHolders()
 	list := make([]auditCandidate, 0, len(holders))
 	for account, sess := range holders {
 		sess.mu.Lock()

@@ -9,13 +9,10 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
-	"github.com/fairlead/fairlead/internal/catslink"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
-// This file maintains attached accounts. It reacts to registry changes, verifies fences, and deletes rows that
-// Clouddriver's polling left behind.
+// This file maintains attached accounts. It reacts to registry changes and verifies fences.
 
 // registryDebounceDelay is how long Run waits after the account registry changes, so that it handles a burst of changes
 // together.
@@ -23,14 +20,13 @@ const registryDebounceDelay = 100 * time.Millisecond
 
 // Run maintains the accounts of all sessions until ctx is canceled.
 func (s *Service) Run(ctx context.Context) error {
-	ticker := time.NewTicker(s.cfg.CacheCheckInterval)
-	defer ticker.Stop()
 	s.cfg.Directory.Watch(&s.pending.fences)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.runAssigner(ctx) })
 	wg.Go(func() { s.runAudits(ctx) })
 	wg.Go(func() { s.runLossChecks(ctx) })
+	wg.Go(func() { s.runPolledRowScans(ctx) })
 	wg.Go(func() { s.runRepairs(ctx) })
 	wg.Go(func() { s.runBalancer(ctx) })
 	wg.Go(func() {
@@ -49,8 +45,6 @@ func (s *Service) Run(ctx context.Context) error {
 			if backoff.Sleep(ctx, registryDebounceDelay) != nil {
 				return nil
 			}
-		case <-ticker.C:
-			s.schedulePolledRowCleanup(ctx)
 		case <-fences.C:
 			s.checkFences(ctx)
 			s.retryManagerRejections()
@@ -262,38 +256,5 @@ func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, released
 	for _, a := range accounts {
 		_, sess.declaredAccounts[a.GetName()] = released[a.GetName()]
 		sess.service.pending.verdicts.Add(a.GetName())
-	}
-}
-
-// schedulePolledRowCleanup schedules the deletion of rows that Clouddriver's polling wrote for accounts attached on
-// this bridge. Such rows can appear after the attach, because an old Clouddriver may keep polling for a while. If a row
-// group is not known to be in sync, it is compared with the cluster first.
-func (s *Service) schedulePolledRowCleanup(ctx context.Context) {
-	if !s.isOrphanScanDue(time.Now()) {
-		return
-	}
-	s.mu.Lock()
-	holders := maps.Clone(s.cachingSessions)
-	s.mu.Unlock()
-	found, err := s.cfg.Cache.FindOrphanedRows(ctx, slices.Collect(maps.Keys(holders)))
-	if err != nil {
-		if ctx.Err() == nil {
-			s.cfg.Log.Warn("failed to check for rows left by Clouddriver's polling; will retry", "error", err.Error())
-		}
-		return
-	}
-	for account, groups := range found {
-		sess := holders[account]
-		sess.updateStateMachine(func(now time.Time) {
-			for _, g := range groups {
-				epoch := sess.accounts.get(account).epoch
-				if sess.accounts.get(account).rowGroups.isInSync(catslink.GroupFromProto(g)) {
-					sess.pendingActions = append(sess.pendingActions, link.Note{What: link.NoteAgreed, Account: account,
-						Epoch: epoch, Group: g})
-				} else {
-					sess.stateMachine.RequestComparison(now, account, g)
-				}
-			}
-		})
 	}
 }

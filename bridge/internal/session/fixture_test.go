@@ -91,7 +91,7 @@ func newFixtureWith(t *testing.T, d *storetest.DB, name string, cacheOpts cache.
 	w.directory = directory.New(directory.Options{Store: s, BridgeName: name, Version: "1", Log: log})
 	w.registry = accounts.New(accounts.Options{Store: s, Directory: w.directory, Cache: writer,
 		ApplicationsTable: "cats_v1_applications", ClustersTable: "cats_v1_clusters", Log: log,
-		LoadGroups: loadProdGroup})
+		LoadGroups: loadProdGroup, GroupNames: func() []string { return nil }})
 	w.tokens = identity.NewTokenManager(s, log)
 	history := operations.NewHistory(s, name, time.Hour, log)
 	var err error

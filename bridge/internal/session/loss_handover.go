@@ -2,13 +2,14 @@ package session
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// lastPollPeriod is how long a built-in account's last poll may delete rows after an agent has replaced it.
+// lastPollPeriod is how long a built-in account's last poll may write or delete rows after an agent has replaced it.
 const lastPollPeriod = 2 * time.Minute
 
 // recentHandovers holds the accounts that are within lastPollPeriod. It outlasts their sessions.
@@ -35,6 +36,12 @@ func (h *recentHandovers) contains(account string) bool {
 	defer h.mu.Unlock()
 	_, found := h.attachedAt[account]
 	return found
+}
+
+func (h *recentHandovers) list() []string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Collect(maps.Keys(h.attachedAt))
 }
 
 func (h *recentHandovers) expire(now time.Time) {

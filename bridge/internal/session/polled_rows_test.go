@@ -1,0 +1,41 @@
+package session_test
+
+import (
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+// A poll with several threads overwrites none of the agent's rows, so no comparison reveals it.
+func TestHandover_DeletesRowsOfLastPollBeforePeriodicCheck(t *testing.T) {
+	t.Parallel()
+	const account = "a0"
+	d := storetest.Migrated(t)
+	w := startLossBridge(t, d, "b", 0, cache.Options{})
+	fleet := joinAccounts(w, "a", 1)
+	must.NoError(t, w.store.AddClaims(t.Context(), []store.ClaimKey{{Name: account}}, builtin.ReasonMigrated))
+	report := builtin.Report{Accounts: []builtin.Account{{Name: account, Provider: "kubernetes"}}}
+	_, err := w.registry.BuiltIn().Record(t.Context(), "clouddriver", report, nil)
+	must.NoError(t, err)
+
+	// With the claim, the next full attach counts as a handover.
+	agent := fleet.agents[0]
+	epoch, _, err := w.store.Attach(t.Context(), account, "another process", 0)
+	must.NoError(t, err)
+	agent.put(newWorkload("web", 4)...)
+	w.waitFor("the agent attaches again", func() bool { return agent.lastEpoch() > epoch })
+	fleet.waitForRepair("after the handover")
+
+	// The deletion that follows the agent's first sync could still catch the first poll.
+	for range 2 {
+		insertPolledRow(t, d, account, "KubernetesCoreCachingAgent[1/2]", "pod", "polled")
+		w.waitFor("the polled row is deleted", func() bool {
+			return d.CountRows(t, "cats_v1_pod", "id LIKE '%:polled'") == 0
+		})
+	}
+	fleet.waitForRepair("after the last poll")
+}
