@@ -13,7 +13,7 @@ import (
 const (
 	// maxUnreadableManifests limits the manifests that are remembered.
 	maxUnreadableManifests = 100
-	// After a scan, the checker waits for minScanDelay plus scanDelayFactor times the duration of the scan.
+	// After a scan, the checker waits for minScanDelay plus scanDelayFactor times the usual duration of a scan.
 	minScanDelay, scanDelayFactor = 20 * time.Second, 100
 	scanTimeout                   = 5 * time.Minute
 )
@@ -52,17 +52,27 @@ func (c *ManifestChecker) Scan(ctx context.Context) error {
 
 // Run scans until ctx ends. It uses about 1% of one connection, however many manifests there are.
 func (c *ManifestChecker) Run(ctx context.Context) error {
+	repeatScan(ctx, c.Scan)
+	return nil
+}
+
+// repeatScan bases its delay on the shorter of the last two scans, so that one stall does not stop it for hours.
+func repeatScan(ctx context.Context, scan func(context.Context) error) {
+	var previous time.Duration
 	for ctx.Err() == nil {
 		start := time.Now()
 		scanCtx, cancel := context.WithTimeout(ctx, scanTimeout)
-		factor := time.Duration(scanDelayFactor)
-		if c.Scan(scanCtx) != nil { // The checks of the database report the cause.
-			factor = 1
-		}
+		err := scan(scanCtx)
 		cancel()
-		_ = backoff.Sleep(ctx, minScanDelay+factor*time.Since(start)) // It fails only when ctx ends.
+
+		elapsed := time.Since(start)
+		delay := elapsed
+		if err == nil { // The checks of the database report the cause of a failure.
+			delay = scanDelayFactor * min(elapsed, previous)
+			previous = elapsed
+		}
+		_ = backoff.Sleep(ctx, minScanDelay+delay) // It fails only when ctx ends.
 	}
-	return nil
 }
 
 func (c *ManifestChecker) isUnreadable(o store.GroupObject) bool {
