@@ -21,7 +21,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-const previousVersion, previousCommit = "0.4.0", "7d960a663cecc8033d89861bc35d37999703ad5a"
+const previousVersion, previousCommit = "0.5.0", "183abd1e3614a5f33d2000af08418afb556dd6c4"
 
 // realTool is a real Halyard or Operator. Its configuration has the layout of a SpinnakerService's spinnakerConfig.
 type realTool interface {

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	oldVersion = "0.4.0"
-	oldCommit  = "7d960a663cecc8033d89861bc35d37999703ad5a"
+	oldVersion = "0.5.0"
+	oldCommit  = "183abd1e3614a5f33d2000af08418afb556dd6c4"
 	// currentVersion is the version of the test environment's bridges. The other two are builds of known commits.
 	currentVersion = release.Version + "-dev"
 	earlierBuild   = currentVersion + ".20260101000000-g0123456789ab"

@@ -33,8 +33,8 @@ func TestAgentUpgrade_KeepsJoinValues(t *testing.T) {
 			"--create-namespace=false", "--values", file, "--enroll-within", "1h", "--registry", f.env.Node.Registry,
 			"--agent-address", f.bridgeAddress).Output()
 		must.NoError(t, err)
-		asOld := strings.NewReplacer("agent:"+currentVersion, "agent:"+oldVersion, "cacheFields: reduced", "")
-		f.kubectl(t, "", []byte(asOld.Replace(string(manifest))), "apply", "-f", "-")
+		asOld := strings.ReplaceAll(string(manifest), "agent:"+currentVersion, "agent:"+oldVersion)
+		f.kubectl(t, "", []byte(asOld), "apply", "-f", "-")
 		f.kubectl(t, account, nil, "rollout", "status", "deployment", deploymentName(account))
 	}
 	expectInside, expectOutside := f.remember(t, "inside"), f.remember(t, "outside")
