@@ -69,8 +69,6 @@ func testInstallPods(s *site) {
 
 // testUpgradePods deploys through the previous release's agent before and after an upgrade.
 func testUpgradePods(s *site) {
-	// The previous release cannot run a root container in a pod of Halyard.
-	s.tool.edit(s, "config: {deploymentEnvironment: {initContainers: {spin-clouddriver: []}}}")
 	s.tool.deployBase(s)
 	original := s.snapshot()
 	s.tool.edit(s, oneReplica)

@@ -21,7 +21,11 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-const previousVersion, previousCommit = "0.5.0", "183abd1e3614a5f33d2000af08418afb556dd6c4"
+const (
+	previousCommit = "183abd1e3614a5f33d2000af08418afb556dd6c4"
+	// previousTag is the image tag of that commit, which is built without its release's git tag.
+	previousTag = "0.5.0-dev.20270101212733-g183abd1e3614"
+)
 
 // realTool is a real Halyard or Operator. Its configuration has the layout of a SpinnakerService's spinnakerConfig.
 type realTool interface {
@@ -57,7 +61,7 @@ func newSite(t *testing.T) *site {
 	t.Setenv(testenv.KubeconfigVariable, "") // The tools run in the network of testenv's own node.
 	s := &site{nodeInstall: newNodeInstall(t), previousCLI: previous[testenv.CLIProgram]}
 	s.addToPath(current[testenv.CLIProgram])
-	s.pushRelease(previousVersion, previous, testenv.ReleasePlugin(t, previousCommit))
+	s.pushRelease(previousTag, previous, testenv.ReleasePlugin(t, previousCommit))
 	s.pushRelease(release.Current().Tag(), current, plugin)
 	s.pushDerivedImage(s.pushClouddriver(), "spinnaker/clouddriver:"+halyardVersion, "10111:10111", nil)
 	s.databaseAddress = s.prepareDatabase()
