@@ -21,11 +21,17 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-const (
-	previousCommit = "183abd1e3614a5f33d2000af08418afb556dd6c4"
-	// previousTag is the image tag of that commit, which is built without its release's git tag.
-	previousTag = "0.5.0-dev.20270101212733-g183abd1e3614"
-)
+// previousCommit is release 0.5.0.
+const previousCommit = "183abd1e3614a5f33d2000af08418afb556dd6c4"
+
+// imageTag returns the tag of the images that a CLI installs. It depends on the git tags of the clone.
+func imageTag(t *testing.T, cli string) string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), cli, "--version").Output()
+	must.NoError(t, err)
+	version := strings.TrimPrefix(strings.TrimSpace(string(out)), "fairlead version ")
+	return release.Build(version).Tag()
+}
 
 // realTool is a real Halyard or Operator. Its configuration has the layout of a SpinnakerService's spinnakerConfig.
 type realTool interface {
@@ -61,7 +67,7 @@ func newSite(t *testing.T) *site {
 	t.Setenv(testenv.KubeconfigVariable, "") // The tools run in the network of testenv's own node.
 	s := &site{nodeInstall: newNodeInstall(t), previousCLI: previous[testenv.CLIProgram]}
 	s.addToPath(current[testenv.CLIProgram])
-	s.pushRelease(previousTag, previous, testenv.ReleasePlugin(t, previousCommit))
+	s.pushRelease(imageTag(t, s.previousCLI), previous, testenv.ReleasePlugin(t, previousCommit))
 	s.pushRelease(release.Current().Tag(), current, plugin)
 	s.pushDerivedImage(s.pushClouddriver(), "spinnaker/clouddriver:"+halyardVersion, "10111:10111", nil)
 	s.databaseAddress = s.prepareDatabase()
