@@ -140,22 +140,35 @@ func (t *Tree) CopyTo(ctx context.Context, dir string) error {
 		return err
 	}
 	for _, name := range names {
-		content, err := os.ReadFile(filepath.Join(t.Dir, name))
+		err := copyFile(filepath.Join(t.Dir, name), filepath.Join(dir, name))
 		if errors.Is(err, fs.ErrNotExist) && t.IsDirty() {
 			continue // The file was deleted, but the deletion is not staged.
 		}
 		if err != nil {
 			return err
 		}
-		target := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
-			return err
-		}
-		if err := os.WriteFile(target, content, 0o644); err != nil {
-			return err
-		}
 	}
 	return nil
+}
+
+// copyFile keeps only the part of the mode that Git records: whether the owner can execute the file.
+func copyFile(from, to string) error {
+	info, err := os.Stat(from)
+	if err != nil {
+		return err
+	}
+	mode := fs.FileMode(0o644)
+	if isExecutable := info.Mode()&0o100 != 0; isExecutable {
+		mode = 0o755
+	}
+	content, err := os.ReadFile(from)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(to, content, mode)
 }
 
 // list runs a Git command that prints one entry for each file.

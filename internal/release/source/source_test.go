@@ -52,6 +52,25 @@ func TestTree_DisregardsIgnoredFilesAndOutput(t *testing.T) {
 	}
 }
 
+func TestCopyTo_KeepsScriptsExecutable(t *testing.T) {
+	dir, target := t.TempDir(), t.TempDir()
+	write(t, dir, "script", "text")
+	must.NoError(t, os.Chmod(filepath.Join(dir, "script"), 0o700))
+	gittest.CommitAll(t, dir)
+	tree, err := source.Inspect(t.Context(), dir)
+	must.NoError(t, err)
+
+	must.NoError(t, tree.CopyTo(t.Context(), target))
+
+	for name, want := range map[string]bool{"script": true, "text": false} {
+		info, err := os.Stat(filepath.Join(target, name))
+		must.NoError(t, err)
+		if isExecutable := info.Mode()&0o100 != 0; isExecutable != want {
+			t.Errorf("%s has the mode %v, want executable: %t", name, info.Mode(), want)
+		}
+	}
+}
+
 func TestTree_ReportsUncommittedChanges(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "deleted.go", "kept.go")
