@@ -352,7 +352,7 @@ func testSessionEndRevision(r *logReader) {
 }
 
 func TestReconnect_ScansNoTable(t *testing.T) {
-	t.Parallel()
+	// This test runs alone. See RowsScanned.
 	const fleetSize, maxRows = 2000, 50
 	d := storetest.Migrated(t)
 	s, ctx := d.Open(t), t.Context()
