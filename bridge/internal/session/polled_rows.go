@@ -14,7 +14,8 @@ import (
 // This file finds the rows that Clouddriver's polling wrote after an attach. A built-in account's last poll may still
 // have been running, or an old Clouddriver may keep polling for a while.
 
-// applicationChecksPerHandoverScan makes the interval of that scan 30 seconds, which is how often Clouddriver polls.
+// applicationChecksPerHandoverScan makes the bridge scan recently replaced accounts every 30 seconds, which is how
+// often Clouddriver polls.
 const applicationChecksPerHandoverScan = 3
 
 // runPolledRowScans scans all accounts rarely, and recently replaced accounts often, until ctx is canceled.

@@ -57,10 +57,10 @@ func (d *Directory) Poll(ctx context.Context, interval time.Duration, name strin
 			return nil
 		}
 		if err != nil && !failing {
-			d.opts.Log.Warn("cannot read the database; continuing with the last known state", "what", name, "error", err)
+			d.opts.Log.Warn("a database task failed; continuing with the last known state", "what", name, "error", err)
 		}
 		if err == nil && failing {
-			d.opts.Log.Info("database reads have recovered", "what", name)
+			d.opts.Log.Info("the database task has recovered", "what", name)
 		}
 		failing = err != nil
 	}
