@@ -259,6 +259,7 @@ func (a *actionRunner) deletePolledRows(ctx context.Context, n link.Note) {
 			"error", err.Error())
 	case deleted > 0:
 		a.session.service.auditEvidence.recordOrphans(time.Now())
+		a.session.service.handovers.recordPolledRows(n.Account)
 		a.session.log.Info("deleted rows left by Clouddriver's polling", "account", n.Account, "group", rowGroupName(n.Group),
 			"rows", deleted)
 	}

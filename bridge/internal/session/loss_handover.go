@@ -2,7 +2,6 @@ package session
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,8 +13,15 @@ const lastPollPeriod = 2 * time.Minute
 
 // recentHandovers holds the accounts that are within lastPollPeriod. It outlasts their sessions.
 type recentHandovers struct {
-	mu         sync.Mutex
-	attachedAt map[string]time.Time
+	mu        sync.Mutex
+	byAccount map[string]handover
+}
+
+type handover struct {
+	attachedAt time.Time
+	// wasPolled is true once rows of Clouddriver's polling were deleted. Only such rows distinguish a handover from the
+	// restart of an agent that replaced the built-in account long ago.
+	wasPolled bool
 }
 
 // recordAttach starts the period. A reconnect or a repair neither ends nor extends it.
@@ -25,27 +31,49 @@ func (h *recentHandovers) recordAttach(account string, result store.AttachResult
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.attachedAt == nil {
-		h.attachedAt = map[string]time.Time{}
+	if h.byAccount == nil {
+		h.byAccount = map[string]handover{}
 	}
-	h.attachedAt[account] = time.Now()
+	entry := h.byAccount[account]
+	entry.attachedAt = time.Now()
+	h.byAccount[account] = entry
+}
+
+// recordPolledRows does nothing outside of the period, so that a Clouddriver that keeps polling cannot prolong it.
+func (h *recentHandovers) recordPolledRows(account string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	entry, found := h.byAccount[account]
+	if !found {
+		return
+	}
+	entry.wasPolled = true
+	h.byAccount[account] = entry
 }
 
 func (h *recentHandovers) contains(account string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	_, found := h.attachedAt[account]
+	_, found := h.byAccount[account]
 	return found
 }
 
-func (h *recentHandovers) list() []string {
+func (h *recentHandovers) polledAccounts() []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.Collect(maps.Keys(h.attachedAt))
+	var accounts []string
+	for account, entry := range h.byAccount {
+		if entry.wasPolled {
+			accounts = append(accounts, account)
+		}
+	}
+	return accounts
 }
 
 func (h *recentHandovers) expire(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	maps.DeleteFunc(h.attachedAt, func(_ string, at time.Time) bool { return now.Sub(at) >= lastPollPeriod })
+	maps.DeleteFunc(h.byAccount, func(_ string, entry handover) bool {
+		return now.Sub(entry.attachedAt) >= lastPollPeriod
+	})
 }

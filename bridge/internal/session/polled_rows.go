@@ -41,9 +41,8 @@ func (s *Service) runPolledRowScans(ctx context.Context) {
 // recentHandoverHolders is like allHolders, for the accounts whose last poll may still be running.
 func (s *Service) recentHandoverHolders() map[string]*session {
 	holders := map[string]*session{}
-	for _, account := range s.handovers.list() {
-		sess := s.cachingSession(account)
-		if sess != nil && s.cfg.Accounts.BuiltIn().IsReported(account) {
+	for _, account := range s.handovers.polledAccounts() {
+		if sess := s.cachingSession(account); sess != nil {
 			holders[account] = sess
 		}
 	}

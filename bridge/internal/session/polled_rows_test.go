@@ -21,21 +21,23 @@ func TestHandover_DeletesRowsOfLastPollBeforePeriodicCheck(t *testing.T) {
 	report := builtin.Report{Accounts: []builtin.Account{{Name: account, Provider: "kubernetes"}}}
 	_, err := w.registry.BuiltIn().Record(t.Context(), "clouddriver", report, nil)
 	must.NoError(t, err)
+	poll := func() { insertPolledRow(t, d, account, "KubernetesCoreCachingAgent[1/2]", "pod", "polled") }
+	isDeleted := func() bool { return d.CountRows(t, "cats_v1_pod", "id LIKE '%:polled'") == 0 }
 
 	// With the claim, the next full attach counts as a handover.
 	agent := fleet.agents[0]
 	epoch, _, err := w.store.Attach(t.Context(), account, "another process", 0)
 	must.NoError(t, err)
+	poll()
 	agent.put(newWorkload("web", 4)...)
 	w.waitFor("the agent attaches again", func() bool { return agent.lastEpoch() > epoch })
+	w.waitFor("the row of an earlier poll is deleted", isDeleted)
 	fleet.waitForRepair("after the handover")
 
 	// The deletion that follows the agent's first sync could still catch the first poll.
 	for range 2 {
-		insertPolledRow(t, d, account, "KubernetesCoreCachingAgent[1/2]", "pod", "polled")
-		w.waitFor("the polled row is deleted", func() bool {
-			return d.CountRows(t, "cats_v1_pod", "id LIKE '%:polled'") == 0
-		})
+		poll()
+		w.waitFor("the row of the last poll is deleted", isDeleted)
 	}
 	fleet.waitForRepair("after the last poll")
 }
