@@ -34,13 +34,14 @@ func (f *fixture) runPipeline(ctx context.Context, user string, stages ...object
 			stage["requisiteStageRefIds"] = []string{strconv.Itoa(i - 1)}
 		}
 	}
-	name := rand.Text()
+	// After concurrent saves, Front50's cached list can lack a pipeline. Gate finds an ID without that list.
+	id := rand.Text()
 	if err := f.Front50.REST(testenv.AdminUser).Do(ctx, http.MethodPost, "/pipelines",
-		object{"application": application, "name": name, "stages": stages}, nil); err != nil {
+		object{"id": id, "application": application, "name": "test-" + id, "stages": stages}, nil); err != nil {
 		return err
 	}
 	var started struct{ Ref string }
-	if err := f.Gate.REST(user).Do(ctx, http.MethodPost, "/pipelines/"+application+"/"+name, object{},
+	if err := f.Gate.REST(user).Do(ctx, http.MethodPost, "/pipelines/"+application+"/"+id, object{},
 		&started); err != nil {
 		return err
 	}
