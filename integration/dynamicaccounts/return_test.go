@@ -127,6 +127,9 @@ func configureBuiltInAccounts(config map[string]any) {
 	}
 	config["sql"].(map[string]any)["unknown-agent-cleanup-agent"] = map[string]any{"enabled": true,
 		"minRecordAgeSeconds": 0}
+	// If an account is replaced while Clouddriver's scheduler locks one of its caching agents, the scheduler counts
+	// that agent as running, and does not start it after a return. By default, that lasts for an hour.
+	config["sql"].(map[string]any)["agent"] = map[string]any{"zombie-threshold-ms": 90_000}
 }
 
 func configureWaitingAccounts(config map[string]any) {
