@@ -49,7 +49,7 @@ func TestChangeLog_WarnsOnceWhileUnreadable(t *testing.T) {
 }
 
 func TestPruneChanges_ScansNoRecentEntries(t *testing.T) {
-	// This test runs alone. See RowsScanned.
+	t.Parallel()
 	const entries, maxRows = 2000, 50
 	d := storetest.Migrated(t)
 	s, ctx := d.Open(t), t.Context()

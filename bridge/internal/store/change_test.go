@@ -351,8 +351,20 @@ func testSessionEndRevision(r *logReader) {
 	}
 }
 
+// loadTableDefinitions opens every table. MySQL 8 counts the rows of its data dictionary as scanned when a table is
+// first used.
+func loadTableDefinitions(t *testing.T, d *storetest.DB) {
+	t.Helper()
+	if d.IsPostgres {
+		return
+	}
+	for _, table := range d.QueryStrings(t, "SHOW TABLES") {
+		d.Exec(t, "SELECT 1 FROM "+table+" LIMIT 0")
+	}
+}
+
 func TestReconnect_ScansNoTable(t *testing.T) {
-	// This test runs alone. See RowsScanned.
+	t.Parallel()
 	const fleetSize, maxRows = 2000, 50
 	d := storetest.Migrated(t)
 	s, ctx := d.Open(t), t.Context()
@@ -368,6 +380,7 @@ func TestReconnect_ScansNoTable(t *testing.T) {
 	d.Exec(t, `INSERT INTO fairlead_continuity SELECT account, 1, 0 FROM fairlead_session`)
 	d.Exec(t, `INSERT INTO fairlead_change (nonce, created, changed) SELECT 1, 1, '{}' FROM fairlead_session`)
 	d.Exec(t, d.Pick("ANALYZE TABLE fairlead_account, fairlead_agent, fairlead_session, fairlead_change", "ANALYZE"))
+	loadTableDefinitions(t, d)
 	d.SQL.SetMaxIdleConns(0) // PostgreSQL publishes the counters of a session when it ends.
 	must.Eventually(t, time.Minute, "the setup is counted", func() bool {
 		scanned, err := s.RowsScanned(ctx)

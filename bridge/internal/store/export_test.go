@@ -120,9 +120,6 @@ func (s *Store) CheckConnectionWithTimeout(ctx context.Context, timeout time.Dur
 }
 
 // RowsScanned limits the store to one connection, and returns how many rows that connection has read by scans.
-//
-// MySQL 8 also counts the rows of its data dictionary, for each table whose definition it has to load again.
-// The tables of parallel tests evict those definitions, so a test with a low limit must run alone.
 func (s *Store) RowsScanned(ctx context.Context) (total int, err error) {
 	s.db.SetMaxOpenConns(1)
 	if s.isPostgres() {

@@ -11,7 +11,7 @@ import (
 
 // Statistics from a small table make the index of a bridge's sessions look selective.
 func TestSessionQueries_ScanNoOtherSessions(t *testing.T) {
-	// This test runs alone. See RowsScanned.
+	t.Parallel()
 	d := storetest.Migrated(t)
 	s := d.Open(t)
 	ctx := t.Context()
