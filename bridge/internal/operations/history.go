@@ -27,8 +27,8 @@ const (
 	// pruneInterval is how often expired rows are deleted, and maxPruneRows limits each delete statement.
 	pruneInterval = 10 * time.Minute
 	maxPruneRows  = 5000
-	// maxWriteRetryDelay caps the backoff while the database is unavailable. flushTimeout limits the final write at
-	// shutdown.
+	// maxWriteRetryDelay caps the backoff while the database is unavailable. flushTimeout limits how long
+	// writes continue after a shutdown begins.
 	maxWriteRetryDelay = time.Minute
 	flushTimeout       = 2 * time.Second
 )
@@ -177,16 +177,21 @@ func (e *operationRecord) timeline() (sent, started, done time.Duration) {
 
 // Run writes queued rows until ctx is done, and then flushes the queue.
 func (h *History) Run(ctx context.Context) error {
+	// A shutdown must not cancel a write. The database may still complete it after the flush, and the row of a
+	// mutation's start would then replace the row with its outcome.
+	writeCtx, cancelWrites := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancelWrites()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(flushTimeout, cancelWrites) })()
 	pruneTicker := time.NewTicker(pruneInterval)
 	defer pruneTicker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			h.flush(ctx, nil)
+			h.flush(writeCtx, nil)
 			return nil
 		case <-h.queue.rowsAvailable:
-			if batch := h.collectBatch(ctx); len(batch) > 0 && !h.writeWithRetry(ctx, batch) {
-				h.flush(ctx, batch)
+			if batch := h.collectBatch(ctx); len(batch) > 0 && !h.writeWithRetry(ctx, writeCtx, batch) {
+				h.flush(writeCtx, batch)
 				return nil
 			}
 		case <-pruneTicker.C:
@@ -195,15 +200,13 @@ func (h *History) Run(ctx context.Context) error {
 	}
 }
 
-// flush writes the remaining rows at shutdown, for at most flushTimeout.
+// flush writes the remaining rows at shutdown, until ctx is done.
 func (h *History) flush(ctx context.Context, batch []queuedRow) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
-	defer cancel()
 	for {
 		if batch = h.queue.fillBatch(batch); len(batch) == 0 {
 			return
 		}
-		if !h.writeWithRetry(ctx, batch) {
+		if !h.writeWithRetry(ctx, ctx, batch) {
 			h.log.Warn("the most recent operations were not saved to the history before the bridge stopped",
 				"operations", len(batch)+h.queue.len())
 			return
@@ -247,10 +250,11 @@ func (h *History) collectBatch(ctx context.Context) []queuedRow {
 	return batch
 }
 
-// writeWithRetry retries until the batch is stored or ctx is done. It reports whether the batch was stored.
-func (h *History) writeWithRetry(ctx context.Context, batch []queuedRow) bool {
+// writeWithRetry retries until the batch is stored or ctx is done. Only writeCtx cancels a write that has begun. It
+// reports whether the batch was stored.
+func (h *History) writeWithRetry(ctx, writeCtx context.Context, batch []queuedRow) bool {
 	for wait := time.Second; ; wait = min(2*wait, maxWriteRetryDelay) {
-		err := h.writeBatch(ctx, batch)
+		err := h.writeBatch(writeCtx, batch)
 		switch {
 		case err == nil:
 			if n := h.DroppedRowCount() - h.loggedDropCount; n > 0 {
