@@ -140,11 +140,12 @@ func (t *Tree) CopyTo(ctx context.Context, dir string) error {
 		return err
 	}
 	for _, name := range names {
-		err := copyFile(filepath.Join(t.Dir, name), filepath.Join(dir, name))
+		from := filepath.Join(t.Dir, name)
+		_, err := os.Stat(from)
 		if errors.Is(err, fs.ErrNotExist) && t.IsDirty() {
 			continue // The file was deleted, but the deletion is not staged.
 		}
-		if err != nil {
+		if err := copyFile(from, filepath.Join(dir, name)); err != nil {
 			return err
 		}
 	}

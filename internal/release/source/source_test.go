@@ -71,6 +71,21 @@ func TestCopyTo_KeepsScriptsExecutable(t *testing.T) {
 	}
 }
 
+func TestCopyTo_ReportsUnwritableTargetOfDirtyTree(t *testing.T) {
+	dir, target := t.TempDir(), t.TempDir()
+	write(t, dir, "kept.go")
+	gittest.CommitAll(t, dir)
+	write(t, dir, "new.go")
+	tree, err := source.Inspect(t.Context(), dir)
+	must.NoError(t, err)
+	// A write through this link fails with the same error as a read of a deleted file.
+	must.NoError(t, os.Symlink("missing/kept.go", filepath.Join(target, "kept.go")))
+
+	if err := tree.CopyTo(t.Context(), target); err == nil {
+		t.Error("got no error, although kept.go was not copied")
+	}
+}
+
 func TestTree_ReportsUncommittedChanges(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "deleted.go", "kept.go")
