@@ -29,6 +29,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent"
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/internal/testing/grpctest"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -429,14 +430,7 @@ func (p *clusterFixture) startAgent(t *testing.T, kubeconfig string,
 	}
 	server := grpc.NewServer(grpc.MaxRecvMsgSize(link.MaxFrameBytes))
 	agentv1.RegisterAgentServiceServer(server, bridge)
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(listener) }()
-	t.Cleanup(func() {
-		server.Stop()
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
-	})
+	grpctest.Serve(t, server, listener)
 	proxy := startRecordingProxy(t, listener.Addr().String())
 	file := filepath.Join(t.TempDir(), "armory-agent.yml")
 	content := fmt.Sprintf(

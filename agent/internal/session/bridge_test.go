@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/fairlead/fairlead/internal/testing/grpctest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
@@ -70,14 +71,7 @@ func newFakeBridge(t *testing.T) *fakeBridge {
 		peers: map[string]*fakeSession{}}
 	server := grpc.NewServer(grpc.WaitForHandlers(true), grpc.MaxRecvMsgSize(link.MaxFrameBytes))
 	agentv1.RegisterAgentServiceServer(server, b)
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(listener) }()
-	t.Cleanup(func() {
-		server.Stop()
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
-	})
+	grpctest.Serve(t, server, listener)
 	return b
 }
 

@@ -27,6 +27,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/grpctest"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -160,8 +161,7 @@ func (w *fixture) serve() {
 	}
 	server := grpc.NewServer(grpc.WaitForHandlers(true))
 	w.service.Register(server)
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(listener) }()
+	stopServer := grpctest.Serve(w.t, server, listener)
 	w.conn, err = grpc.NewClient(listener.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		w.t.Fatal(err)
@@ -170,10 +170,7 @@ func (w *fixture) serve() {
 		if err := w.conn.Close(); err != nil {
 			w.t.Error(err)
 		}
-		server.Stop()
-		if err := <-served; err != nil {
-			w.t.Error(err)
-		}
+		stopServer()
 		w.service.Close()
 		if list := w.service.Sessions(); len(list) != 0 {
 			w.t.Errorf("sessions are left: %v", list)

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/internal/testing/grpctest"
 	"github.com/fairlead/fairlead/proto/compress"
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -67,8 +68,7 @@ func newAnonymousClient(t *testing.T, s *Service, payload precompressed) agentv1
 	}
 	server := grpc.NewServer(grpc.WaitForHandlers(true), grpc.MaxRecvMsgSize(5<<20))
 	s.Register(server)
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(listener) }()
+	stopServer := grpctest.Serve(t, server, listener)
 	conn, err := grpc.NewClient(listener.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithCompressor(payload)) //nolint:staticcheck // the one way to send what was packed before
 	if err != nil {
@@ -76,10 +76,7 @@ func newAnonymousClient(t *testing.T, s *Service, payload precompressed) agentv1
 	}
 	t.Cleanup(func() {
 		_ = conn.Close()
-		server.Stop()
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
+		stopServer()
 		s.Close()
 	})
 	return agentv1.NewAgentServiceClient(conn)

@@ -26,6 +26,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/grpctest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
@@ -139,14 +140,10 @@ func (n *testBridge) listen(address string) {
 	relays := peer.NewServer(n.router, n.directory, func(string) (live, pending []string) { return nil, nil },
 		nil, nil, nil)
 	peerv1.RegisterPeerServiceServer(server, relays)
-	resultCh := make(chan error, 1)
-	go func() { resultCh <- server.Serve(listener) }()
+	stop := grpctest.Serve(n.t, server, listener)
 	n.stopServer = sync.OnceFunc(func() {
-		server.Stop()
+		stop()
 		relays.Close()
-		if err := <-resultCh; err != nil {
-			n.t.Error(err)
-		}
 	})
 	n.t.Cleanup(n.stopServer)
 }
