@@ -68,6 +68,18 @@ func (h *countedHub) awaitSessionsOnAllBridges(count int) {
 	}
 }
 
+// awaitTokenPolls returns after every bridge has read the tokens that the fixtures created. A bridge records a token's
+// use at the end of a poll.
+func (h *countedHub) awaitTokenPolls() {
+	for _, bridge := range h.bridges {
+		_, err := bridge.tokens.Authenticate(h.t.Context(), bridge.token)
+		must.NoError(h.t, err)
+	}
+	h.bridges[0].waitFor("every bridge has polled the tokens", func() bool {
+		return h.db.CountRows(h.t, "fairlead_token", "last_used > 0") == len(h.bridges)
+	})
+}
+
 // moveAgent returns the statements of a reconnect in which every bridge polls between the two sessions.
 func (h *countedHub) moveAgent(from, to *fixture) []string {
 	h.db.Exec(h.t, "UPDATE fairlead_session SET since = since - ?", (30 * time.Minute).Milliseconds())
@@ -94,6 +106,7 @@ func TestReconnect_StaysWithinStatementBudget(t *testing.T) {
 	t.Parallel()
 	const bridgeCount, maxStatements = 6, 25 // docs/design/change-log.md lists the statements.
 	h := newCountedHub(t, bridgeCount)
+	h.awaitTokenPolls()
 
 	// Periodic maintenance can only add statements, so the cheapest reconnect counts.
 	for i := range bridgeCount - 1 {
