@@ -177,11 +177,14 @@ func (e *operationRecord) timeline() (sent, started, done time.Duration) {
 
 // Run writes queued rows until ctx is done, and then flushes the queue.
 func (h *History) Run(ctx context.Context) error {
-	// A shutdown must not cancel a write. The database may still complete it after the flush, and the row of a
-	// mutation's start would then replace the row with its outcome.
+	// Give the write in progress time to finish at shutdown. The database could complete a canceled write after the
+	// flush, and so reset the outcome of a finished mutation to "running".
 	writeCtx, cancelWrites := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancelWrites()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(flushTimeout, cancelWrites) })()
+	startFlushTimer := func() { time.AfterFunc(flushTimeout, cancelWrites) }
+	unregister := context.AfterFunc(ctx, startFlushTimer)
+	defer unregister()
+
 	pruneTicker := time.NewTicker(pruneInterval)
 	defer pruneTicker.Stop()
 	for {

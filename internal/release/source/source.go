@@ -142,8 +142,8 @@ func (t *Tree) CopyTo(ctx context.Context, dir string) error {
 	for _, name := range names {
 		from := filepath.Join(t.Dir, name)
 		_, err := os.Stat(from)
-		if errors.Is(err, fs.ErrNotExist) && t.IsDirty() {
-			continue // The file was deleted, but the deletion is not staged.
+		if isUnstagedDeletion := errors.Is(err, fs.ErrNotExist) && t.IsDirty(); isUnstagedDeletion {
+			continue
 		}
 		if err := copyFile(from, filepath.Join(dir, name)); err != nil {
 			return err
