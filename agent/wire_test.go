@@ -3,7 +3,6 @@ package agent_test
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,14 +12,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"golang.org/x/net/http2"
-	"golang.org/x/net/http2/hpack"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/encoding"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -32,265 +27,11 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/grpctest"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
-	"github.com/fairlead/fairlead/proto/cats"
-	"github.com/fairlead/fairlead/proto/compress"
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 	"github.com/fairlead/fairlead/testenv"
 )
-
-// recordingProxy is a TCP proxy between an agent and its bridge that records every byte that the agent sends.
-type recordingProxy struct {
-	listener net.Listener
-	target   string
-
-	mu    sync.Mutex
-	sent  [][]byte // One entry for each connection.
-	conns []net.Conn
-	wg    sync.WaitGroup
-}
-
-func startRecordingProxy(t *testing.T, target string) *recordingProxy {
-	t.Helper()
-	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &recordingProxy{listener: listener, target: target}
-	r.wg.Go(r.serve)
-	t.Cleanup(func() {
-		_ = listener.Close()
-		r.mu.Lock()
-		for _, c := range r.conns {
-			_ = c.Close()
-		}
-		r.mu.Unlock()
-		r.wg.Wait()
-	})
-	return r
-}
-
-func (r *recordingProxy) serve() {
-	for {
-		agentConn, err := r.listener.Accept()
-		if err != nil {
-			return
-		}
-		bridgeConn, err := (&net.Dialer{}).DialContext(context.Background(), "tcp", r.target)
-		if err != nil {
-			_ = agentConn.Close()
-			continue
-		}
-		r.mu.Lock()
-		n := len(r.sent)
-		r.sent = append(r.sent, nil)
-		r.conns = append(r.conns, agentConn, bridgeConn)
-		r.mu.Unlock()
-		r.wg.Go(func() { _, _ = io.Copy(agentConn, bridgeConn); _ = agentConn.Close() })
-		r.wg.Go(func() {
-			defer func() { _ = bridgeConn.Close() }()
-			buffer := make([]byte, 64<<10)
-			for {
-				count, err := agentConn.Read(buffer)
-				r.mu.Lock()
-				r.sent[n] = append(r.sent[n], buffer[:count]...)
-				r.mu.Unlock()
-				if err != nil {
-					return
-				}
-				if _, err := bridgeConn.Write(buffer[:count]); err != nil {
-					return
-				}
-			}
-		})
-	}
-}
-
-// decodedTraffic returns everything that the agent sent: the raw bytes, the decoded headers and the decompressed
-// messages.
-func (r *recordingProxy) decodedTraffic(t *testing.T) []byte {
-	t.Helper()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var all bytes.Buffer
-	for _, sent := range r.sent {
-		all.Write(sent)
-		rest, found := bytes.CutPrefix(sent, []byte(http2.ClientPreface))
-		if !found {
-			t.Fatal("the traffic is not HTTP/2")
-		}
-		framer := http2.NewFramer(io.Discard, bytes.NewReader(rest))
-		framer.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
-		streams := map[uint32][]byte{}
-		for {
-			frame, err := framer.ReadFrame()
-			if err != nil {
-				break // The last frame may be truncated.
-			}
-			switch f := frame.(type) {
-			case *http2.DataFrame:
-				streams[f.StreamID] = append(streams[f.StreamID], f.Data()...)
-			case *http2.MetaHeadersFrame:
-				for _, h := range f.Fields {
-					fmt.Fprintln(&all, h.Name, h.Value)
-				}
-			}
-		}
-		for _, messages := range streams {
-			for len(messages) >= 5 {
-				length := int(binary.BigEndian.Uint32(messages[1:5]))
-				if len(messages) < 5+length {
-					break
-				}
-				all.Write(decompress(t, messages[0] == 1, messages[5:5+length]))
-				all.WriteByte('\n')
-				messages = messages[5+length:]
-			}
-		}
-	}
-	return all.Bytes()
-}
-
-func decompress(t *testing.T, compressed bool, message []byte) []byte {
-	t.Helper()
-	if !compressed {
-		return message
-	}
-	r, err := encoding.GetCompressor(compress.Name).Decompress(bytes.NewReader(message))
-	if err != nil {
-		t.Fatal("a message is compressed by something that this test cannot undo: ", err)
-	}
-	defer func() { _ = r.(io.Closer).Close() }()
-	text, err := io.ReadAll(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return text
-}
-
-// fakeBridge is a scripted bridge with an empty cache, which requests every object that the agent offers.
-type fakeBridge struct {
-	agentv1.UnimplementedAgentServiceServer
-
-	policy *linkv1.CachePolicy
-	// maxBodyBytes is the largest row body that the bridge accepts.
-	maxBodyBytes uint32
-	// sendsSurvey makes the bridge report its empty cache, as a real bridge does. acceptsDigests makes it report every
-	// digest as equal.
-	sendsSurvey, acceptsDigests bool
-	// mu guards counts, which counts the received rows and digests by key.
-	mu     sync.Mutex
-	counts map[string]int
-}
-
-func (b *fakeBridge) Session(stream agentv1.AgentService_SessionServer) error {
-	send := func(f *linkv1.SessionDown) { _ = stream.Send(f) }
-	for {
-		frame, err := stream.Recv()
-		if err != nil {
-			return nil //nolint:nilerr // the agent has gone
-		}
-		switch f := frame.GetFrame().(type) {
-		case *linkv1.SessionUp_Hello:
-			send(&linkv1.SessionDown{
-				Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{Capability: uint32(link.Current),
-					CatsFormat: cats.Format, Bridge: "greedy",
-					SessionSecret: "secret", HeartbeatIntervalMs: 15_000, SilenceMs: 60_000, InventoryCredit: 1 << 30,
-					MaximumBodyBytes: b.maxBodyBytes}}})
-			for _, a := range f.Hello.GetAccounts() {
-				send(&linkv1.SessionDown{
-					Frame: &linkv1.SessionDown_Verdict{Verdict: &linkv1.AccountVerdict{Account: a.GetName(),
-						Accepted: true, Cache: b.policy}}})
-				send(&linkv1.SessionDown{
-					Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{Account: a.GetName(), Epoch: 1}}})
-				if b.sendsSurvey {
-					send(&linkv1.SessionDown{
-						Frame: &linkv1.SessionDown_Survey{Survey: &linkv1.Survey{Account: a.GetName(), Epoch: 1}}})
-				}
-			}
-		case *linkv1.SessionUp_Heartbeat:
-			send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Heartbeat{Heartbeat: f.Heartbeat}})
-		case *linkv1.SessionUp_Goodbye:
-			return nil
-		}
-	}
-}
-
-func (b *fakeBridge) Inventory(stream agentv1.AgentService_InventoryServer) error {
-	for {
-		f, err := stream.Recv()
-		if err != nil {
-			return nil //nolint:nilerr // the agent has gone
-		}
-		account, epoch := f.GetAccount(), f.GetEpoch()
-		var responses []*linkv1.InventoryDown
-		if page := f.GetPage(); page != nil && len(page.GetEntries()) > 0 {
-			want := &linkv1.Want{Account: account, Epoch: epoch, Group: page.GetGroup()}
-			for _, e := range page.GetEntries() {
-				want.Keys = append(want.Keys, e.GetKey())
-			}
-			responses = append(responses, &linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Want{Want: want}})
-		}
-		if d := f.GetDigest(); d != nil {
-			// Only the first digest of a group differs, so that the resync is not repeated.
-			b.mu.Lock()
-			name := account + " " + d.GetGroup().String()
-			b.counts[name]++
-			repeated := b.counts[name] > 1
-			b.mu.Unlock()
-			responses = append(responses,
-				&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{Verdict: &linkv1.Verdict{Account: account,
-					Epoch: epoch, Seq: f.GetSeq(),
-					Group: d.GetGroup(), Equal: repeated || b.acceptsDigests}}})
-		}
-		for _, c := range f.GetBatch().GetChanges() {
-			if row := c.GetPutRow(); row != nil {
-				b.mu.Lock()
-				b.counts[account+" "+row.GetKey().GetType()+" "+row.GetKey().GetScope()+"/"+row.GetKey().GetName()]++
-				b.mu.Unlock()
-			}
-		}
-		responses = append(responses,
-			&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Ack{Ack: &linkv1.Ack{Account: account, Epoch: epoch,
-				Seq: f.GetSeq()}}})
-		for _, a := range responses {
-			if err := stream.Send(a); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-func (b *fakeBridge) Operations(stream agentv1.AgentService_OperationsServer) error {
-	<-stream.Context().Done()
-	return nil
-}
-
-// hasObject reports whether the bridge has received an account's object.
-func (b *fakeBridge) hasObject(account string, typ cats.Type, path string) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.counts[account+" "+string(typ)+" "+path] > 0
-}
-
-// objectCount returns the number of objects of a kind that the bridge has received.
-func (b *fakeBridge) objectCount(account string, typ cats.Type) (n int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for name := range b.counts {
-		if strings.HasPrefix(name, account+" "+string(typ)+" ") {
-			n++
-		}
-	}
-	return n
-}
-
-func (b *fakeBridge) digestCount(account, typ string) int {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.counts[account+" "+(&linkv1.Group{Type: typ}).String()]
-}
 
 // clusterFixture creates objects in a test namespace.
 type clusterFixture struct {
