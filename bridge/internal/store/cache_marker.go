@@ -72,4 +72,5 @@ func (s *Store) ExistingTables(ctx context.Context, names []string) (map[string]
 	return existing, nil
 }
 
+// isMarkerTable also matches the table in which the plugin records the moved accounts, whose type has the same prefix.
 func isMarkerTable(name string) bool { return strings.Contains(name, "_"+string(MarkerType)) }

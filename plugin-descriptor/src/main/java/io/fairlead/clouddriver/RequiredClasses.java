@@ -23,6 +23,7 @@ final class RequiredClasses {
       "com.netflix.spinnaker.cats.agent.CacheResult",
       "com.netflix.spinnaker.cats.agent.CachingAgent",
       "com.netflix.spinnaker.cats.cache.CacheData",
+      "com.netflix.spinnaker.cats.cache.DefaultCacheData",
       "com.netflix.spinnaker.cats.provider.Provider",
       "com.netflix.spinnaker.cats.provider.ProviderCache",
       "com.netflix.spinnaker.cats.provider.ProviderRegistry",

@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver.accounts;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import com.netflix.spinnaker.cats.provider.ProviderCache;
 import com.netflix.spinnaker.credentials.Credentials;
 import com.netflix.spinnaker.credentials.definition.AbstractCredentialsLoader;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
@@ -13,6 +14,7 @@ import io.fairlead.clouddriver.core.Settings;
 import io.fairlead.clouddriver.core.SplitService;
 import java.nio.file.Path;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
@@ -118,11 +120,20 @@ public final class AccountHooks {
 
   private AccountReloader createReloader() {
     AccountSource source = (AccountSource) beans.getBean(SOURCE_BEAN);
+    MovedAccounts moved = new MovedAccounts(watcher(), new MovedAccountStore(this::findCache, this::findSqlContext));
     AccountReloader reloader = new AccountReloader(watcher(), source, clouddriverAccounts::loader,
         clouddriverAccounts::parser, Clouddriver::loadNamespaces, parser -> checkCommands(source, parser),
-        clouddriverAccounts::explainRejection);
+        clouddriverAccounts::explainRejection, moved::sync);
     selfCheck.addSection(() -> selfCheck.error() == null ? reloader.unloaded.toMessage(System.nanoTime()) : Map.of());
     return reloader;
+  }
+
+  private Optional<ProviderCache> findCache() {
+    return clouddriver.hasCache() ? Optional.ofNullable(clouddriver.providerCache()) : Optional.empty();
+  }
+
+  private Optional<Object> findSqlContext() {
+    return selfCheck.usesSqlCache() ? findCache().map(Clouddriver::sqlContext) : Optional.empty();
   }
 
   /** Withholds all agent accounts if their commands would bypass the plugin. */

@@ -35,6 +35,7 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
   private final Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parserSupplier;
   private final Consumer<Credentials> namespaceLoader;
   private final Consumer<CredentialsParser<CredentialsDefinition, Credentials>> startupCheck;
+  private final Runnable syncMovedAccounts;
   private final Thread thread = new Thread(this, "fairlead-reloader");
   private volatile boolean stopped;
 
@@ -52,7 +53,8 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
       Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parserSupplier,
       Consumer<Credentials> namespaceLoader,
       Consumer<CredentialsParser<CredentialsDefinition, Credentials>> startupCheck,
-      Function<CredentialsDefinition, String> rejectionReason) {
+      Function<CredentialsDefinition, String> rejectionReason, Runnable syncMovedAccounts) {
+    this.syncMovedAccounts = syncMovedAccounts;
     this.unloaded = new UnloadedAccounts(accounts);
     this.rejectionReason = rejectionReason;
     this.startupCheck = startupCheck;
@@ -66,8 +68,24 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
   /** Starts the background thread. Clouddriver has finished its initial load at this point. */
   @Override
   public void afterSingletonsInstantiated() {
+    if (accounts.hasStartedWithoutList()) {
+      loadBuiltInAccounts();
+    }
     thread.setDaemon(true);
     thread.start();
+  }
+
+  /**
+   * Loads the built-in accounts that have not moved, before Clouddriver opens its port. The initial load omitted all of
+   * them, because the record of moved accounts is in the cache, which may not exist until all beans do.
+   */
+  private void loadBuiltInAccounts() {
+    syncMovedAccounts.run();
+    try {
+      loaderSupplier.get().load();
+    } catch (RuntimeException | LinkageError e) {
+      log.error("Fairlead: failed to load the built-in accounts; retrying in the background", e);
+    }
   }
 
   @Override
@@ -112,6 +130,7 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
         unloaded.listError = "the last reload failed with " + e.getClass().getName();
         log.error("Fairlead: failed to reload accounts; retrying in {}s", RETRY_INTERVAL.toSeconds(), e);
       }
+      syncMovedAccounts.run();
     }
   }
 

@@ -17,11 +17,22 @@ public final class AccountSnapshot {
   public final Map<String, JsonNode> accounts;
   private final Capture capture;
   private final Set<String> pending;
+  /** The accounts that have moved according to {@link MovedAccounts}, or null if they are unknown. */
+  private final Set<String> moved;
 
-  AccountSnapshot(Map<String, JsonNode> accounts, Capture capture, Set<String> pending) {
+  AccountSnapshot(Map<String, JsonNode> accounts, Capture capture, Set<String> pending, Set<String> moved) {
     this.accounts = accounts;
     this.capture = capture;
     this.pending = new TreeSet<>(pending);
+    this.moved = moved;
+  }
+
+  /** Reports whether Clouddriver may load its own definition of an account, because that is known not to have moved. */
+  boolean allowsBuiltIn(String name) {
+    if (moved == null) {
+      return false;
+    }
+    return !moved.contains(name) && !isAgentAccount(name);
   }
 
   /** Reports whether agents serve this built-in account or are about to. */

@@ -91,7 +91,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
     for (CredentialsDefinition account : configuredAccounts) {
       if (names.contains(account.getName())) {
         warnOnce("Fairlead: account \"{}\" in Clouddriver's configuration is replaced by the agent account with the same name{}", account.getName(), "");
-      } else if (withheld || !snapshot.isAgentAccount(account.getName())) {
+      } else if (snapshot.allowsBuiltIn(account.getName())) {
         all.add(account);
       }
     }

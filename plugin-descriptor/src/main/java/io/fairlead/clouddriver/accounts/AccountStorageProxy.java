@@ -33,8 +33,8 @@ import org.springframework.util.ClassUtils;
  * Wraps Clouddriver's repository of stored accounts. Writes and deletes pass through unchanged, and then the bridge is
  * notified to read the stored account. The notification is only a hint, because the bridge also scans periodically.
  *
- * <p>Agent accounts and pending accounts are hidden from Clouddriver's loader. An account is pending if it is new and
- * its name matches the bridge's capture, until the bridge lists or rejects it.
+ * <p>Agent accounts, moved accounts and pending accounts are hidden from Clouddriver's loader. An account is pending if
+ * it is new and its name matches the bridge's capture, until the bridge lists or rejects it.
  *
  * <p>A background thread retries failed notifications. It also reports the accounts of other sources, and credentials
  * that only Clouddriver can read.
@@ -196,7 +196,7 @@ final class AccountStorageProxy implements BeanFactoryAware, SmartInitializingSi
     for (Object listed : stored) {
       Object definition = listed;
       String name = ((CredentialsDefinition) definition).getName();
-      if (snapshot.isAgentAccount(name)) {
+      if (!snapshot.allowsBuiltIn(name)) {
         continue;
       }
       if (isSealed(definition)) {

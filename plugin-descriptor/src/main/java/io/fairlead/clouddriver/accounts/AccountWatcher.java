@@ -15,6 +15,7 @@ import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
@@ -24,6 +25,7 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.springframework.beans.factory.DisposableBean;
@@ -57,7 +59,9 @@ public final class AccountWatcher implements DisposableBean, Runnable {
   private long version; // Increases whenever Clouddriver must reload its accounts.
   private Capture capture = Capture.EMPTY;
   private final Set<String> pending = new TreeSet<>(); // Stored accounts that await the bridge's takeover.
+  private Set<String> moved; // See setMovedAccounts. Null until that call or the first complete list.
   private boolean startupWaitDone; // Startup has already waited for the first list.
+  private boolean startupTimedOut;
   private boolean complete; // This process has received at least one complete list.
   private boolean connected;
   private String problem = "no response from the bridge yet";
@@ -111,7 +115,7 @@ public final class AccountWatcher implements DisposableBean, Runnable {
       return slot[0];
     }
     synchronized (lock) {
-      AccountSnapshot current = new AccountSnapshot(accounts, capture, pending);
+      AccountSnapshot current = new AccountSnapshot(accounts, capture, pending, moved);
       if (slot != null) {
         slot[0] = current;
       }
@@ -199,6 +203,31 @@ public final class AccountWatcher implements DisposableBean, Runnable {
     saveState();
   }
 
+  /** Hides the built-in accounts with these names until the next complete list. It has no effect with such a list. */
+  void setMovedAccounts(Set<String> names) {
+    synchronized (lock) {
+      if (problem == null || names.equals(moved)) {
+        return;
+      }
+      List<String> unavailable = names.stream().filter(builtIn.kubernetesNames()::contains).sorted()
+          .collect(Collectors.toList());
+      if (!unavailable.isEmpty()) {
+        log.warn("Fairlead: these accounts have moved to agents, and are unavailable until the bridge responds: {}",
+            unavailable);
+      }
+      moved = names;
+      version++;
+      lock.notifyAll();
+    }
+  }
+
+  /** Reports whether Clouddriver's first load ran without a complete list. */
+  boolean hasStartedWithoutList() {
+    synchronized (lock) {
+      return startupTimedOut;
+    }
+  }
+
   /** Returns the current problem with the bridge, or null if the bridge is healthy. */
   public String problem() {
     synchronized (lock) {
@@ -236,6 +265,7 @@ public final class AccountWatcher implements DisposableBean, Runnable {
         // The loop condition waits.
       }
       if (!complete) {
+        startupTimedOut = true;
         log.error("Fairlead: did not receive a complete account list within {}s ({}); "
             + "starting with the {} last known accounts and loading the rest when the list arrives",
             timeout.toSeconds(), problem, accounts.size());
@@ -354,7 +384,11 @@ public final class AccountWatcher implements DisposableBean, Runnable {
           : "the bridge has not loaded all accounts yet (it has just started, or its database is unavailable)";
       boolean firstComplete = listComplete && !complete;
       complete |= listComplete;
-      if (!next.equals(accounts) || firstComplete || captureChanged) {
+      boolean movedChanged = listComplete && !Set.of().equals(moved);
+      if (movedChanged) {
+        moved = Set.of(); // The list decides now.
+      }
+      if (!next.equals(accounts) || firstComplete || captureChanged || movedChanged) {
         log.info("Fairlead: received {} accounts (revision {}, {}), previously {}", next.size(),
             list.path("revision").asText(), listComplete ? "complete" : "incomplete", accounts.size());
         accounts = next;

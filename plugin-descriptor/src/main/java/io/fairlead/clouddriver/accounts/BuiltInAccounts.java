@@ -15,6 +15,7 @@ import java.util.EnumMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
@@ -67,6 +68,12 @@ final class BuiltInAccounts {
   synchronized CredentialsDefinition findDefinition(String name) {
     return definitions.values().stream().flatMap(List::stream).map(CredentialsDefinition.class::cast)
         .filter(definition -> name.equals(definition.getName())).findFirst().orElse(null);
+  }
+
+  /** Returns the names of all Kubernetes accounts, including those that agents replace. */
+  synchronized Set<String> kubernetesNames() {
+    return definitions.values().stream().flatMap(List::stream).map(CredentialsDefinition.class::cast)
+        .map(CredentialsDefinition::getName).filter(Objects::nonNull).collect(Collectors.toSet());
   }
 
   /** Signals that the owners of names may have changed. */

@@ -6,6 +6,7 @@
  * <ul>
  *   <li>Only a complete list from the bridge removes an account. A lost connection never does.
  *   <li>Loads are serialized, and each uses one snapshot, so an account that changes its owner is never missing.
+ *   <li>Clouddriver loads a built-in Kubernetes account only if that account is known not to have moved to an agent.
  *   <li>A tentative account of the bridge never replaces a built-in account.
  *   <li>Agent accounts and groups have credentials that reach no cluster.
  *   <li>The credentials of built-in accounts go only to the bridge, and only for the accounts that it requests.

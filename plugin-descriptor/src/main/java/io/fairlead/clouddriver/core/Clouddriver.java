@@ -27,7 +27,7 @@ import org.springframework.util.ClassUtils;
  *          clouddriver  JobExecutor, JobRequest, JobResult, JobExecutionException, ReaderConsumer, AtomicOperation,
  *                       OperationEvent, Task, Status, TaskRepository, JobProvider, JobStatus, JobState, DefaultTask
  *          cats         Provider, ProviderRegistry, ProviderCache, Agent, CachingAgent, AgentDataType, AgentExecution,
- *                       CacheResult, CacheData, Cache
+ *                       CacheResult, CacheData, DefaultCacheData, Cache
  *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment, ProxyFactory,
  *                       RequestContextHolder, RequestAttributes, BeanUtils
  *          others       Jackson's ObjectMapper, slf4j with its MDC, jOOQ's DSLContext and execute listeners, OkHttp,
@@ -214,6 +214,16 @@ public final class Clouddriver {
   /** Returns the cache of the Kubernetes provider. */
   public ProviderCache providerCache() {
     return beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME);
+  }
+
+  /** Returns the SqlCache behind a provider's cache. */
+  public static Object sqlCache(ProviderCache cache) {
+    return Reflection.readField(cache, "backingStore");
+  }
+
+  /** Returns the jOOQ DSLContext of a provider's SQL cache. */
+  public static Object sqlContext(ProviderCache cache) {
+    return Reflection.readField(sqlCache(cache), "jooq");
   }
 
   public boolean hasCache() {

@@ -91,11 +91,10 @@ public final class ReadHooks {
 
   /** Returns the database of the SQL cache. */
   private static CacheDatabase findDatabase(Clouddriver clouddriver) {
-    Object cache = Reflection.readField(clouddriver.providerCache(), "backingStore");
-    Object names = Reflection.readField(cache, "sqlNames");
+    Object names = Reflection.readField(Clouddriver.sqlCache(clouddriver.providerCache()), "sqlNames");
     Method rowTable = ClassUtils.getMethod(names.getClass(), "resourceTableName", String.class);
     Method linkTable = ClassUtils.getMethod(names.getClass(), "relTableName", String.class);
-    DSLContext jooq = (DSLContext) Reflection.readField(cache, "jooq");
+    DSLContext jooq = (DSLContext) Clouddriver.sqlContext(clouddriver.providerCache());
     return new CacheDatabase(jooq.configuration().connectionProvider(),
         jooq.configuration().dialect().family() == SQLDialect.POSTGRES,
         type -> (String) ReflectionUtils.invokeMethod(rowTable, names, type),

@@ -1,6 +1,6 @@
 /**
  * Adds listeners to Clouddriver's jOOQ contexts, so that other packages can detect a failed query and limit its time.
- * It also sorts the history of tasks on PostgreSQL.
+ * It also sorts the history of tasks on PostgreSQL, and has the rules for queries of the bridges' tables.
  *
  * <p>Invariants:
  * <ul>

@@ -116,6 +116,7 @@ class AccountSourceTest {
     bridge.accountLists.add(FakeBridge.tentativeList("prod"));
     for (Settings settings : List.of(bridge.settings(Duration.ofSeconds(10)), bridge.settings())) {
       AccountWatcher accounts = startWatcher(settings);
+      accounts.setMovedAccounts(Set.of());
       assertEquals(configured, newSource(accounts).getCredentialsDefinitions());
       assertEquals(1, accounts.listAccounts().size());
       assertEquals(List.of(false, false), List.of(accounts.contains("prod"), accounts.isGroup("prod")));
@@ -323,6 +324,8 @@ class AccountSourceTest {
     AccountWatcher accounts = startWatcher(bridge.settings());
     assertEquals(bridge.settings().startTimeout, accounts.startTimeout());
     AccountSource source = newSource(accounts);
+    assertEquals("", names(source), "the account may have moved");
+    accounts.setMovedAccounts(Set.of());
     assertEquals("stock", names(source));
     bridge.start();
     bridge.accountLists.add(FakeBridge.list(true, "a"));
