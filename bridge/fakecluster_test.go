@@ -70,6 +70,8 @@ func (f *fakeClusters) handle(start *linkv1.Start) (string, *linkv1.Failure) {
 		}
 		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "NotFound", Code: 404,
 			Message: fmt.Sprintf("%q not found", op.GetGet().GetName())}
+	case op.GetList() != nil:
+		return `{"kind":"List","items":[]}`, nil
 	case op.GetApply() != nil:
 		manifest := strings.TrimSpace(string(op.GetApply().GetManifests()))
 		var resource struct{ Metadata struct{ Name string } }
