@@ -21,8 +21,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// previousCommit is release 0.5.0.
-const previousCommit = "183abd1e3614a5f33d2000af08418afb556dd6c4"
+// previousCommit is release 0.6.0.
+const previousCommit = "ab6a148cfd71c132c4a016225d80ac034fad7c4c"
 
 // imageTag returns the tag of the images that a CLI installs. It depends on the git tags of the clone.
 func imageTag(t *testing.T, cli string) string {

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	oldVersion = "0.5.0"
-	oldCommit  = "183abd1e3614a5f33d2000af08418afb556dd6c4"
+	oldVersion = "0.6.0"
+	oldCommit  = "ab6a148cfd71c132c4a016225d80ac034fad7c4c"
 	// currentVersion is the version of the test environment's bridges. The other two are builds of known commits.
 	currentVersion = release.Version + "-dev"
 	earlierBuild   = currentVersion + ".20260101000000-g0123456789ab"

@@ -64,7 +64,7 @@ func testTier(unit []string) Plan {
 
 // longCompatTestsPattern selects the compatibility tests that only test-all runs. It includes every test that builds a
 // release between the oldest and the previous one.
-const longCompatTestsPattern = "WithClouddriver|OnPostgres|KeepsGroupsOf030|RequiredSteps_Of050"
+const longCompatTestsPattern = "WithClouddriver|OnPostgres|KeepsGroupsOf030|RequiredSteps_|MixedBridges_"
 
 // ciTier is the part of the gate that follows testTier.
 func ciTier(unit []string, deferred Step) Plan {
