@@ -20,7 +20,7 @@ func (s *Store) SendReadsTo(replica *Store) {
 
 func (s *Store) translatingConnector() driver.Connector {
 	if connector, ok := s.migrationConnector.(postgresConnector); ok {
-		connector.isRaw = false
+		connector.isForMigrations = false
 		return connector
 	}
 	return s.migrationConnector

@@ -50,7 +50,8 @@ func (s *Store) Migrate(ctx context.Context) error {
 	return nil
 }
 
-// slowMigrationWarningDelay is how long a migration runs before a warning is logged. Migrations have no timeout.
+// slowMigrationWarningDelay is how long a migration runs before a warning is logged. Only a migration's wait for a
+// lock has a timeout.
 const slowMigrationWarningDelay = 15 * time.Second
 
 func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
@@ -96,6 +97,8 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 		return permanentError{
 			fmt.Errorf("cannot migrate the fairlead_* tables: %w (the schema does not match this version's migrations); "+
 				"revert any manual changes, or restore these tables and %s from a backup", err, schemaVersionTable)}
+	case IsLockTimeout(err):
+		return fmt.Errorf("cannot migrate the fairlead_* tables until %s ends: %w", longTransaction, err)
 	case err != nil:
 		return fmt.Errorf("cannot migrate the fairlead_* tables: %w", withPostgresFix(err))
 	}
@@ -130,7 +133,7 @@ func (s *Store) completeInterruptedMigration(ctx context.Context, db *sql.DB, fi
 		return err
 	}
 	for _, statement := range upStatements(string(content)) {
-		if _, err := db.ExecContext(ctx, statement); err != nil && !isAlreadyExists(err) {
+		if err := changeSchema(ctx, db, statement); err != nil && !isAlreadyExists(err) {
 			return err
 		}
 	}
@@ -138,6 +141,23 @@ func (s *Store) completeInterruptedMigration(ctx context.Context, db *sql.DB, fi
 	_, err = s.db.ExecContext(ctx, `INSERT INTO `+schemaVersionTable+` (version_id, is_applied) VALUES (?, TRUE)`,
 		migration.Version)
 	return err
+}
+
+// longTransaction describes what holds a lock for which a schema change has timed out.
+const longTransaction = "a backup or another long transaction"
+
+// changeSchema runs a statement on a pool of migration connections. It uses a transaction, because PostgreSQL's lock
+// timeout is set for each transaction.
+func changeSchema(ctx context.Context, db *sql.DB, statement string) error {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	if _, err := tx.ExecContext(ctx, statement); err != nil {
+		_ = tx.Rollback() // The original error is more informative.
+		return err
+	}
+	return tx.Commit()
 }
 
 // upStatements returns the statements of a migration's Up section. Each statement must end at the end of a line, and

@@ -43,7 +43,8 @@ type Store struct {
 	// host and address identify the database, without user and password.
 	host, address string
 	maxIdleConns  int
-	// migrationConnector opens connections that have no read timeout.
+	// migrationConnector opens the connections that change existing tables. They have no read timeout, and wait only
+	// briefly for a table's lock.
 	migrationConnector driver.Connector
 	// isMySQL is true for MySQL and false for MariaDB. Migrate sets it.
 	isMySQL        atomic.Bool
@@ -58,6 +59,15 @@ type Store struct {
 // lockWaitSeconds bounds how long a statement waits for a row lock. An attach waits for the transactions that hold the
 // account's fence, and these are short.
 const lockWaitSeconds = "5"
+
+// These timeouts bound how long a schema change waits for a table's lock, which a backup holds until it ends. All later
+// queries of the table queue behind the waiting change, including those of Clouddriver's plugin.
+const (
+	mysqlSchemaLockWaitSeconds = "1"
+	// postgresSchemaLockTimeout exceeds the default deadlock_timeout, after which the server cancels an autovacuum that
+	// holds the lock.
+	postgresSchemaLockTimeout = "1500ms"
+)
 
 // waitTimeoutSeconds is how long the server waits for a connection's next statement. It does not limit running
 // statements. If a bridge's host disappears during a transaction, the transaction's rows stay locked until this timeout
@@ -125,6 +135,7 @@ func openMySQL(opts Options) (*Store, error) {
 	}
 	migrationCfg := cfg.Clone()
 	migrationCfg.ReadTimeout = 0
+	migrationCfg.Params["lock_wait_timeout"] = mysqlSchemaLockWaitSeconds
 	migrationConnector, err := mysql.NewConnector(migrationCfg)
 	if err != nil {
 		return nil, fmt.Errorf("database DSN: %w", err)

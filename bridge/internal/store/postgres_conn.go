@@ -131,6 +131,22 @@ func (c postgresConn) explain(err error) error {
 	return withPostgresFix(err)
 }
 
+// postgresMigrationConn is a connection that neither translates statements nor limits their duration. Its transactions
+// wait only briefly for locks, so a migration must not use goose's NO TRANSACTION.
+type postgresMigrationConn struct{ *stdlib.Conn }
+
+// BeginTx implements driver.ConnBeginTx.
+func (c postgresMigrationConn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
+	tx, err := c.Conn.BeginTx(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.ExecContext(ctx, "SET LOCAL lock_timeout = '"+postgresSchemaLockTimeout+"'", nil); err != nil {
+		return nil, errors.Join(err, tx.Rollback())
+	}
+	return tx, nil
+}
+
 // lostConnectionError is the error of a statement that had no effect. It makes database/sql use another connection.
 type lostConnectionError struct{ error }
 

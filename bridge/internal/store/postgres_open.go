@@ -31,7 +31,7 @@ func openPostgres(opts Options) (*Store, error) {
 		}
 	}
 	migrationConnector := connector
-	migrationConnector.isRaw = true
+	migrationConnector.isForMigrations = true
 	s := newStore(opts, connector, migrationConnector, net.JoinHostPort(cfg.Host, strconv.Itoa(int(cfg.Port))),
 		cfg.Database)
 	s.dialect = cats.PostgreSQL
@@ -43,8 +43,8 @@ type postgresConnector struct {
 	dsn      string
 	password func() (string, error)
 	trusted  *certfile.Pool
-	// isRaw selects connections that neither translate statements nor time out.
-	isRaw bool
+	// isForMigrations selects postgresMigrationConn instead of postgresConn.
+	isForMigrations bool
 }
 
 func (postgresConnector) Driver() driver.Driver { return stdlib.GetDefaultDriver() }
@@ -65,8 +65,8 @@ func (c postgresConnector) Connect(ctx context.Context) (driver.Conn, error) {
 		_ = conn.Close()
 		return nil, err
 	}
-	if c.isRaw {
-		return conn, nil
+	if c.isForMigrations {
+		return postgresMigrationConn{conn}, nil
 	}
 	beginSQL, err := choosePostgresBeginSQL(ctx, conn.Conn())
 	if err != nil {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 )
@@ -29,9 +30,20 @@ func (s *Store) DropFairleadTables(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
+	db := sql.OpenDB(s.migrationConnector)
+	defer func() { err = errors.Join(err, db.Close()) }()
 	for _, name := range names {
-		if _, err := s.db.ExecContext(ctx, "DROP TABLE IF EXISTS "+quoteIdentifier(name)); err != nil {
-			return fmt.Errorf("cannot drop table %s: %w", name, err)
+		statement := "DROP TABLE IF EXISTS " + quoteIdentifier(name)
+		if s.isPostgres() {
+			statement = translate(statement, nil)
+		}
+		err := retryOnConflict(ctx, func() error { return changeSchema(ctx, db, statement) })
+		if IsLockTimeout(err) {
+			return fmt.Errorf("cannot drop table %s until %s ends: %w; run the command again", name, longTransaction, err)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot drop table %s: %w", name, withPostgresFix(err))
 		}
 	}
 	return nil
