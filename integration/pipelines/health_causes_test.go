@@ -265,8 +265,10 @@ func accountPolicyFailsStage(c *testCase) {
 	if !c.isGroup() {
 		c = c.newCase(c.t, c.clusters[second].account, second)
 	}
-	c.openGate(canary, third)
-	e := c.runToFailure(c.deploy(c.gated(c.deployment("web:1"))))
-	c.expectError(e, webPod+".*node affinity/selector")
+	for _, n := range c.members {
+		createConfigUnlessFailing(c, n, n == second)
+	}
+	e := c.runToFailure(c.deploy(c.deployment("web:1").mountingConfigMap("settings")))
+	c.expectError(e, webPod+`.*configmap "settings"`)
 	c.expectMemberNamed(e, second)
 }

@@ -2,6 +2,12 @@ package health
 
 import "k8s.io/utils/ptr"
 
+// ProgressDeadlineExceeded is the reason of a failed Deployment's Progressing condition.
+const ProgressDeadlineExceeded = "ProgressDeadlineExceeded"
+
+// DefaultProgressDeadlineSeconds is the API server's default for a Deployment's spec.progressDeadlineSeconds.
+const DefaultProgressDeadlineSeconds = 600
+
 const (
 	reasonGenerationNotObserved = "the controller has not observed the latest generation"
 	strategyOnDelete            = "OnDelete"
@@ -14,7 +20,7 @@ func checkDeployment(w *workload) Status {
 	}
 	status := withReplicaFailure(w, checkDeploymentPods(w))
 	switch {
-	case w.condition("Progressing").Reason == "ProgressDeadlineExceeded":
+	case w.condition("Progressing").Reason == ProgressDeadlineExceeded:
 		return failedStatus("%s", joinDetails("progress deadline exceeded", status.Reason))
 	case w.Spec.Paused && status.State != Healthy:
 		return progressingStatus("Deployment is paused: %s", status.Reason)

@@ -38,6 +38,8 @@ type finding struct {
 	// since is when the cause began. The zero time means unknown, and results in an age of zero.
 	since     time.Time
 	transient bool
+	// waiting is set if the cause can end without a change of the workload, although Kubernetes is not resolving it.
+	waiting bool
 	// isExit is set if the cause is that a container has exited.
 	isExit bool
 	// resolvesIn is how much longer a ready container must stay up.
@@ -117,7 +119,7 @@ func mergeFindings(findings []finding, now time.Time) []Cause {
 		cause := Cause{HasLog: f.hasLog, UsePreviousLog: f.usePreviousLog, detail: f.detail, Cause: &linkv1.Cause{
 			Type: f.causeType, Pod: truncate.Bytes(f.pod, maxNameBytes), Transient: f.transient,
 			Container: truncate.Bytes(f.container, maxNameBytes), Message: formatMessage(f.message),
-			ResolvesInMs: uint64(f.resolvesIn.Milliseconds()),
+			ResolvesInMs: uint64(f.resolvesIn.Milliseconds()), Waiting: f.waiting,
 		}}
 		if !f.since.IsZero() && now.After(f.since) {
 			cause.AgeMs = uint64(now.Sub(f.since).Milliseconds())

@@ -81,6 +81,7 @@ func (c container) waitingFinding(waiting *corev1.ContainerStateWaiting) *findin
 	f := &finding{since: c.waitingSince(c.events.withReason("Failed").containing(waiting.Message), time.Time{})}
 	if missing := describeMissingConfig(waiting.Message); missing != "" {
 		f.causeType, f.message = linkv1.Cause_TYPE_MISSING_CONFIG, missing
+		f.waiting = isMissingSecret(waiting.Message)
 		return f
 	}
 	f.causeType, f.detail = linkv1.Cause_TYPE_CONTAINER_ERROR, waiting.Message
@@ -138,4 +139,11 @@ func describeMissingConfig(text string) string {
 	default:
 		return fmt.Sprintf("ConfigMap %q not found", m[2])
 	}
+}
+
+// isMissingSecret reports whether the kubelet's error is a Secret that does not exist. A controller may still create
+// that Secret, for example when it has issued a certificate.
+func isMissingSecret(text string) bool {
+	m := missingObjectPattern.FindStringSubmatch(text)
+	return m != nil && m[1] == "secret"
 }

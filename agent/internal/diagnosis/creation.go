@@ -22,6 +22,8 @@ var (
 	// deniedObjectPattern matches the start of the API server's error, which names the object.
 	deniedObjectPattern = regexp.MustCompile(`^(?:failed to create PVC \S+ )?[\w.]+ "[^"]*" is (?:forbidden|invalid): `)
 	quotaUsagePattern   = regexp.MustCompile(`, used: \S+,`)
+	// rejectionPattern matches the errors of validation and admission, but not those of an unavailable webhook.
+	rejectionPattern = regexp.MustCompile(` is (forbidden|invalid): |denied the request`)
 )
 
 // creationFindings returns why the workload's controller cannot create pods.
@@ -36,10 +38,10 @@ func (s *Snapshot) creationFindings(now time.Time) []finding {
 				// The condition remains while the controller creates some of the pods, but each new pod is progress.
 				f.message = "cannot create pods: " + s.describeDenial(c.Message)
 				f.since = latest(c.LastTransitionTime.Time, s.lastPodCreatedAt)
+				f.waiting = !isRejection(c.Message)
 				// Terminating pods release their quota when they are gone.
 				f.transient = s.podsIncomplete || isDeployment &&
-					ptr.Deref(deployment.Status.TerminatingReplicas, 0) > 0 &&
-					strings.Contains(c.Message, "exceeded quota")
+					ptr.Deref(deployment.Status.TerminatingReplicas, 0) > 0 && isQuotaExceeded(c.Message)
 				return []finding{f}
 			}
 		}
@@ -48,6 +50,7 @@ func (s *Snapshot) creationFindings(now time.Time) []finding {
 			if c.Type == appsv1.DeploymentProgressing && c.Reason == "ReplicaSetCreateError" {
 				_, reason, _ := strings.Cut(c.Message, ": ")
 				f.message, f.since = "cannot create a ReplicaSet: "+s.describeDenial(reason), c.LastTransitionTime.Time
+				f.waiting = !isRejection(c.Message)
 				return []finding{f}
 			}
 		}
@@ -67,11 +70,19 @@ func (s *Snapshot) creationFindings(now time.Time) []finding {
 			same := events.filter(func(e event) bool { return s.describeDenial(e.message) == reason })
 			f.message, f.since = "cannot create pods: "+reason, latest(same.firstSeenAt(), progressed)
 			f.transient = s.podsIncomplete
+			f.waiting = !isRejection(events.newest().message)
 			return []finding{f}
 		}
 	}
 	return nil
 }
+
+// isRejection reports whether the API server's error is about the object itself, so that a retry fails too.
+func isRejection(message string) bool {
+	return rejectionPattern.MatchString(message) && !isQuotaExceeded(message)
+}
+
+func isQuotaExceeded(message string) bool { return strings.Contains(message, "exceeded quota") }
 
 // isMissingPods reports whether the workload is a StatefulSet, DaemonSet or Job that needs more pods. These kinds
 // report a denied creation only in events.

@@ -25,6 +25,10 @@ var pullErrorPrefixPattern = regexp.MustCompile(`^((` + strings.Join([]string{
 	`[^\s"]+/[^\s"]+[:@][^\s"]+`, // This is the full name of the image.
 }, "|") + `)(: |$)|rpc error: code = \w+ desc = )+`)
 
+// registryOutagePattern matches the reasons of a registry that is unavailable or limits the rate of pulls.
+var registryOutagePattern = regexp.MustCompile(`(?i)too ?many ?requests|QPS exceeded|service unavailable|bad gateway|` +
+	`internal server error|(i/o|handshake|gateway) time-?out|deadline exceeded|connection (refused|reset)`)
+
 func (c container) imageFinding(waiting *corev1.ContainerStateWaiting) *finding {
 	// The kubelet may add ":latest" to the image, as in "nginx:latest".
 	image := c.events.filter(func(e event) bool {
@@ -48,6 +52,7 @@ func (c container) imageFinding(waiting *corev1.ContainerStateWaiting) *finding 
 		causeType: linkv1.Cause_TYPE_IMAGE_PULL,
 		message:   strings.TrimSuffix(fmt.Sprintf("cannot pull image %q: %s", c.spec.Image, removeCredentialsAndIPs(reason)), ": "),
 		since:     c.waitingSince(failures, image.withReason("Pulled").newest().lastSeenAt),
+		waiting:   registryOutagePattern.MatchString(reason),
 	}
 	// The status keeps the last error for as long as the next pull takes.
 	retry := image.withReason("Pulling").newest().lastSeenAt

@@ -12,8 +12,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// slowStartPeriod is how long a container without a startup probe may take to pass its readiness probe. Until then, a
-// slow start cannot be distinguished from a broken probe.
+// slowStartPeriod is how long a container without a startup probe may take to pass its readiness probe, even if its
+// workload has a shorter fail-after annotation.
 const slowStartPeriod = 2 * time.Minute
 
 // These are the exit codes of a process that SIGKILL or SIGTERM ended.
@@ -53,7 +53,9 @@ func (c container) toleratedProbeFinding(probe probeType, result string, started
 // readinessFinding does not require a recent event. The kubelet drops most events after the first 25, and the status
 // shows that the probe has not recovered.
 func (c container) readinessFinding(started time.Time) *finding {
-	f := &finding{causeType: linkv1.Cause_TYPE_PROBE_FAILURE, message: c.describeProbe(readinessProbe, "failed")}
+	f := &finding{
+		causeType: linkv1.Cause_TYPE_PROBE_FAILURE, message: c.describeProbe(readinessProbe, "failed"), waiting: true,
+	}
 	probe := ptr.Deref(c.spec.ReadinessProbe, corev1.Probe{})
 	firstProbe := started.Add(seconds(probe.InitialDelaySeconds))
 	if failures := c.probeFailures(readinessProbe).notBefore(firstProbe); len(failures) > 0 {

@@ -28,7 +28,7 @@ var (
 // schedulingFindings returns why a pod has no node.
 func (s *Snapshot) schedulingFindings(pod *corev1.Pod, now time.Time) []finding {
 	scheduled := podCondition(pod, corev1.PodScheduled)
-	f := finding{causeType: linkv1.Cause_TYPE_UNSCHEDULABLE, since: scheduled.LastTransitionTime.Time}
+	f := finding{causeType: linkv1.Cause_TYPE_UNSCHEDULABLE, since: scheduled.LastTransitionTime.Time, waiting: true}
 	events, eventsKnown := s.events[pod.UID]
 	switch {
 	case scheduled.Reason == corev1.PodReasonSchedulingGated:
@@ -126,7 +126,7 @@ func (s *Snapshot) provisioningFinding(pod *corev1.Pod, now time.Time) *finding 
 			detail := failures.newest().message
 			return &finding{
 				causeType: linkv1.Cause_TYPE_UNBOUND_CLAIM, message: describeClaim(pod, claim),
-				since: failures.firstSeenAt(),
+				since: failures.firstSeenAt(), waiting: true,
 				// A CSI driver that is still creating the volume reports a timeout for each attempt.
 				detail: detail, transient: strings.Contains(detail, "DeadlineExceeded"),
 			}

@@ -50,7 +50,7 @@ func setupFinding(pod *corev1.Pod, events eventList, now time.Time) *finding {
 		resolved := mounts.newest().lastSeenAt.Sub(last) > last.Sub(same.firstSeenAt())+restartGracePeriod
 		return &finding{
 			causeType: linkv1.Cause_TYPE_MISSING_CONFIG, message: message, since: same.firstSeenAt(),
-			transient: resolved,
+			transient: resolved, waiting: isMissingSecret(missing.newest().message),
 		}
 	}
 	if len(mounts) > 0 {

@@ -32,8 +32,8 @@ type Snapshot struct {
 	WaitsForEveryPod bool
 
 	workload metav1.Object
-	// isReady is set if the workload's own status is healthy.
-	isReady bool
+	// isReady and hasFailed are set if the workload's own status is healthy or has failed.
+	isReady, hasFailed bool
 	// replicaSet is the workload itself, or the current ReplicaSet of a Deployment. It is nil for other kinds.
 	replicaSet *appsv1.ReplicaSet
 	// revision is the newest ControllerRevision of a StatefulSet or DaemonSet.
@@ -68,10 +68,11 @@ func NewSnapshot(object map[string]any) *Snapshot {
 		workload.GetDeletionTimestamp() != nil || !isGenerationObserved(workload) {
 		return nil
 	}
+	state := health.Check(object).State
 	s := &Snapshot{
 		workload: workload, podNames: map[string]bool{}, claims: map[string]*corev1.PersistentVolumeClaim{},
 		events: map[types.UID]eventList{}, longestUptimes: map[string]time.Duration{},
-		isReady: health.Check(object).State == health.Healthy,
+		isReady: state == health.Healthy, hasFailed: state == health.Failed,
 	}
 	switch w := workload.(type) {
 	case *appsv1.ReplicaSet:

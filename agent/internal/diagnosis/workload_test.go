@@ -174,3 +174,47 @@ func TestSetLogLines_KeepsTheEnd(t *testing.T) {
 		}
 	}
 }
+
+func TestCauses_DistinguishWaitingFromBroken(t *testing.T) {
+	denied := func(message string) []any {
+		return []any{newJob(), newEvent("web", "FailedCreate", "Error creating: "+message, 1, 590)}
+	}
+	pull := func(message string) []any { return []any{barePod(waiting("ErrImagePull", message))} }
+	config := func(message string) []any { return []any{barePod(waiting("CreateContainerConfigError", message))} }
+	mount := func(message string) []any {
+		return []any{barePod(), newEvent("web", "FailedMount",
+			`MountVolume.SetUp failed for volume "tls" : `+message, 1, 590)}
+	}
+	for name, c := range map[string]struct {
+		objects   []any
+		isWaiting bool
+	}{
+		"slow start": {[]any{barePod(withProbe(readinessProbe), running(0))}, true},
+		"no capacity": {[]any{barePod(unscheduled(corev1.PodReasonUnschedulable,
+			"0/3 nodes are available: 3 Insufficient cpu."))}, true},
+		"unbound claim": {[]any{barePod(withClaim("data"), unscheduled(corev1.PodReasonUnschedulable,
+			"0/3 nodes are available: pod has unbound immediate PersistentVolumeClaims.")),
+			newClaim("data", corev1.ClaimPending)}, true},
+		"quota in use": {denied(`pods "web-x7k2p" is forbidden: exceeded quota: small, requested: pods=1, ` +
+			`used: pods=1, limited: pods=1`), true},
+		"webhook is down":          {denied(`Internal error occurred: failed calling webhook "policy.example": EOF`), true},
+		"Secret in the env":        {config(`secret "tls" not found`), true},
+		"Secret in a volume":       {mount(`secret "tls" not found`), true},
+		"registry limits the rate": {pull("unexpected status code: 429 Too Many Requests"), true},
+		"registry is down":         {pull("dial tcp 10.0.0.1:443: i/o timeout"), true},
+
+		"crash loop":        {[]any{barePod(crashing)}, false},
+		"missing image":     {pull("registry.example/shop/web:429: not found"), false},
+		"missing ConfigMap": {mount(`configmap "settings" not found`), false},
+		"missing key":       {config("couldn't find key token in Secret shop/tls"), false},
+		"admission":         {denied(`pods "web-x7k2p" is forbidden: violates PodSecurity "baseline:latest"`), false},
+		"webhook denies":    {denied(`admission webhook "policy.example" denied the request: no`), false},
+		"liveness probe": {[]any{barePod(withProbe(livenessProbe), lastExit(2, "Error", 143, 560, 590), backOff("20s")),
+			appEvent("Killing", "Container app failed liveness probe, will be restarted", 530, 590)}, false},
+	} {
+		causes := testCase{objects: c.objects, now: 600}.causes(t)
+		if len(causes) != 1 || causes[0].Transient || causes[0].Waiting != c.isWaiting {
+			t.Errorf("%s: got %v, want one persistent cause with waiting: %t", name, causes, c.isWaiting)
+		}
+	}
+}

@@ -70,6 +70,9 @@ func (r *execution) diagnose(object map[string]any, namespace string, logLines u
 			r.log.Debug("the diagnosis of a workload is incomplete", "namespace", namespace, "error", err.Error())
 		}
 	}
+	if cause := snapshot.NoProgressCause(); cause != nil && !r.stage.hasOnlyRead {
+		r.causes = append(r.causes, cause)
+	}
 	switch {
 	case !snapshot.NeedsConfirmation():
 	case r.stage.isPatch && object["kind"] == "ReplicaSet":

@@ -10,10 +10,11 @@ import (
 )
 
 // This file limits the ages of causes to the age of the pipeline stage that reads them. A rerun therefore gets the full
-// fail-after limit, even while Kubernetes is still backing off from a cause that the user has fixed.
+// fail-after limit and progress deadline, even while Kubernetes is still backing off from a cause that the user has
+// fixed.
 //
 // The agent keeps these times because it sees every operation of a stage, whichever Clouddriver and bridge sent it. If
-// a time is lost, the stage counts from its next read, so it can only fail later.
+// a time is lost, fail-after counts from the stage's next read, and the Deployment's status decides about its deadline.
 
 const (
 	// maxTrackedStages limits the stages of one account. Beyond the limit, the stage that was idle longest is dropped.
@@ -37,6 +38,8 @@ type trackedStage struct {
 	waitingSince, lastSeen time.Time
 	// isPatch is set if the stage's last change was a patch.
 	isPatch bool
+	// hasOnlyRead is set if the stage has made no change, so that no status can be from before its change.
+	hasOnlyRead bool
 }
 
 // observe records a change by a caller, or a read if change is nil. It returns the caller's stage, or the zero value
@@ -55,7 +58,7 @@ func (t *stageTracker) observe(caller *linkv1.Caller, change *linkv1.Operation) 
 	}
 	// A change always restarts the wait, because a stage keeps its IDs when a user restarts it.
 	if change != nil || !found || now.Sub(stage.lastSeen) > stageTTL {
-		stage.waitingSince, stage.isPatch = now, change.GetPatch() != nil
+		stage = trackedStage{waitingSince: now, isPatch: change.GetPatch() != nil, hasOnlyRead: change == nil}
 	}
 	stage.lastSeen = now
 	t.stages[key] = stage

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -96,4 +98,37 @@ func TestStageTracker_KeepsActiveStagesWhenFull(t *testing.T) {
 			t.Errorf("got %d stages, want %d", len(tracker.stages), maxTrackedStages)
 		}
 	})
+}
+
+func TestDiagnose_CountsTheProgressDeadlineFromTheStagesChange(t *testing.T) {
+	t.Parallel()
+	f := newDiagnoseFixture(t, startClusterWithControllers(t))
+	f.create("default", strings.Replace(workloadManifest("Deployment", 1, "missing", ""),
+		`"selector"`, `"progressDeadlineSeconds":1,"selector"`, 1))
+	run := func(execution string, op *linkv1.Operation) *linkv1.Outcome {
+		op.Caller = &linkv1.Caller{Execution: execution}
+		return f.Run(t.Context(), op, io.Discard)
+	}
+	readCause := func(execution string) *linkv1.Cause {
+		op := get("Deployment", "web").op("default")
+		op.GetGet().Diagnose = true
+		for _, cause := range run(execution, op).GetCauses() {
+			if cause.GetType() == linkv1.Cause_TYPE_NO_PROGRESS {
+				return cause
+			}
+		}
+		return nil
+	}
+	must.Eventually(t, 30*time.Second, "the deadline", func() bool { return readCause("").GetAgeMs() == 1000 })
+
+	if cause := readCause("run:find:read"); cause != nil {
+		t.Errorf("a stage that has changed nothing got %v", cause)
+	}
+
+	start := time.Now()
+	run("run:fix:deploy", create(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"fix"}}`, "").op("default"))
+	cause := readCause("run:fix:wait")
+	if cause == nil || cause.GetAgeMs() > uint64(time.Since(start).Milliseconds()) {
+		t.Errorf("got %v, want a cause that is no older than the change", cause)
+	}
 }

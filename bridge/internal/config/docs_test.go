@@ -64,7 +64,7 @@ Use ~accounts.policies~ to set the log level, limits, health settings and life c
 | ~limits.maxConcurrentRequests~ | 100 | Maximum number of concurrent API server requests made by operations. |
 | ~limits.maxConcurrentOperations~ | 64 | Maximum number of concurrent operations. Additional operations are queued. |
 | ~limits.inventoryRequestsPerSecond~, ~.inventoryRequestBurst~ | 40, 80 | Rate limit and burst for list and watch requests. |
-| ~health.failAfter~ | the top-level ~health.failAfter~ | How long a cause may last before the stage [fails](../deploy/health.md#fail-early). ~0s~ means never. |
+| ~health.failAfter~ | the top-level ~health.failAfter~ | How long a definite cause may last before the stage [fails](../deploy/health.md#fail-early). ~0s~ means never. |
 | ~health.logLines~ | 0 | Number of [container log lines](../deploy/health.md#log-lines) that a stage shows, up to 50. |
 | ~replaceAfter~ | never | Bind each account to one agent, and let a [rebuilt cluster](account-rules.md#rebuilt-and-deleted-clusters) take the name after the account has been disconnected for this long. At least ~30s~. ~0s~ turns off the binding. |
 | ~removeAfter~ | ~accounts.removeAfter~ | Remove an account after it has been disconnected for this long. At least ~1m~, and at least ~replaceAfter~. ~0s~ means never. |

@@ -277,7 +277,8 @@ func (a *AssessedAccount) failAfterSuffix(i int32) string {
 		return ""
 	}
 	annotation := cmp.Or(a.table.text(r.failAfter), a.table.text(a.table.records[a.table.root(i)].failAfter))
-	suffix, _ := a.policy.For(a.Name).CheckFailAfter(annotation, a.age(blocked))
+	isWaiting := blocked.kind() != kindPod // A workload that cannot create pods may be waiting for its quota.
+	suffix, _ := a.policy.For(a.Name).CheckFailAfter(annotation, a.age(blocked), isWaiting)
 	return suffix
 }
 

@@ -8,7 +8,10 @@
 //
 //   - A workload that has a cause is not healthy, even if its own status is. A completed Job is always healthy.
 //   - A resource whose health is unknown is Progressing.
-//   - A status from before a change proves nothing, also if the change arrives through another object.
+//   - A status from before a change proves neither success nor failure, also if the change arrives through another
+//     object.
+//   - A setting fails only a workload with a definite cause. A workload that is only waiting fails at its own deadline,
+//     or at the limit in its own annotation.
 //   - Without settings and annotations, an assessment can make a stage wait, but never fails it.
 //   - A reason is one line of bounded length, and never contains container log lines.
 //

@@ -9,7 +9,7 @@ import (
 
 // Policy holds the health settings of one account. The zero value has the default settings.
 type Policy struct {
-	// FailAfter is how long a cause may last before the workload fails. Zero means that no cause fails a workload.
+	// FailAfter is how long a definite cause may last before the workload fails. Zero means that there is no limit.
 	FailAfter time.Duration
 	// FailAfterSettingName names the setting that FailAfter comes from. If it is empty, that setting is
 	// health.failAfter.
@@ -49,7 +49,10 @@ type Assessment struct {
 	IsUnknown bool
 	// HasNoPods is true if the resource is healthy, but proves nothing, because no replica runs its pod template.
 	HasNoPods bool
-	// TimeUntilFailure is the time until fail-after expires for a current cause. It is 0 if there is no such cause.
+	// HasOutdatedFailure is true if a Deployment's status has a failure that may be from before the reader's change.
+	HasOutdatedFailure bool
+	// TimeUntilFailure is the time until fail-after expires for a current cause, or until an outdated failure counts.
+	// It is 0 if there is neither.
 	TimeUntilFailure time.Duration
 	// TimeUntilHealthy is positive if the resource is Progressing only because its ready containers have not stayed up
 	// long enough. Callers must read the resource again after that time, because its resourceVersion will not change.

@@ -33,7 +33,12 @@ func (p Policy) assessWorkload(object map[string]any, causes []*linkv1.Cause) As
 	if isBeingDeleted(object) || isStale(object, mapField(object, "status")) {
 		return a
 	}
-	limit, origin := p.failAfter(annotations(object)[FailAfterAnnotation])
+	if remaining := remainingProgressDeadline(object, causes); remaining > 0 {
+		a = outdatedFailureAssessment(remaining)
+	}
+	causes = slices.DeleteFunc(slices.Clone(causes), isNoProgress)
+
+	limit := p.failAfter(annotations(object)[FailAfterAnnotation])
 	switch kind := typeOf(object).kind; {
 	case a.State == health.Healthy && (len(causes) == 0 || kind == "Job"):
 		return a
@@ -42,7 +47,7 @@ func (p Policy) assessWorkload(object map[string]any, causes []*linkv1.Cause) As
 		a.State, a.OverridesClouddriver, a.TimeUntilHealthy = health.Progressing, true, timeUntilResolved(causes)
 	case kind == "Pod":
 		// Clouddriver reports every running Pod as stable, even in a crash loop.
-		a.OverridesClouddriver = a.State == health.Progressing || limit > 0
+		a.OverridesClouddriver = a.State == health.Progressing || limit.duration > 0
 	case kind == "StatefulSet":
 		minReadySeconds, _ := intField(mapField(object, "spec"), "minReadySeconds")
 		a.OverridesClouddriver = minReadySeconds > 0 // Clouddriver ignores this field.
@@ -51,19 +56,20 @@ func (p Policy) assessWorkload(object map[string]any, causes []*linkv1.Cause) As
 		return a
 	}
 
-	oldest := oldestPersistentCause(causes)
-	a.IsDegraded = oldest != nil
+	a.IsDegraded = slices.ContainsFunc(causes, func(cause *linkv1.Cause) bool { return !cause.GetTransient() })
+	oldest := limit.oldestCause(causes)
 	var prefix, suffix string
 	switch {
 	case a.State == health.Failed:
 		prefix = a.Reason + "; "
-	case limit <= 0 || oldest == nil:
-	case causeAge(oldest) < limit:
-		a.TimeUntilFailure = limit - causeAge(oldest)
+	case oldest == nil:
+	case causeAge(oldest) < limit.duration:
+		a.failWithin(limit.duration - causeAge(oldest))
 	default:
-		a.State, a.OverridesClouddriver, a.TimeUntilHealthy = health.Failed, true, 0
+		a.State, a.OverridesClouddriver = health.Failed, true
+		a.TimeUntilHealthy, a.TimeUntilFailure = 0, 0
 		causes = []*linkv1.Cause{oldest}
-		suffix = describeExpiry(limit, origin)
+		suffix = limit.describeExpiry()
 	}
 	a.Reason = prefix + describeCauses(causes, true) + suffix
 	a.Summary = prefix + describeCauses(causes, false) + suffix
@@ -71,38 +77,11 @@ func (p Policy) assessWorkload(object map[string]any, causes []*linkv1.Cause) As
 	return a
 }
 
-// CheckFailAfter reports whether a cause of the given age fails a workload. annotation is the value of the workload's
-// FailAfterAnnotation, or "". suffix is the text to append to the reason.
-func (p Policy) CheckFailAfter(annotation string, age time.Duration) (suffix string, expired bool) {
-	limit, origin := p.failAfter(annotation)
-	if limit <= 0 || age < limit {
-		return "", false
+// failWithin lowers TimeUntilFailure to remaining, unless the workload fails sooner.
+func (a *Assessment) failWithin(remaining time.Duration) {
+	if a.TimeUntilFailure == 0 || remaining < a.TimeUntilFailure {
+		a.TimeUntilFailure = remaining
 	}
-	return describeExpiry(limit, origin), true
-}
-
-func describeExpiry(limit time.Duration, origin string) string {
-	return fmt.Sprintf("; not resolved within %s (%s)", formatDuration(limit), origin)
-}
-
-// failAfter returns the limit for an object with the given FailAfterAnnotation, and the name of the annotation or
-// setting that defines the limit.
-func (p Policy) failAfter(annotation any) (limit time.Duration, origin string) {
-	if limit, err := parseFailAfter(annotation); err == nil {
-		return limit, "annotation " + FailAfterAnnotation
-	}
-	return p.FailAfter, "bridge setting " + cmp.Or(p.FailAfterSettingName, "health.failAfter")
-}
-
-// oldestPersistentCause returns the oldest cause that is not transient, or nil if there is none.
-func oldestPersistentCause(causes []*linkv1.Cause) *linkv1.Cause {
-	var oldest *linkv1.Cause
-	for _, cause := range causes {
-		if !cause.GetTransient() && (oldest == nil || cause.GetAgeMs() > oldest.GetAgeMs()) {
-			oldest = cause
-		}
-	}
-	return oldest
 }
 
 // timeUntilResolved returns the time until all causes end, or 0 if uptime alone does not end one of them.

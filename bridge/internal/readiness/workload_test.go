@@ -175,3 +175,48 @@ func TestAssess_BoundsTextFromTheCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestAssess_AppliesOnlyTheAnnotationToAWaitingWorkload(t *testing.T) {
+	quota := &linkv1.Cause{Message: "quota exceeded", Waiting: true, AgeMs: uint64(time.Hour.Milliseconds())}
+	for name, c := range map[string]struct {
+		annotations string
+		causes      []*linkv1.Cause
+		want        health.State
+		failsIn     time.Duration
+	}{
+		"setting":    {causes: []*linkv1.Cause{quota}, want: health.Progressing},
+		"annotation": {annotations: "fairlead.io/fail-after: 1h", causes: []*linkv1.Cause{quota}, want: health.Failed},
+		"setting and a younger crash loop": {causes: []*linkv1.Cause{quota, crashLoop(time.Minute)},
+			want: health.Progressing, failsIn: 4 * time.Minute},
+	} {
+		got := Policy{FailAfter: 5 * time.Minute}.Assess(deployment(t, c.annotations, unreadyStatus), c.causes)
+		if got.State != c.want || got.TimeUntilFailure != c.failsIn || !strings.Contains(got.Reason, quota.Message) {
+			t.Errorf("%s: got %+v, want %+v", name, got, c)
+		}
+	}
+}
+
+func TestAssess_GivesAChangeTheFullProgressDeadline(t *testing.T) {
+	const exceeded = `, conditions: [{type: Progressing, status: "False", reason: ProgressDeadlineExceeded}]`
+	noProgress := func(age time.Duration) *linkv1.Cause {
+		return &linkv1.Cause{Type: linkv1.Cause_TYPE_NO_PROGRESS, Transient: true, AgeMs: uint64(age.Milliseconds())}
+	}
+	for name, c := range map[string]struct {
+		status  string
+		causes  []*linkv1.Cause
+		want    health.State
+		failsIn time.Duration
+	}{
+		"after the change": {unreadyStatus, []*linkv1.Cause{noProgress(time.Minute)}, health.Progressing, 9 * time.Minute},
+		"pods are ready":   {readyStatus, []*linkv1.Cause{noProgress(time.Minute)}, health.Progressing, 9 * time.Minute},
+		"crash loop": {unreadyStatus, []*linkv1.Cause{crashLoop(time.Minute), noProgress(time.Minute)},
+			health.Progressing, 4 * time.Minute},
+		"at the deadline": {unreadyStatus, []*linkv1.Cause{noProgress(10 * time.Minute)}, health.Failed, 0},
+		"no change":       {unreadyStatus, nil, health.Failed, 0},
+	} {
+		got := Policy{FailAfter: 5 * time.Minute}.Assess(deployment(t, "", c.status+exceeded), c.causes)
+		if got.State != c.want || got.TimeUntilFailure != c.failsIn || strings.Contains(got.Reason, "unknown cause") {
+			t.Errorf("%s: got %+v, want %+v", name, got, c)
+		}
+	}
+}

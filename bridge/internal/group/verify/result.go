@@ -6,10 +6,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/kube"
-	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/redact"
@@ -20,8 +20,8 @@ import (
 // This file determines the result of a Job and its reason.
 
 const (
-	// defaultFailAfter is how long a pod may be unable to start if neither the Job nor the account has a limit.
-	defaultFailAfter = "1m"
+	// defaultFailAfter is the limit for a definite cause if neither the Job nor the account has a limit.
+	defaultFailAfter = time.Minute
 	// maxMessageLength limits the cluster's text in a reason, in characters.
 	maxMessageLength = 800
 )
@@ -35,10 +35,8 @@ var (
 )
 
 func (j *jobRun) assess(ctx context.Context, live kube.Object, causes []*linkv1.Cause) rollout.Result {
-	policy, annotations := j.Policy.For(j.Action.Member), live.NestedObject("metadata", "annotations")
-	if policy.FailAfter == 0 && annotations != nil && annotations[readiness.FailAfterAnnotation] == nil {
-		annotations[readiness.FailAfterAnnotation] = defaultFailAfter
-	}
+	policy := j.Policy.For(j.Action.Member)
+	policy.FailAfter = cmp.Or(policy.FailAfter, defaultFailAfter)
 	status := policy.Assess(live, causes)
 	problem := rollout.Problemf(reasoncode.VerificationFailed, "failed")
 	// FailureTarget precedes Failed by the time that the pods take to terminate.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -45,6 +46,8 @@ type fakeAgent struct {
 	changed          chan struct{}
 	// crashingSince is when the object's pod started to crash. It is zero if the pod does not crash.
 	crashingSince time.Time
+	// changedAt is when the stage changed a Deployment that had exceeded its progress deadline.
+	changedAt time.Time
 	// stableAt is when the pod has stayed up long enough. If it is zero, the agent does not read ready pods.
 	stableAt time.Time
 	// isOld makes the agent ignore the fields of Get that release 0.2.0 does not have.
@@ -123,6 +126,10 @@ func (a *fakeAgent) Run(ctx context.Context, _ string, op *linkv1.Operation, opt
 			cause.LogLines = []string{"panic: no database"}
 		}
 		outcome.Causes = []*linkv1.Cause{cause}
+	}
+	if strings.Contains(a.object, "ProgressDeadlineExceeded") {
+		outcome.Causes = []*linkv1.Cause{{Type: linkv1.Cause_TYPE_NO_PROGRESS, Transient: true,
+			AgeMs: uint64(time.Since(a.changedAt).Milliseconds())}}
 	}
 	if !a.stableAt.IsZero() {
 		outcome.RestartCount = new(uint64(0))

@@ -274,3 +274,31 @@ func TestCheck_LimitsHoldsAndWatches(t *testing.T) {
 		})
 	}
 }
+
+func TestCheck_IgnoresAFailureFromBeforeTheChange(t *testing.T) {
+	const (
+		deployment = `"apiVersion":"apps/v1","kind":"Deployment","spec":{"progressDeadlineSeconds":8},` +
+			`"status":{"observedGeneration":1,`
+		exceeded = deployment + `"conditions":[{"type":"Progressing","reason":"ProgressDeadlineExceeded"}]}`
+		complete = deployment + `"replicas":1,"updatedReplicas":1,"readyReplicas":1,"availableReplicas":1}`
+	)
+	withAgent(t, "the change succeeds", exceeded, func(t *testing.T, a *fakeAgent) {
+		a.changedAt = time.Now()
+		a.updateAfter(2*time.Second, func() { a.object = complete })
+		if r := a.check(t.Context(), testHoldTimeout); r.health != nil || r.elapsed != 2*time.Second {
+			t.Errorf("got %+v, want a healthy Deployment after 2s", r)
+		}
+	})
+	withAgent(t, "the change makes no progress", exceeded, func(t *testing.T, a *fakeAgent) {
+		a.changedAt = time.Now()
+		// Clouddriver fails a Deployment that has the condition, regardless of the health result.
+		r := a.check(t.Context(), testHoldTimeout)
+		if r.health.GetState() != clouddriverv1.Health_STATE_PROGRESSING || strings.Contains(r.output, "Exceeded") {
+			t.Errorf("before the deadline, got %+v", r)
+		}
+		r = a.check(t.Context(), testHoldTimeout)
+		if r.elapsed != 3*time.Second || !strings.Contains(r.output, "ProgressDeadlineExceeded") {
+			t.Errorf("at the deadline, got %+v", r)
+		}
+	})
+}

@@ -57,12 +57,7 @@ func (c *Checker) assessIn(cluster readiness.Cluster, account string, outcome *l
 	policy := c.opts.Policy.For(account)
 	r.Assessment, r.assessed = policy.AssessIn(cluster, object, outcome.GetCauses()), true
 	r.needsCluster = cluster == nil && policy.NeedsCluster(object)
-	if metadata := object.NestedObject("metadata"); metadata["managedFields"] != nil {
-		delete(metadata, "managedFields") // Clouddriver expects the output of kubectl, which omits them.
-		if stripped, err := json.Marshal(object); err == nil {
-			r.Output = stripped
-		}
-	}
+	r.stripOutput(object)
 	r.resourceVersion = object.NestedObject("metadata").StringField("resourceVersion")
 	r.namespace, r.Application = object.Ref().Namespace, object.Application()
 	r.orcaWouldPollAgain = r.State == health.Progressing && (r.OverridesClouddriver || !isFinalInClouddriver(object))
@@ -74,6 +69,21 @@ func (c *Checker) assessIn(cluster readiness.Cluster, account string, outcome *l
 	}
 	r.isUnconfirmed = r.State == health.Healthy && outcome.RestartCount == nil && lacksReadinessProbe(object)
 	return r
+}
+
+// stripOutput removes the fields that Clouddriver must not see from the decoded object and from Output.
+func (r *Reading) stripOutput(object kube.Object) {
+	metadata := object.NestedObject("metadata")
+	if metadata["managedFields"] == nil && !r.HasOutdatedFailure {
+		return
+	}
+	delete(metadata, "managedFields") // Clouddriver expects the output of kubectl, which omits them.
+	if r.HasOutdatedFailure {
+		readiness.RemoveOutdatedFailure(object) // Clouddriver would fail the stage.
+	}
+	if stripped, err := json.Marshal(object); err == nil {
+		r.Output = stripped
+	}
 }
 
 // lacksReadinessProbe reports whether a Pod or a controller has a container or sidecar that is ready whenever it runs.

@@ -308,6 +308,9 @@ const (
 	Cause_TYPE_EVICTED Cause_Type = 11
 	// The controller reports that the workload is ready, but the pods could not be read.
 	Cause_TYPE_UNCONFIRMED Cause_Type = 12
+	// A Deployment has the condition ProgressDeadlineExceeded, which the controller keeps after a change until that
+	// change makes progress. The age is the Deployment's deadline, unless the reader's change is more recent.
+	Cause_TYPE_NO_PROGRESS Cause_Type = 13
 )
 
 // Enum value maps for Cause_Type.
@@ -326,6 +329,7 @@ var (
 		10: "TYPE_RECENTLY_STARTED",
 		11: "TYPE_EVICTED",
 		12: "TYPE_UNCONFIRMED",
+		13: "TYPE_NO_PROGRESS",
 	}
 	Cause_Type_value = map[string]int32{
 		"TYPE_UNSPECIFIED":      0,
@@ -341,6 +345,7 @@ var (
 		"TYPE_RECENTLY_STARTED": 10,
 		"TYPE_EVICTED":          11,
 		"TYPE_UNCONFIRMED":      12,
+		"TYPE_NO_PROGRESS":      13,
 	}
 )
 
@@ -6354,7 +6359,10 @@ type Cause struct {
 	// The container's last log lines, if Get.log_lines requested them. They must not be stored or logged.
 	LogLines []string `protobuf:"bytes,8,rep,name=log_lines,json=logLines,proto3" json:"log_lines,omitempty"`
 	// If the affected containers are ready, how much longer they must stay up for the cause to end. Otherwise zero.
-	ResolvesInMs  uint64 `protobuf:"varint,9,opt,name=resolves_in_ms,json=resolvesInMs,proto3" json:"resolves_in_ms,omitempty"`
+	ResolvesInMs uint64 `protobuf:"varint,9,opt,name=resolves_in_ms,json=resolvesInMs,proto3" json:"resolves_in_ms,omitempty"`
+	// The workload may only be waiting, for example for capacity or for a slow start. Only a limit that the workload
+	// states itself applies to such a cause. Agents of version 0.6.0 or earlier never set this field.
+	Waiting       bool `protobuf:"varint,10,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6450,6 +6458,13 @@ func (x *Cause) GetResolvesInMs() uint64 {
 		return x.ResolvesInMs
 	}
 	return 0
+}
+
+func (x *Cause) GetWaiting() bool {
+	if x != nil {
+		return x.Waiting
+	}
+	return false
 }
 
 // Effect is an action on one resource.
@@ -8715,7 +8730,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x0fSTATE_CANCELLED\x10\x04\x12\x11\n" +
 	"\rSTATE_UNKNOWN\x10\x05B\x10\n" +
 	"\x0e_created_countB\x10\n" +
-	"\x0e_restart_count\"\xd1\x04\n" +
+	"\x0e_restart_count\"\x81\x05\n" +
 	"\x05Cause\x120\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1c.fairlead.link.v1.Cause.TypeR\x04type\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\tR\x03pod\x12\x1b\n" +
@@ -8725,7 +8740,9 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x06age_ms\x18\x06 \x01(\x04R\x05ageMs\x12\x1c\n" +
 	"\ttransient\x18\a \x01(\bR\ttransient\x12\x1b\n" +
 	"\tlog_lines\x18\b \x03(\tR\blogLines\x12$\n" +
-	"\x0eresolves_in_ms\x18\t \x01(\x04R\fresolvesInMs\"\xb6\x02\n" +
+	"\x0eresolves_in_ms\x18\t \x01(\x04R\fresolvesInMs\x12\x18\n" +
+	"\awaiting\x18\n" +
+	" \x01(\bR\awaiting\"\xcc\x02\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fTYPE_IMAGE_PULL\x10\x01\x12\x13\n" +
@@ -8740,7 +8757,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x15TYPE_RECENTLY_STARTED\x10\n" +
 	"\x12\x10\n" +
 	"\fTYPE_EVICTED\x10\v\x12\x14\n" +
-	"\x10TYPE_UNCONFIRMED\x10\f\"j\n" +
+	"\x10TYPE_UNCONFIRMED\x10\f\x12\x14\n" +
+	"\x10TYPE_NO_PROGRESS\x10\r\"j\n" +
 	"\x06Effect\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
