@@ -112,7 +112,7 @@ func fullTier(unit []string) Plan {
 				fullClusterStep("pipelines"), withSkipPattern(suiteStep("node"), fleetTestPattern), nodeFleetStep(),
 				installStep("quickstart", quickstartTestPattern), installStep("halyard", halyardTestPattern),
 				installStep("operator", operatorTestPattern), installStep("install-guide", guideTestPattern),
-				installStep("lifecycle", lifecycleTestPattern),
+				installStep("lifecycle", lifecycleTestPattern), suiteStep("differential"),
 			}},
 		),
 	}
