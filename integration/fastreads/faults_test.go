@@ -42,6 +42,7 @@ func TestFastReads_IsolateDatabaseFaults(t *testing.T) {
 				if hasAccountStorage(version) {
 					t.Run("stalled account load", f.checkStalledAccountLoad)
 				}
+				t.Run("locked bridge tables", f.checkLockedBridgeTables)
 			})
 		}
 	}
@@ -149,13 +150,12 @@ func (f *faultFixture) checkStalledQuery(t *testing.T) {
 	}
 
 	must.Receive(t, stallTimeout, "the end of the stalled connection", query.abandoned)
-	if err := <-stalledResult; !isServerError(err) {
-		t.Errorf("the stalled request returned %v, want a server error", err)
-	}
+	must.NoError(t, <-stalledResult) // Clouddriver's own code has served the request.
 	must.NoError(t, f.readViews(ctx))
 }
 
-// checkLockedTable verifies that a request that gives up leaves no session behind in PostgreSQL.
+// checkLockedTable verifies that a fast read that gives up leaves no session behind in PostgreSQL, and that its request
+// then waits for the table, as it does without the plugin.
 func (f *faultFixture) checkLockedTable(t *testing.T) {
 	ctx := must.Context(t, stallTimeout)
 	db, err := testenv.OpenDatabase(f.MySQL.DSN)
@@ -167,11 +167,10 @@ func (f *faultFixture) checkLockedTable(t *testing.T) {
 	_, err = lock.ExecContext(ctx, "LOCK TABLE cats_v1_clusters")
 	must.NoError(t, err)
 
-	if _, err := f.read(ctx, fast, testenv.AdminUser, applicationsPath); !isServerError(err) {
-		t.Errorf("the request returned %v, want a server error", err)
-	}
-	// The probe and the repetition of the failed read keep starting queries.
-	time.Sleep(15 * time.Second)
+	result := make(chan error, 1)
+	go func() { result <- f.readViews(ctx) }()
+	// The fast read gives up after 25 seconds. The probe keeps starting queries.
+	time.Sleep(40 * time.Second)
 	var abandoned int
 	must.NoError(t, db.QueryRowContext(ctx, "SELECT COUNT(*) FROM pg_stat_activity WHERE usename = '"+
 		testdb.ClouddriverUser+"' AND query LIKE 'SELECT %' AND wait_event_type = 'Lock' "+
@@ -181,7 +180,26 @@ func (f *faultFixture) checkLockedTable(t *testing.T) {
 	}
 
 	must.NoError(t, lock.Rollback())
-	f.awaitViews(t)
+	must.NoError(t, <-result)
+}
+
+// checkLockedBridgeTables verifies that Clouddriver's own code serves the views while the bridge's tables are locked.
+func (f *faultFixture) checkLockedBridgeTables(t *testing.T) {
+	ctx := must.Context(t, stallTimeout)
+	db, err := testenv.OpenDatabase(f.MySQL.DSN)
+	must.NoError(t, err)
+	defer db.Close() // MySQL releases the lock with the connection.
+	lock, err := db.BeginTx(ctx, nil)
+	must.NoError(t, err)
+	defer func() { _ = lock.Rollback() }()
+	statement := "LOCK TABLES fairlead_fence WRITE"
+	if testenv.IsPostgresDSN(f.MySQL.DSN) {
+		statement = "LOCK TABLE fairlead_fence"
+	}
+	_, err = lock.ExecContext(ctx, statement)
+	must.NoError(t, err)
+
+	must.NoError(t, f.readViews(ctx))
 }
 
 func (f *faultFixture) checkStalledAccountLoad(t *testing.T) {

@@ -39,6 +39,8 @@ public final class AccountWatcher implements DisposableBean, Runnable {
   private static final Logger log = LoggerFactory.getLogger(AccountWatcher.class);
   /** The startup wait is shorter with a saved list, because waiting only refreshes that list. */
   private static final Duration CACHED_START_TIMEOUT = Duration.ofSeconds(15);
+  private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(5);
+  private static final String NO_RESPONSE_YET = "no response from the bridge yet";
 
   final BuiltInAccounts builtIn = new BuiltInAccounts();
   private final BridgeClient bridge;
@@ -64,7 +66,7 @@ public final class AccountWatcher implements DisposableBean, Runnable {
   private boolean startupTimedOut;
   private boolean complete; // This process has received at least one complete list.
   private boolean connected;
-  private String problem = "no response from the bridge yet";
+  private String problem = NO_RESPONSE_YET;
   private JsonNode status;
 
   /** The snapshot for the load that runs on this thread: one slot, empty until the first call to snapshot(). */
@@ -266,6 +268,9 @@ public final class AccountWatcher implements DisposableBean, Runnable {
       }
       if (!complete) {
         startupTimedOut = true;
+        if (problem.equals(NO_RESPONSE_YET)) {
+          bridge.setHung(true); // The startup wait can be shorter than the stream's timeout.
+        }
         log.error("Fairlead: did not receive a complete account list within {}s ({}); "
             + "starting with the {} last known accounts and loading the rest when the list arrives",
             timeout.toSeconds(), problem, accounts.size());
@@ -315,7 +320,7 @@ public final class AccountWatcher implements DisposableBean, Runnable {
     long backoffMs = 250;
     String revision = "";
     while (!stopped) {
-      try (BridgeClient.Stream s = bridge.stream("WatchAccounts",
+      try (BridgeClient.Stream s = bridge.stream(BridgeClient.WATCH_ACCOUNTS,
           Map.of("unchanged", true, "compact", compact, "revision", revision, "clouddriver", replicaName()),
           BridgeClient.IDLE_TIMEOUT)) {
         stream = s;
@@ -325,18 +330,12 @@ public final class AccountWatcher implements DisposableBean, Runnable {
             revision = list.path("revision").asText();
           }
           backoffMs = 250;
-          Map<String, Object> report = new TreeMap<>(statusRequest.get());
-          report.put("clouddriver", replicaName());
-          JsonNode current = bridge.call("GetStatus", statusHeaders.get(), report, Duration.ofSeconds(5));
-          synchronized (lock) {
-            status = current;
-          }
-          statusListener.accept(current);
+          exchangeStatus();
         }
-        markDisconnected("the bridge closed the account stream");
+        markDisconnected("the bridge closed the account stream", false);
       } catch (Throwable e) {
         // Also catch errors, such as a temporary OutOfMemoryError: no other thread watches the bridge.
-        markDisconnected(e.getMessage() == null ? e.toString() : e.getMessage());
+        markDisconnected(e.getMessage() == null ? e.toString() : e.getMessage(), BridgeClient.isTimeout(e));
       }
       try {
         Thread.sleep(backoffMs / 2 + ThreadLocalRandom.current().nextLong(backoffMs));
@@ -347,8 +346,26 @@ public final class AccountWatcher implements DisposableBean, Runnable {
     }
   }
 
-  private void markDisconnected(String reason) {
+  private void exchangeStatus() throws IOException {
+    Map<String, Object> report = new TreeMap<>(statusRequest.get());
+    report.put("clouddriver", replicaName());
+    JsonNode current;
+    try {
+      current = bridge.call("GetStatus", statusHeaders.get(), report, STATUS_TIMEOUT);
+    } catch (IOException e) {
+      // The stream has just responded, so a slow status must not count as a hung bridge.
+      throw new IOException(e.getMessage());
+    }
+
     synchronized (lock) {
+      status = current;
+    }
+    statusListener.accept(current);
+  }
+
+  private void markDisconnected(String reason, boolean isHung) {
+    synchronized (lock) {
+      bridge.setHung(isHung);
       if (!stopped && !reason.equals(problem)) {
         log.warn("Fairlead: bridge at {} is unavailable: {}; keeping the {} known accounts", bridge.address(), reason,
             accounts.size());
@@ -379,6 +396,7 @@ public final class AccountWatcher implements DisposableBean, Runnable {
       if (!connected) {
         log.info("Fairlead: connected to the bridge at {}", bridge.address());
       }
+      bridge.setHung(false);
       connected = true;
       problem = listComplete ? null
           : "the bridge has not loaded all accounts yet (it has just started, or its database is unavailable)";

@@ -47,6 +47,8 @@ public final class BridgeClient {
   }
 
   private static final String SERVICE = "/fairlead.clouddriver.v1.ClouddriverService/";
+  /** The stream that shows whether the bridge responds. */
+  public static final String WATCH_ACCOUNTS = "WatchAccounts";
   private static final int FLAG_COMPRESSED = 1, FLAG_END_STREAM = 2; // Connect envelope flags.
   private static final int MAX_ENVELOPE_BYTES = 256 << 20; // Fits a list of 100,000 accounts.
 
@@ -67,6 +69,7 @@ public final class BridgeClient {
   private final Settings settings;
   private final boolean https;
   private volatile HttpClient http;
+  private volatile boolean isHung;
   // For HTTPS: the file contents that the client was built from, and when the files were last checked.
   private byte[][] loadedPem;
   private long lastCheckedAt;
@@ -149,6 +152,19 @@ public final class BridgeClient {
     return settings.bridge;
   }
 
+  /**
+   * Records whether the account stream has timed out. In that state, all other calls fail immediately, because each
+   * would block one of Clouddriver's threads, or its startup, for another timeout.
+   */
+  public void setHung(boolean isHung) {
+    this.isHung = isHung;
+  }
+
+  /** Reports whether a call failed because the bridge did not accept the connection or respond in time. */
+  public static boolean isTimeout(Throwable e) {
+    return e instanceof HttpTimeoutException || e.getCause() instanceof HttpTimeoutException;
+  }
+
   /** Makes a unary call. */
   public JsonNode call(String method, Map<String, ?> message, Duration timeout) throws IOException {
     return call(method, Map.of(), message, timeout);
@@ -173,6 +189,11 @@ public final class BridgeClient {
   private ResponseBody send(String method, String type, Map<String, String> headers, byte[] content, Duration timeout,
       Duration readTimeout)
       throws IOException {
+    if (isHung && !method.equals(WATCH_ACCOUNTS)) {
+      throw new NotStartedException("the bridge at " + settings.bridge
+          + " is not responding (check its logs, or restart its container)", null);
+    }
+
     HttpClient client = currentClient();
     HttpResponse<ResponseBody> response;
     try {

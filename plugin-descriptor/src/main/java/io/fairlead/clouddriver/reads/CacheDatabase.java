@@ -54,7 +54,7 @@ final class CacheDatabase {
       session.queryStrings("SELECT 1 FROM " + table + " LIMIT 0");
       return true;
     } catch (SqlSession.QueryException e) {
-      if (MYSQL_MISSING_TABLE_STATE.equals(e.sqlState)) {
+      if (MYSQL_MISSING_TABLE_STATE.equals(e.failure.getSQLState())) {
         return false;
       }
       throw e;

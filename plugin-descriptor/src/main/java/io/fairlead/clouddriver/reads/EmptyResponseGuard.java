@@ -6,7 +6,14 @@ import io.fairlead.clouddriver.core.Reflection;
 import io.fairlead.clouddriver.core.RequestContext;
 import io.fairlead.clouddriver.sql.QueryScope;
 import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 import org.springframework.util.ClassUtils;
 
 /**
@@ -14,9 +21,32 @@ import org.springframework.util.ClassUtils;
  * of a provider. A response with the results of other providers is sent as it is without the plugin.
  */
 final class EmptyResponseGuard {
+  private static final Logger log = LoggerFactory.getLogger(EmptyResponseGuard.class);
   private static final String FAILURE_ATTRIBUTE = "fairlead.failedRead";
+  /** The routes that concatenate the lists of all cloud providers, so that an empty response stays recognizable. */
+  private static final Set<String> COMBINED_ROUTES = Set.of("/applications/{application}/serverGroups",
+      "/applications/{application}/serverGroupManagers", "/applications/{application}/loadBalancers", "/serverGroups",
+      "/securityGroups");
 
   private EmptyResponseGuard() {}
+
+  /**
+   * Returns the result of a method of a Kubernetes view provider. On a combined route, a failed read contributes
+   * nothing instead of throwing, so that the other cloud providers are still served.
+   */
+  static Object readProvider(Class<?> resultType, Supplier<Object> read) {
+    try {
+      return read.get();
+    } catch (QueryScope.FailedReadException e) {
+      boolean isList = resultType == Map.class || resultType == Set.class;
+      if (!isList || !COMBINED_ROUTES.contains(RequestContext.route())) {
+        throw e;
+      }
+      log.warn("Fairlead: omitting Kubernetes from the response of {}: {}", RequestContext.route(), e.getMessage());
+      recordFailure(e);
+      return resultType == Map.class ? new HashMap<>() : new HashSet<>();
+    }
+  }
 
   /** Records a failure for the current request, if there is one. */
   static void recordFailure(Throwable failure) {
@@ -50,7 +80,13 @@ final class EmptyResponseGuard {
   }
 
   private static boolean isEmpty(Object body) {
-    return body instanceof List && ((List<?>) body).stream().allMatch(EmptyResponseGuard::isEmptySearchResult);
+    if (body instanceof Map) {
+      return ((Map<?, ?>) body).isEmpty();
+    }
+    if (body instanceof Collection) {
+      return ((Collection<?>) body).stream().allMatch(EmptyResponseGuard::isEmptySearchResult);
+    }
+    return false;
   }
 
   /** Reports whether an item of a response is a SearchResultSet without results. */

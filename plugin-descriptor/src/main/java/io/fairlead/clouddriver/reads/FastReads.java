@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver.reads;
 
 import com.netflix.spinnaker.cats.cache.CacheData;
+import io.fairlead.clouddriver.sql.BridgeTables;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -18,7 +19,6 @@ import java.util.function.Supplier;
 final class FastReads {
   private static final long MAX_MODEL_BYTES = 384L << 20;
   private static final int HEAP_FRACTION = 8;
-  private static final String SCHEMA_OR_ACCESS_STATE_CLASS = "42";
   private static final String LIST_SERVER_GROUPS = "getClusterDetails";
   /** The providers' methods whose models are kept, with the approximate heap for each row that they read. */
   private static final Map<String, Integer> BYTES_PER_ROW = Map.of(
@@ -59,10 +59,11 @@ final class FastReads {
     try (SqlSession session = new SqlSession(database)) {
       Revisions.checkAccess(session);
     } catch (SqlSession.QueryException e) {
-      if (!String.valueOf(e.sqlState).startsWith(SCHEMA_OR_ACCESS_STATE_CLASS)) {
+      boolean isLocked = BridgeTables.isTimeout(e.failure); // The query reads no rows.
+      if (!isLocked && !BridgeTables.isInaccessible(e.failure)) {
         throw e;
       }
-      problem = Optional.of(e.getMessage());
+      problem = Optional.of(isLocked ? "their tables are locked, for example by a migration" : e.getMessage());
     }
     database.forgetTables();
     return problem;

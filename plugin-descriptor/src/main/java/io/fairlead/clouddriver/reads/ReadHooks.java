@@ -58,7 +58,7 @@ public final class ReadHooks {
       EmptyResponseGuard.install(adapter);
     } catch (ReflectiveOperationException e) {
       selfCheck.addWarning("the plugin cannot extend " + Clouddriver.HANDLER_ADAPTER + " (" + e
-          + "), so a failed search returns an empty result");
+          + "), so a failed search or list returns an empty result");
     }
   }
 

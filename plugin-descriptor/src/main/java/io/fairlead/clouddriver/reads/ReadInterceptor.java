@@ -7,8 +7,7 @@ import io.fairlead.clouddriver.core.Proxies;
 import io.fairlead.clouddriver.core.Subclasses;
 import io.fairlead.clouddriver.sql.QueryScope;
 import java.lang.reflect.Field;
-import java.net.SocketTimeoutException;
-import java.sql.SQLException;
+import java.lang.reflect.Method;
 import java.sql.SQLTransientConnectionException;
 import java.time.Duration;
 import java.util.Arrays;
@@ -18,7 +17,6 @@ import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BiConsumer;
 import java.util.function.LongSupplier;
@@ -36,7 +34,6 @@ final class ReadInterceptor implements AutoCloseable {
   /** How often a read that keeps failing is repeated. At most one failure is logged in that time. */
   private static final Duration REPEAT_INTERVAL = Duration.ofSeconds(30);
   private static final int MAX_CONNECTION_ATTEMPTS = 5;
-  private static final String LOCK_TIMEOUT_STATE = "55P03";
 
   /** The values of the protocol's {@code ReadPath}. */
   enum ReadPath { FAST, DISABLED, UNSUPPORTED, UNAVAILABLE, FAILING }
@@ -91,8 +88,7 @@ final class ReadInterceptor implements AutoCloseable {
       hasPostProcessors = true;
     } else if (providerClasses.contains(type) || type.equals(Clouddriver.SEARCH_PROVIDER)) {
       try {
-        result = Subclasses.replaceMethods(bean, FastReads::serves, (method, arguments) ->
-            callProvider(method.getName(), arguments, () -> ReflectionUtils.invokeMethod(method, bean, arguments)));
+        result = Subclasses.replaceMethods(bean, FastReads::serves, (method, arguments) -> serve(bean, method, arguments));
       } catch (RuntimeException | LinkageError e) {
         log.warn("Fairlead: cannot extend {}", type, e);
         return bean;
@@ -141,6 +137,12 @@ final class ReadInterceptor implements AutoCloseable {
     return reads != null && reads.isTableMissing(type);
   }
 
+  private Object serve(Object provider, Method method, Object[] arguments) {
+    Supplier<Object> original = () -> ReflectionUtils.invokeMethod(method, provider, arguments);
+    return EmptyResponseGuard.readProvider(method.getReturnType(),
+        () -> callProvider(method.getName(), arguments, original));
+  }
+
   private Object callProvider(String method, Object[] arguments, Supplier<Object> original) {
     if (!isAvailable) {
       return original.get();
@@ -152,19 +154,10 @@ final class ReadInterceptor implements AutoCloseable {
       } catch (QueryScope.FailedReadException e) {
         throw e; // Clouddriver has already retried its own search, and a user's invalid pattern can be the cause.
       } catch (RuntimeException | LinkageError e) {
-        if (isDatabaseTimeout(e)) { // Clouddriver's own code would wait for the same database without a deadline.
-          recordFailure(method, repeat, e, "because the database did not respond");
-          EmptyResponseGuard.recordFailure(e);
-          throw e;
-        }
-        if (!isPoolTimeout(e)) {
+        if (!isPoolTimeout(e) || attempt == MAX_CONNECTION_ATTEMPTS) {
           return fallBack(method, repeat, e, original);
         }
         recordFailure(method, repeat, e, "because Clouddriver's connection pool timed out");
-        if (attempt == MAX_CONNECTION_ATTEMPTS) {
-          EmptyResponseGuard.recordFailure(e);
-          throw e;
-        }
       }
     }
   }
@@ -183,16 +176,6 @@ final class ReadInterceptor implements AutoCloseable {
   /** Reports whether no connection was available. Clouddriver's own reads would then add to the overload. */
   private static boolean isPoolTimeout(Throwable e) {
     return e != null && (e instanceof SQLTransientConnectionException || isPoolTimeout(e.getCause()));
-  }
-
-  private static boolean isDatabaseTimeout(Throwable e) {
-    if (e == null || e instanceof SQLTransientConnectionException) {
-      return false; // The cause of a pool timeout is the failure of another connection.
-    }
-    if (e instanceof SQLException && LOCK_TIMEOUT_STATE.equals(((SQLException) e).getSQLState())) {
-      return true;
-    }
-    return e instanceof SocketTimeoutException || e instanceof TimeoutException || isDatabaseTimeout(e.getCause());
   }
 
   private void recordFailure(String method, Supplier<Object> repeat, Throwable cause, String explanation) {

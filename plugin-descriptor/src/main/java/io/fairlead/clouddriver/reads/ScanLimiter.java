@@ -3,7 +3,6 @@ package io.fairlead.clouddriver.reads;
 import java.time.Duration;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 
 /** Limits the concurrent scans of a table to two, so that one stalled scan blocks no other request. */
@@ -18,7 +17,7 @@ final class ScanLimiter {
   /** Runs a scan, or throws after waitTimeout. The caller must not hold a connection. */
   <T> T run(Supplier<T> scan) {
     if (!awaitPermit()) {
-      throw new IllegalStateException("other requests are still reading the cache's keys", new TimeoutException());
+      throw new IllegalStateException("other requests are still reading the cache's keys");
     }
     try {
       return scan.get();

@@ -1,5 +1,6 @@
 package io.fairlead.clouddriver.reads;
 
+import io.fairlead.clouddriver.sql.BridgeTables;
 import io.fairlead.clouddriver.sql.NetworkTimeout;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
@@ -33,11 +34,11 @@ final class SqlSession implements AutoCloseable {
   }
 
   static final class QueryException extends RuntimeException {
-    final String sqlState;
+    final SQLException failure;
 
-    QueryException(SQLException cause) {
-      super(cause.getMessage(), cause);
-      sqlState = cause.getSQLState();
+    QueryException(SQLException failure) {
+      super(failure.getMessage(), failure);
+      this.failure = failure;
     }
   }
 
@@ -59,6 +60,9 @@ final class SqlSession implements AutoCloseable {
 
   void query(String sql, List<String> arguments, RowHandler handler) {
     try (PreparedStatement statement = connect().prepareStatement(sql)) {
+      if (BridgeTables.areReadBy(sql)) {
+        statement.setQueryTimeout(BridgeTables.QUERY_TIMEOUT_SECONDS);
+      }
       for (int i = 0; i < arguments.size(); i++) {
         statement.setString(i + 1, arguments.get(i));
       }

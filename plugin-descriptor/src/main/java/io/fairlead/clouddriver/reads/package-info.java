@@ -10,6 +10,8 @@
  *       and in the same transaction, so a result is never older than the tables, even on a read replica.
  *   <li>Nothing is reused for an account whose writer updates no revisions, such as a built-in account.
  *   <li>A failed query throws, so that it is never kept as an empty result.
+ *   <li>Clouddriver's own code serves every request whose fast read fails, and all requests while the bridges' tables
+ *       are missing or locked.
  *   <li>A thread holds at most one connection, so that requests cannot deadlock on the pool.
  *   <li>No query runs under a lock, so a stalled connection costs one request.
  *   <li>This package's own queries have a timeout. Those that it leaves to Clouddriver have none, as they can be slow.

@@ -13,6 +13,7 @@ import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -60,6 +61,22 @@ class CheckedCacheTest {
   @Test
   void findsTheFailureOfAParallelRead() {
     assertThrows(FailedReadException.class, () -> cache.getAll("pod", Collections.nCopies(1001, "id")));
+  }
+
+  Object listServerGroups(String route) {
+    attributes.put("org.springframework.web.servlet.HandlerMapping.bestMatchingPattern", route);
+    return EmptyResponseGuard.readProvider(Map.class, () -> cache.filterIdentifiers("clusters", "*"));
+  }
+
+  @Test
+  void keepsOtherProvidersResultsInACombinedList() {
+    assertThrows(FailedReadException.class, () -> listServerGroups("/projects/{project}/clusters"));
+
+    assertEquals(Map.of(), listServerGroups("/applications/{application}/serverGroups"));
+    assertEquals(List.of("aws"), EmptyResponseGuard.check(List.of("aws")));
+    for (Object empty : List.of(List.of(), Set.of(), Map.of())) {
+      assertThrows(FailedReadException.class, () -> EmptyResponseGuard.check(empty));
+    }
   }
 
   @Test

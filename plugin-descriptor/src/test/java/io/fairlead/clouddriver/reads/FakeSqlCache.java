@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.fairlead.clouddriver.core.BridgeClient;
 import io.fairlead.clouddriver.core.Proxies;
 import io.fairlead.clouddriver.core.Reflection;
+import java.lang.reflect.InvocationTargetException;
 import java.math.BigInteger;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
@@ -14,6 +15,7 @@ import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.PreparedStatement;
 import java.sql.SQLException;
+import java.sql.SQLTimeoutException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -29,6 +31,7 @@ public final class FakeSqlCache implements ConnectionProvider, AutoCloseable {
   Consumer<String> onQuery = sql -> {};
   /** Each network timeout that the connection has had. H2 ignores that setting. */
   public final List<Integer> timeouts = new ArrayList<>(List.of(0));
+  boolean areBridgeTablesLocked;
   public boolean expectsFastReads = true;
   private final Connection connection;
   private final Semaphore pool = new Semaphore(1);
@@ -134,8 +137,22 @@ public final class FakeSqlCache implements ConnectionProvider, AutoCloseable {
         assertFalse((Boolean) Reflection.call(connection, "getAutoCommit"), "a query runs outside a transaction");
         queries.add((String) arguments[0]);
         onQuery.accept((String) arguments[0]);
+        if (areBridgeTablesLocked && ((String) arguments[0]).contains("fairlead_")) {
+          return waitForLock((PreparedStatement) method.invoke(connection, arguments));
+        }
       }
       return method.invoke(connection, arguments);
+    });
+  }
+
+  private static PreparedStatement waitForLock(PreparedStatement statement) {
+    return Proxies.wrap(PreparedStatement.class, (method, arguments) -> {
+      if (method.getName().equals("executeQuery")) {
+        int timeout = (Integer) PreparedStatement.class.getMethod("getQueryTimeout").invoke(statement);
+        assertTrue(timeout > 0, "a query waits for the bridge's tables without a timeout");
+        throw new InvocationTargetException(new SQLTimeoutException("the statement was canceled"));
+      }
+      return method.invoke(statement, arguments);
     });
   }
 

@@ -3,7 +3,6 @@ package io.fairlead.clouddriver.reads;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.netflix.spinnaker.cats.cache.Cache;
@@ -269,23 +268,32 @@ class FastReadsTest {
   }
 
   @Test
-  void failsOnlyTheRequestWhoseQueryTimesOut() {
+  void fallsBackOnlyForTheRequestWhoseQueryTimesOut() {
     sql.onQuery = query -> {
       sql.onQuery = next -> {};
       throw new IllegalStateException(new SocketTimeoutException());
     };
-    assertThrows(IllegalStateException.class, provider::getApplications);
+    checkApplications("[]");
     checkApplications("[shop=2]", "shop=2");
-    assertEquals(List.of(), clouddriverReads);
+    assertEquals(List.of("filterIdentifiers clusters"), clouddriverReads);
   }
 
   @Test
-  void doesNotFallBackToALockedTable() {
-    sql.onQuery = query -> {
-      throw new IllegalStateException(new SQLException("lock timeout", "55P03"));
-    };
-    assertThrows(IllegalStateException.class, provider::getApplications);
-    assertEquals(List.of(), clouddriverReads);
+  void fallsBackWhileTheBridgesTablesAreLocked() {
+    sql.areBridgeTablesLocked = true;
+    checkApplications("[]");
+    checkView("{}");
+    assertEquals(Set.of("filterIdentifiers clusters", "getAll clusters"), Set.copyOf(clouddriverReads));
+
+    interceptor.check();
+    assertEquals(ReadInterceptor.ReadPath.UNAVAILABLE, path);
+    sql.onQuery = query -> assertFalse(query.contains("fairlead_"), "a request waits for the lock");
+    checkApplications("[]");
+
+    sql.onQuery = query -> {};
+    sql.areBridgeTablesLocked = false;
+    interceptor.check();
+    checkView("{a=[up], b=[up]}");
   }
 
   @Test
@@ -380,14 +388,16 @@ class FastReadsTest {
   }
 
   @Test
-  void retriesInsteadOfFallingBackWhileThePoolIsBusy() {
+  void retriesBeforeFallingBackWhileThePoolIsBusy() {
     RuntimeException timeout = new IllegalStateException(new SQLTransientConnectionException());
     sql.onQuery = query -> {
       throw timeout;
     };
-    assertThrows(IllegalStateException.class, () -> provider.getClusterDetails("shop"));
+    checkView("{}");
     interceptor.check();
     assertEquals(ReadInterceptor.ReadPath.FAILING, path);
+
+    clouddriverReads.clear();
     sql.onQuery = query -> {
       sql.onQuery = next -> {};
       throw timeout;
