@@ -35,8 +35,8 @@ func fastReadChecks() []check {
 			case clouddriverv1.ReadPath_READ_PATH_UNSUPPORTED:
 				fix = unsupportedReleaseFix
 			case clouddriverv1.ReadPath_READ_PATH_UNAVAILABLE:
-				fix = "check that Clouddriver can reach the bridge's database, and grant its user SELECT on " +
-					"fairlead_cache_revision and fairlead_fence"
+				fix = "check that Clouddriver can reach the bridge's database, that its user has SELECT on " +
+					"fairlead_cache_revision and fairlead_fence, and that neither table is locked"
 			case clouddriverv1.ReadPath_READ_PATH_FAILING:
 				return warningFinding(reasoncode.Degraded,
 					"reads of cached views are slow or failing: "+env.Plugin.SelfCheck.GetReadPathError(), logFix)

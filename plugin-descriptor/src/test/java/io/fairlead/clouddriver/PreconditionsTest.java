@@ -2,12 +2,17 @@ package io.fairlead.clouddriver;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.fairlead.clouddriver.core.BridgeClient;
 import io.fairlead.clouddriver.core.Settings;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -83,20 +88,37 @@ class PreconditionsTest {
         .toString().contains("hunter2"));
   }
 
+  /** Returns the settings for a bridge address, with the given TLS settings. */
+  private static Settings readSettings(String bridge, String... tlsSettings) {
+    List<String> changes = new ArrayList<>(List.of(Settings.PREFIX + "bridge", bridge));
+    for (String name : tlsSettings) {
+      changes.addAll(List.of(Settings.PREFIX + name, "/tls/" + name));
+    }
+    StandardEnvironment environment = environment(changes.toArray(String[]::new));
+    assertEquals(List.of(), Preconditions.findProblems(environment), "an inactive plugin cannot hide moved accounts");
+    return Settings.read(environment, error -> {});
+  }
+
+  private static void assertAddressProblem(String want, Settings settings) {
+    assertTrue(String.valueOf(settings.addressProblem).contains(want), settings.addressProblem);
+    IOException failure = assertThrows(BridgeClient.NotStartedException.class,
+        () -> new BridgeClient(settings).call("GetStatus", Map.of(), Duration.ofSeconds(1)));
+    assertEquals(settings.addressProblem, failure.getMessage());
+  }
+
   @Test
-  void requiresMutualTlsForRemoteBridge() {
-    String p = Settings.PREFIX;
-    assertEquals(List.of(), findProblems(p + "bridge", "http://localhost:9092"));
-    assertEquals(List.of(), findProblems(p + "bridge", "http://[::1]:9092"));
-    assertEquals(List.of(), findProblems(p + "bridge", "https://fairlead-bridge:9092/", p + "certificateFile",
-        "/t/tls.crt", p + "keyFile", "/t/tls.key", p + "caFile", "/t/ca.crt"));
-    assertProblem("requires mutual TLS", p + "bridge", "http://fairlead-bridge:9092");
-    assertProblem("requires mutual TLS", p + "bridge", "http://10.1.2.3:9092");
-    assertProblem("requires mutual TLS", p + "bridge", "http://127.0.0.1.evil.example:9092");
-    assertProblem("keyFile: required", p + "bridge", "https://fairlead-bridge:9092", p + "certificateFile",
-        "/t/tls.crt", p + "caFile", "/t/ca.crt");
-    assertProblem("\"127.0.0.1:9092\" is not a valid address", p + "bridge", "127.0.0.1:9092");
-    assertProblem("\"ftp://x\" is not a valid address", p + "bridge", "ftp://x");
-    assertProblem("is not a valid address", p + "bridge", "https:///x");
+  void staysActiveButCallsNoRemoteBridgeWithoutMutualTls() {
+    assertNull(readSettings("http://localhost:9092").addressProblem);
+    assertNull(readSettings("http://[::1]:9092").addressProblem);
+    assertNull(readSettings("https://fairlead-bridge:9092/", "certificateFile", "keyFile", "caFile").addressProblem);
+
+    for (String remote : List.of("fairlead-bridge", "10.1.2.3", "127.0.0.1.evil.example")) {
+      assertTrue(readSettings("http://" + remote + ":9092").addressProblem.contains("requires mutual TLS"), remote);
+    }
+    assertAddressProblem("keyFile and caFile are required",
+        readSettings("https://127.0.0.1:9092", "certificateFile", "caFile"));
+    for (String invalid : List.of("127.0.0.1:9092", "ftp://x", "https:///x")) {
+      assertAddressProblem("\"" + invalid + "\" is not a valid address", readSettings(invalid));
+    }
   }
 }

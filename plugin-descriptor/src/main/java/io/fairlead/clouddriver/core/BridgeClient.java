@@ -189,6 +189,9 @@ public final class BridgeClient {
   private ResponseBody send(String method, String type, Map<String, String> headers, byte[] content, Duration timeout,
       Duration readTimeout)
       throws IOException {
+    if (settings.addressProblem != null) {
+      throw new NotStartedException(settings.addressProblem, null);
+    }
     if (isHung && !method.equals(WATCH_ACCOUNTS)) {
       throw new NotStartedException("the bridge at " + settings.bridge
           + " is not responding (check its logs, or restart its container)", null);

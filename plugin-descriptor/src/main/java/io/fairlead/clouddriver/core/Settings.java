@@ -5,7 +5,6 @@ import java.net.URISyntaxException;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeSet;
 import java.util.function.Consumer;
@@ -35,6 +34,8 @@ public final class Settings {
   public final Duration startTimeout;
   /** The command timeout, which is Clouddriver's own limit for kubectl. */
   public final Duration commandTimeout;
+  /** Why the bridge cannot be called, or null. The plugin stays active, so that moved accounts do not fall back. */
+  public final String addressProblem;
 
   public Settings(String bridge, Path secretFile, Path[] tls, Path stateDir, Duration startTimeout,
       Duration commandTimeout) {
@@ -46,6 +47,7 @@ public final class Settings {
     this.stateDir = stateDir;
     this.startTimeout = startTimeout;
     this.commandTimeout = commandTimeout;
+    this.addressProblem = findAddressProblem();
   }
 
   /** {@code onError} receives a sentence for each setting that is ignored. */
@@ -67,7 +69,7 @@ public final class Settings {
     return value.isBlank() ? null : Path.of(value.trim());
   }
 
-  /** Returns the settings problems that prevent calls to the bridge. Each identifies the setting to change. */
+  /** Returns the problems that prevent reading the settings. Each identifies the setting to change. */
   public static List<String> findProblems(Environment env) {
     for (String name : List.of("secretFile", "certificateFile", "keyFile", "caFile", "stateDir")) {
       try {
@@ -77,34 +79,37 @@ public final class Settings {
             + " (non-ASCII characters require a UTF-8 locale)");
       }
     }
-    String bridge = env.getProperty(PREFIX + "bridge", DEFAULT_BRIDGE).trim();
+    return List.of();
+  }
+
+  /** Returns why the plugin must not call the bridge's address, with the setting to change, or null. */
+  private String findAddressProblem() {
     URI address;
     try {
       address = new URI(bridge);
     } catch (URISyntaxException e) {
       address = URI.create("");
     }
-    boolean https = "https".equalsIgnoreCase(address.getScheme());
-    if (address.getHost() == null || !https && !"http".equalsIgnoreCase(address.getScheme())) {
-      return List.of(PREFIX + "bridge: \"" + bridge + "\" is not a valid address; use " + DEFAULT_BRIDGE
-          + " for a bridge in the same pod, or https://HOST:9092");
+    boolean isHttps = "https".equalsIgnoreCase(address.getScheme());
+    boolean isHttp = "http".equalsIgnoreCase(address.getScheme());
+    if (address.getHost() == null || !(isHttps || isHttp)) {
+      return PREFIX + "bridge: \"" + bridge + "\" is not a valid address; use " + DEFAULT_BRIDGE
+          + " for a bridge in the same pod, or https://HOST:9092";
     }
-    if (!https) {
-      return isLoopback(address.getHost()) ? List.of()
-          : List.of(PREFIX + "bridge: \"" + bridge + "\" is outside this pod and requires mutual TLS. "
+
+    if (isHttp && !isLoopback(address.getHost())) {
+      return PREFIX + "bridge: \"" + bridge + "\" is outside this pod and requires mutual TLS. "
           + "Use https://, set plugin.mutualTLS on the bridge, "
-          + "and set certificateFile, keyFile, and caFile on the plugin ("
-          + IDENTITY_GUIDE_URL + ")");
+          + "and set certificateFile, keyFile, and caFile on the plugin (" + IDENTITY_GUIDE_URL + ")";
     }
-    List<String> problems = new ArrayList<>();
-    for (String name : List.of("certificateFile", "keyFile", "caFile")) {
-      if (optionalPath(env, name) == null) {
-        problems.add(PREFIX + name + ": required when the bridge address uses https; "
-            + "run \"fairlead plugin certificate\" to create the certificate, key, and CA files ("
-            + IDENTITY_GUIDE_URL + ")");
-      }
+
+    boolean hasCertificates = certificateFile != null && keyFile != null && caFile != null;
+    if (isHttps && !hasCertificates) {
+      return PREFIX + "certificateFile, keyFile and caFile are required when the bridge address uses https; "
+          + "run \"fairlead plugin certificate\" to create the certificate, key, and CA files ("
+          + IDENTITY_GUIDE_URL + ")";
     }
-    return problems;
+    return null;
   }
 
   private static boolean isLoopback(String host) {

@@ -28,6 +28,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Collectors;
 import org.jooq.DSLContext;
 import org.jooq.SQLDialect;
@@ -42,7 +43,7 @@ class MovedAccountsTest {
   @TempDir Path dir;
   final List<Replica> replicas = new ArrayList<>();
   final ProviderCache cache = new DefaultProviderCache(new InMemoryCache());
-  volatile boolean isCacheDown;
+  final AtomicBoolean isCacheDown = new AtomicBoolean();
   Connection connection;
   DSLContext database;
   final MovedAccountStore store = new MovedAccountStore(this::findCache, () -> Optional.of(database));
@@ -87,7 +88,7 @@ class MovedAccountsTest {
   }
 
   Optional<ProviderCache> findCache() {
-    if (isCacheDown) {
+    if (isCacheDown.get()) {
       throw new IllegalStateException("the cache is down");
     }
     return Optional.of(cache);
@@ -194,11 +195,11 @@ class MovedAccountsTest {
 
   @Test
   void servesNoBuiltInAccountUntilRecordIsReadable() throws Exception {
-    isCacheDown = true;
+    isCacheDown.set(true);
     Replica replica = new Replica("stock");
     assertNull(replica.repository.getOne("stock"));
 
-    isCacheDown = false;
+    isCacheDown.set(false);
     replica.moved.sync();
     eventually(() -> replica.loaded().equals(Set.of("stock")));
   }
