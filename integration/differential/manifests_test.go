@@ -130,6 +130,10 @@ func (p *pipeline) scale(manifestName string, replicas int) object {
 	return p.onManifest("scaleManifest", manifestName, object{"replicas": replicas})
 }
 
+func (p *pipeline) restart(manifestName string) object {
+	return p.onManifest("rollingRestartManifest", manifestName, object{})
+}
+
 func (p *pipeline) patch(manifestName string, body object) object {
 	return p.onManifest("patchManifest", manifestName, object{
 		"source": "text", "patchBody": []object{body}, "options": object{"mergeStrategy": "strategic", "record": false},

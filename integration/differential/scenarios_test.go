@@ -103,7 +103,9 @@ func addRoutineChanges(p *pipeline) {
 		case change == "scale":
 			p.expectSuccess(change, p.scale(webDeployment, pick(p, 0, 1, 2)))
 		case change == "restart":
-			p.expectSuccess(change, p.onManifest("rollingRestartManifest", webDeployment, object{}))
+			p.expectSuccess(change, p.restart(webDeployment))
+			// A restart does not wait, so the controller could skip its revision. Any patch waits.
+			p.expectSuccess("wait", p.patch(webDeployment, object{"metadata": object{"labels": object{"waited": "yes"}}}))
 		case change == "patch":
 			labels := object{"metadata": object{"labels": object{"patch": fmt.Sprint(n)}}}
 			p.expectSuccess(change, p.patch(webDeployment, object{"spec": object{"template": labels}}))
@@ -177,6 +179,9 @@ func addOtherWorkload(p *pipeline) {
 		p.expectSuccess("undo", p.undo(manifestName, 1))
 	} else {
 		p.expectSuccess("fix", p.deploy(p.workload(kind, healthyRelease(), spec)))
+	}
+	for range pick(p, 0, 2) {
+		p.expectSuccess("restart", p.restart(manifestName))
 	}
 }
 

@@ -253,7 +253,7 @@ func (r *execution) dispatch(op *linkv1.Operation) error {
 	case *linkv1.Operation_RolloutResume:
 		return r.rollout(o.RolloutResume, resumeAction())
 	case *linkv1.Operation_RolloutRestart:
-		return r.rollout(o.RolloutRestart, restartAction())
+		return r.rolloutRestart(o.RolloutRestart)
 	case *linkv1.Operation_Top:
 		return r.top(o.Top)
 	default:

@@ -1,7 +1,9 @@
 package execute
 
 import (
+	"errors"
 	"fmt"
+	"time"
 
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/cli-runtime/pkg/resource"
@@ -10,6 +12,7 @@ import (
 	"k8s.io/kubectl/pkg/polymorphichelpers"
 	"k8s.io/kubectl/pkg/scheme"
 
+	"github.com/fairlead/fairlead/internal/backoff"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -78,9 +81,25 @@ func restartAction() rolloutAction {
 		patchFn:     set.PatchFn(polymorphichelpers.ObjectRestarterFn),
 		doneMessage: "restarted",
 		unchangedError: func(name string) error {
-			return fmt.Errorf("failed to create patch for %v: if restart has already been triggered within the past second, please wait before attempting to trigger another", name)
+			return fmt.Errorf("failed to create patch for %v: %w", name, errJustRestarted)
 		},
 	}
+}
+
+// errJustRestarted has kubectl's text for a workload whose last restart has the current time, in whole seconds.
+var errJustRestarted = errors.New("if restart has already been triggered within the past second, please wait before attempting to trigger another")
+
+// rolloutRestart restarts a workload. It waits for the next second if necessary, because Orca does not sleep between
+// the stages of an agent account.
+func (r *execution) rolloutRestart(op *linkv1.Rollout) error {
+	err := r.rollout(op, restartAction())
+	if !errors.Is(err, errJustRestarted) {
+		return err
+	}
+	if err := backoff.Sleep(r.ctx, time.Second); err != nil {
+		return err
+	}
+	return r.rollout(op, restartAction())
 }
 
 // rollout patches a workload with kubectl's helper for its kind.

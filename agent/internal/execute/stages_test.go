@@ -1,6 +1,8 @@
 package execute
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -8,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -130,5 +134,26 @@ func TestDiagnose_CountsTheProgressDeadlineFromTheStagesChange(t *testing.T) {
 	cause := readCause("run:fix:wait")
 	if cause == nil || cause.GetAgeMs() > uint64(time.Since(start).Milliseconds()) {
 		t.Errorf("got %v, want a cause that is no older than the change", cause)
+	}
+}
+
+// Orca starts the next stage of an agent account within milliseconds, and a restart's timestamp has whole seconds.
+func TestRestart_SucceedsRightAfterAnotherRestart(t *testing.T) {
+	t.Parallel()
+	f := newDiagnoseFixture(t, startClusterWithControllers(t))
+	f.create("default", workloadManifest("Deployment", 1, "1", ""))
+	for range 3 {
+		outcome := f.Run(t.Context(), rolloutStep("restart", "deployment", "web").op("default"), io.Discard)
+		if len(outcome.GetFailures()) > 0 {
+			t.Fatal(outcome.GetFailures())
+		}
+	}
+
+	var output bytes.Buffer
+	f.Run(t.Context(), get("Deployment", "web").op("default"), &output)
+	var deployment appsv1.Deployment
+	must.NoError(t, json.Unmarshal(output.Bytes(), &deployment))
+	if deployment.Generation != 4 {
+		t.Errorf("got generation %d, want one for the creation and for each restart", deployment.Generation)
 	}
 }
