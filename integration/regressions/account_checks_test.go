@@ -15,6 +15,7 @@ func TestAccountChecks_ReachEveryBridgeWithoutDeploy(t *testing.T) {
 		t.Logf("after %s:\n%s", time.Since(start).Round(time.Second), output)
 	}
 	expect("status", "has no namespace shop")
+	expect("account show ACCOUNT", `HEALTH +Healthy`, "has no namespace shop")
 
 	f.kubectl("", "create", "namespace", "shop")
 	f.kubectl("", "create", "clusterrole", "reader", "--verb=get,list,watch", "--resource=*.*")

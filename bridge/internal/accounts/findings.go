@@ -76,16 +76,19 @@ func (a Account) unlistableNamespaces() (names []string) {
 	return names
 }
 
+// namespaceFindings returns only warnings, because the account works, and a pipeline may create the namespace later.
 func (a Account) namespaceFindings() (findings []problem.Finding) {
+	warn := func(text, fix string) {
+		findings = append(findings, problem.Finding{Check: accounthealth.CheckWork, Level: problem.Warning,
+			Code: reasoncode.NamespaceMissing, Text: truncate.Message(text, maxQuotedLength), Fix: fix})
+	}
 	if names := a.Facts.GetAccess().GetMissingNamespaces(); len(names) > 0 {
-		findings = append(findings, accountFault(reasoncode.NamespaceMissing,
-			"the cluster has no "+describeNamespaces(names),
-			"create the namespace, or correct the account's namespaces setting"))
+		warn("the cluster has no "+describeNamespaces(names),
+			"create the namespace, or correct the account's namespaces setting")
 	}
 	if names := a.Facts.GetAccess().GetTerminatingNamespaces(); len(names) > 0 {
-		findings = append(findings, accountFault(reasoncode.NamespaceMissing,
-			"the cluster is deleting "+describeNamespaces(names),
-			"create the namespace again when it is gone, or remove it from the account's namespaces setting"))
+		warn("the cluster is deleting "+describeNamespaces(names),
+			"create the namespace again when it is gone, or remove it from the account's namespaces setting")
 	}
 	return findings
 }

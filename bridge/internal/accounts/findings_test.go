@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/problem"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/accessreport"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -185,6 +186,22 @@ func TestFindings_CacheFaultsAreProblems(t *testing.T) {
 		a := accounts.Account{Facts: facts}
 		if a.MayHaveStaleCache() != want || a.HasProblem(time.Now()) != want {
 			t.Errorf("%v: want a problem and a stale cache to be %t", facts, want)
+		}
+	}
+}
+
+func TestFindings_MissingNamespaceIsOnlyAWarning(t *testing.T) {
+	for name, access := range map[string]*linkv1.AccessReport{
+		"missing":     {MissingNamespaces: []string{"shop"}},
+		"terminating": {TerminatingNamespaces: []string{"shop"}},
+	} {
+		a := accounts.Account{Facts: &linkv1.Facts{Access: access}, LocalSessionIDs: []string{"session"}}
+		findings := a.Findings(time.Now())
+		if len(findings) != 1 || findings[0].Level != problem.Warning {
+			t.Errorf("%s: got %v, want one warning", name, findings)
+		}
+		if a.HasProblem(time.Now()) {
+			t.Errorf("%s: the metrics count the account as degraded", name)
 		}
 	}
 }

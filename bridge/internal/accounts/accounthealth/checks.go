@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/problem"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -17,5 +18,8 @@ const (
 // explain the account's state.
 func IsOutcome(f *adminv1.Finding) bool { return strings.HasPrefix(f.GetCheck(), "accounts-") }
 
-// IsDegrading reports whether the result of a check makes its account degraded.
-func IsDegrading(f problem.Finding) bool { return f.Level == problem.Fault || f.Check == CheckWork }
+// IsDegrading reports whether the result of a check makes its account degraded. An unstable agent is a warning, as a
+// disconnected agent is, but its account is not healthy either.
+func IsDegrading(f problem.Finding) bool {
+	return f.Level == problem.Fault || f.Code == reasoncode.AgentUnstable
+}

@@ -11,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/problem"
-	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -25,13 +24,7 @@ func outcomeFindings(a accounts.Account, now time.Time) []problem.Finding {
 
 // markFailedOutcome degrades an account with a failed check, unless the account already has another problem.
 func markFailedOutcome(a *adminv1.Account, outcomes []problem.Finding) {
-	// A migration tolerates a missing namespace, so that code must not hide another.
-	i := slices.IndexFunc(outcomes, func(f problem.Finding) bool {
-		return accounthealth.IsDegrading(f) && f.Code != reasoncode.NamespaceMissing
-	})
-	if i < 0 {
-		i = slices.IndexFunc(outcomes, accounthealth.IsDegrading)
-	}
+	i := slices.IndexFunc(outcomes, accounthealth.IsDegrading)
 	if i < 0 || a.GetProblem() != "" || accounthealth.ForAccount(a).NeedsAttention() {
 		return
 	}

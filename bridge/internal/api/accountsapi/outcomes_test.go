@@ -3,18 +3,25 @@ package accountsapi
 import (
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/problem"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-func TestOutcomes_MissingNamespaceHidesNoFault(t *testing.T) {
-	outcomes := []problem.Finding{{Level: problem.Fault, Code: "NamespaceMissing"},
-		{Level: problem.Fault, Code: "AccessLost"}}
-	for i, last := range outcomes {
+func TestOutcomes_MissingNamespaceNeitherDegradesNorHidesAProblem(t *testing.T) {
+	missing := problem.Finding{Check: accounthealth.CheckWork, Level: problem.Warning, Code: reasoncode.NamespaceMissing}
+	lost := problem.Finding{Check: accounthealth.CheckWork, Level: problem.Fault, Code: reasoncode.AccessLost}
+	unstable := problem.Finding{Check: accounthealth.CheckWork, Level: problem.Warning, Code: reasoncode.AgentUnstable}
+	for want, outcomes := range map[reasoncode.Code][]problem.Finding{
+		"":                       {missing},
+		reasoncode.AccessLost:    {missing, lost},
+		reasoncode.AgentUnstable: {missing, unstable},
+	} {
 		a := &adminv1.Account{State: "connected"}
-		markFailedOutcome(a, outcomes[:i+1])
-		if a.GetProblemCode() != string(last.Code) {
-			t.Errorf("code = %q, want %q", a.GetProblemCode(), last.Code)
+		markFailedOutcome(a, outcomes)
+		if a.GetProblemCode() != string(want) {
+			t.Errorf("code = %q, want %q", a.GetProblemCode(), want)
 		}
 	}
 }

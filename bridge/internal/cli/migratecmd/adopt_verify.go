@@ -113,19 +113,13 @@ func (w *adoptRun) findUnconfirmed(accounts []string) (problems []accountProblem
 	return problems, err
 }
 
-// hasBlockingProblem reports whether an account has a problem that the move may have caused. A missing namespace is
-// missing for the built-in provider too.
-func hasBlockingProblem(a *adminv1.Account) bool {
-	return a.GetProblem() != "" && reasoncode.Code(a.GetProblemCode()) != reasoncode.NamespaceMissing
-}
-
 // needsOnlyTime reports whether an account that is not ready can become ready by itself.
 func needsOnlyTime(a *adminv1.Account) bool {
 	if a.GetState() != "connected" {
 		return false
 	}
 	code := reasoncode.Code(a.GetProblemCode())
-	return !hasBlockingProblem(a) || code == reasoncode.CacheLagging || code == reasoncode.CacheRepairPending
+	return a.GetProblem() == "" || code == reasoncode.CacheLagging || code == reasoncode.CacheRepairPending
 }
 
 // notReadyReason returns why an account is not ready, as a phrase to print after the account's name. It returns "" if
@@ -135,7 +129,7 @@ func notReadyReason(a *adminv1.Account) string {
 	switch {
 	case a == nil:
 		return "no longer exists: it was rolled back or removed"
-	case hasBlockingProblem(a):
+	case a.GetProblem() != "":
 		return fmt.Sprintf("is %s: %s", connectionLabel(a), output.OneLine(a.GetProblem()))
 	case a.GetState() != "connected":
 		return "is " + connectionLabel(a)
