@@ -375,8 +375,8 @@ func TestDoctor_DiagnosesRunningBridge(t *testing.T) {
 		}
 		_ = response.Body.Close()
 	}
-	call("0.8.3")
-	expectDoctor("", cmdutil.ExitCheckFailed, "plugin-version", "the plugin version 0.8.3 does not match the bridge version v0.9.0",
+	call("0.7.3")
+	expectDoctor("", cmdutil.ExitCheckFailed, "plugin-version", "the plugin version 0.7.3 does not match the bridge version v0.9.0",
 		"install the plugin version that matches the bridge")
 	call("0.9.0-dev.20260102150405-g0123456789ab")
 	b.WaitFor("the doctor warns about the development build", func() bool {

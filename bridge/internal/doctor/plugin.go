@@ -140,18 +140,22 @@ func describeMissingPlugin(env *checkInput) Finding {
 }
 
 func checkPluginVersion(_ context.Context, env *checkInput) []Finding {
-	plugin, err := version.ParseGeneric(env.Plugin.Version)
+	text := fmt.Sprintf("the plugin version %s does not match the bridge version %s", env.Plugin.Version, env.BridgeVersion)
+	const fix = "install the plugin version that matches the bridge and restart Clouddriver"
+	plugin, pluginErr := version.ParseGeneric(env.Plugin.Version)
 	bridge, bridgeErr := version.ParseGeneric(env.BridgeVersion)
-	if err == nil && bridgeErr == nil && plugin.Major() == bridge.Major() && plugin.Minor() == bridge.Minor() {
+	if pluginErr != nil || bridgeErr != nil || plugin.Major() != bridge.Major() {
+		return errorFinding(reasoncode.Mismatch, text, fix)
+	}
+
+	if plugin.Minor() == bridge.Minor() {
 		return comparePluginBuild(env.Plugin.Version, env.BridgeVersion)
 	}
-	findings := errorFinding(reasoncode.Mismatch,
-		fmt.Sprintf("the plugin version %s does not match the bridge version %s", env.Plugin.Version, env.BridgeVersion),
-		"install the plugin version that matches the bridge and restart Clouddriver")
-	// Adjacent releases work together during an upgrade.
-	findings[0].IsNote = err == nil && bridgeErr == nil && plugin.Major() == bridge.Major() &&
-		(plugin.Minor()+1 == bridge.Minor() || plugin.Minor() == bridge.Minor()+1)
-	return findings
+	isAdjacentRelease := plugin.Minor()+1 == bridge.Minor() || plugin.Minor() == bridge.Minor()+1
+	if isAdjacentRelease {
+		return noteFinding(reasoncode.Mismatch, text+", which is supported during an upgrade", fix)
+	}
+	return errorFinding(reasoncode.Mismatch, text, fix)
 }
 
 // comparePluginBuild warns about different development builds of one version, because only releases are compatible.
