@@ -121,11 +121,7 @@ func build(trees []*configTree, opts Options) (c *Config, missing, buildErr erro
 		}
 	}
 	accounts = b.applyAccountSources(&d, accounts)
-	for _, n := range accounts {
-		if name := yamltree.Lookup(n, "name"); name != nil && accountname.Validate(name.Value.Value) == nil {
-			b.accountNames = append(b.accountNames, name.Value.Value)
-		}
-	}
+	b.accountNames = validAccountNames(accounts)
 	b.addIgnoredKeyNotes(trees, accounts)
 	b.buildSecrets(&d.Secrets)
 	b.buildClouddriver(&d)
@@ -154,7 +150,17 @@ func (b *builder) applyAccountSources(d *configDocument, accounts []*yaml.Node) 
 	if len(accounts) > 0 {
 		b.addWarning(accountsPath, "ignored because kubernetes.dynamicAccountsOnly is true")
 	}
+	b.config.IgnoredAccounts = validAccountNames(accounts)
 	return nil
+}
+
+func validAccountNames(accounts []*yaml.Node) (names []string) {
+	for _, n := range accounts {
+		if name := yamltree.Lookup(n, "name"); name != nil && accountname.Validate(name.Value.Value) == nil {
+			names = append(names, name.Value.Value)
+		}
+	}
+	return names
 }
 
 // isFalse reports whether a key is present and false.

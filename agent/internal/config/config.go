@@ -46,6 +46,8 @@ type Config struct {
 	Secrets     Secrets
 	// AccountsGiven is true if kubernetes.accounts is present, even if it is empty.
 	AccountsGiven bool
+	// IgnoredAccounts names the configured accounts that kubernetes.dynamicAccountsOnly excludes.
+	IgnoredAccounts []string
 	// Accounts lists the valid accounts in file order.
 	Accounts []Account
 	// Refused lists the rejected accounts with all of their errors.

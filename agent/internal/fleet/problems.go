@@ -10,6 +10,9 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
+const ignoredAccountMessage = "the agent ignores this account, because kubernetes.dynamicAccountsOnly is true; " +
+	"remove that setting to serve the account, or remove the account from kubernetes.accounts"
+
 // Problems returns the problems that the served accounts do not report themselves, in any order.
 func (r *Reloader) Problems() []*linkv1.Problem {
 	list := r.fleet.problems(time.Now())
@@ -47,6 +50,11 @@ func (f *Fleet) problems(now time.Time) (list []*linkv1.Problem) {
 			add(linkv1.Problem_TYPE_CONFIGURATION, "", reasoncode.InvalidConfiguration, message)
 		default:
 			add(linkv1.Problem_TYPE_ACCOUNT_NOT_LOADED, name, reasoncode.InvalidConfiguration, message)
+		}
+	}
+	for _, name := range f.cfg.IgnoredAccounts {
+		if f.accounts[name] == nil { // Otherwise, the agent serves a dynamic account with this name.
+			add(linkv1.Problem_TYPE_CONFIGURATION, name, reasoncode.InvalidConfiguration, ignoredAccountMessage)
 		}
 	}
 	return list

@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // writeClientCertificate writes a year-old certificate and its key to client.pem.
@@ -55,4 +57,22 @@ users: [{name: u, user: {client-certificate: client.pem, client-key: client.pem}
 	p.writeKubeconfig("b", "https://b.example.com", "token")
 	p.writeFile("armory-agent.yml", valid)
 	await()
+}
+
+func TestReloader_ReportsAccountsThatDynamicAccountsOnlyIgnores(t *testing.T) {
+	t.Parallel()
+	p := newFixture(t)
+	p.writeFile("armory-agent.yml", "kubernetes: {dynamicAccountsOnly: true, accounts: [{name: a, kubeconfigFile: DIR/a}]}")
+
+	problems := p.start().Problems()
+	if len(problems) != 1 {
+		t.Fatalf("got %v, want one problem", problems)
+	}
+	// An account that is not loaded would keep the agent unready, although another agent may serve it on purpose.
+	if got := problems[0].GetType(); got != linkv1.Problem_TYPE_CONFIGURATION {
+		t.Errorf("got type %s", got)
+	}
+	if problems[0].GetAccount() != "a" || !strings.Contains(problems[0].GetMessage(), "dynamicAccountsOnly") {
+		t.Errorf("got %v, want the account and the setting", problems[0])
+	}
 }

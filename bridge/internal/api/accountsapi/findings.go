@@ -215,7 +215,8 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 func suggestReconnectFix(a *adminv1.Account, address string) string {
 	fix := fmt.Sprintf("check that the agent pod is running, that it can reach %s through any load balancer or proxy, "+
 		`and that its token is valid ("fairlead token list"). `+
-		"The agent's log and its /readyz endpoint show why it cannot connect", address)
+		"The agent's log and its /readyz endpoint show why it cannot connect. "+
+		`If "fairlead agent list" shows the agent, "fairlead-agent config check" shows why it omits the account`, address)
 	if time.Since(a.GetSince().AsTime()) < removalAdviceDelay {
 		return fix
 	}

@@ -110,7 +110,8 @@ func checkDatabase(ctx context.Context, s *store.Store,
 	if err != nil {
 		return nil, err
 	}
-	return slices.Concat(findings, checkAgents(agents), checkGroups(groups, stored, pending), tokenFindings), nil
+	return slices.Concat(findings, checkAgents(agents), checkAgentSettings(agents),
+		checkGroups(groups, stored, pending), tokenFindings), nil
 }
 
 func checkSchema(pending []string, newer int64) doctor.Finding {
