@@ -36,12 +36,29 @@ func (a applier) dryRunPods(ctx context.Context) error {
 		pod := &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
 			ObjectMeta: d.Spec.Template.ObjectMeta, Spec: d.Spec.Template.Spec}
 		pod.Name, pod.Namespace, pod.GenerateName = "", "", d.Name+"-"
-		if err := a.dryRunPod(ctx, pod, serviceAccounts); err != nil {
+		err := a.dryRunPod(ctx, pod, serviceAccounts)
+		if err != nil && a.isPodCreationDenied(ctx) {
+			fmt.Fprintln(a.log, "Warning: the new pods were not checked against quotas and Pod Security, "+
+				"because that dry run needs permission to create pods.")
+			return nil
+		}
+		if err != nil {
 			return fmt.Errorf("the dry run of a new pod of Deployment %s failed: %w", d.Name, err)
 		}
 		fmt.Fprintf(a.log, "The cluster admits a new pod of Deployment %s (dry run).\n", d.Name)
 	}
 	return nil
+}
+
+// isPodCreationDenied reports whether the cluster confirms that the user may not create pods. An installation does not
+// need that permission, because controllers create its pods.
+func (a applier) isPodCreationDenied(ctx context.Context) bool {
+	const review = `{"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
+"spec": {"resourceAttributes": {"namespace": %q, "verb": "create", "resource": "pods"}}}`
+	var isAllowed strings.Builder
+	create := a.kubectl("create", "--validate=false", "-f", "-", "-o", "jsonpath={.status.allowed}")
+	err := runCommand(ctx, strings.NewReader(fmt.Sprintf(review, a.plan.Namespace)), &isAllowed, create...)
+	return err == nil && isAllowed.String() == "false"
 }
 
 // dryRunPod replaces a ServiceAccount that the output is about to create with the default one.

@@ -145,6 +145,43 @@ func TestApply_DryRunsPodsOfAKustomization(t *testing.T) {
 		"Deployment fairlead-bridge", "exceeded quota")
 }
 
+func TestApply_NeedsRoomForOneMorePod(t *testing.T) {
+	base := baseWithLimits(t, "install-full")
+	n := newQuotaNamespace(t, "install-full", buildObjects(t, base))
+	n.setCPUQuota("1")
+	n.expectRejected(detect.Options{BasePath: base}, "exceeded quota")
+
+	n.setCPUQuota("64")
+	n.expectAdmitted(detect.Options{BasePath: base}, 1)
+}
+
+// setCPUQuota returns when admission uses the new quota.
+func (n quotaNamespace) setCPUQuota(cores string) {
+	n.kubectl("", "patch", "quota/q", "-p", `{"spec": {"hard": {"limits.cpu": "`+cores+`"}}}`)
+	must.Eventually(n.t, time.Minute, "the quota has its new status", func() bool {
+		return n.kubectl("", "get", "quota/q", `-o=jsonpath={.status.hard.limits\.cpu}`) == cores
+	})
+}
+
+func TestApply_SkipsDryRunWithoutPermissionToCreatePods(t *testing.T) {
+	base := baseWithLimits(t, "install-deployer")
+	n := newQuotaNamespace(t, "install-deployer", buildObjects(t, base))
+	n.kubectl("", "create", "role", "deployer", "--verb=*", "--resource=deployments,services,secrets,configmaps")
+	n.kubectl("", "create", "rolebinding", "view", "--clusterrole=view", "--user=deployer")
+	n.kubectl("", "create", "rolebinding", "deployer", "--role=deployer", "--user=deployer")
+	config, err := clientcmd.LoadFromFile(n.kubeconfig)
+	must.NoError(t, err)
+	for _, user := range config.AuthInfos {
+		user.Impersonate = "deployer"
+	}
+	n.kubeconfig = filepath.Join(t.TempDir(), "kubeconfig")
+	must.NoError(t, clientcmd.WriteToFile(*config, n.kubeconfig))
+
+	var log strings.Builder
+	must.NoError(t, applier{n.install(detect.Options{BasePath: base}).Result, "", &log}.dryRunPods(t.Context()))
+	expectContains(t, log.String(), "were not checked", "permission to create pods")
+}
+
 func TestApply_DryRunsPodsOfHalyardAndTheOperator(t *testing.T) {
 	deploy := func(namespace, manager string) quotaNamespace {
 		text := toYAML(t, halyardService(t, namespace, "clouddriver", sqlProfile)[0].Object)
