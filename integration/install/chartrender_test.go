@@ -205,9 +205,12 @@ func TestManifests_AreNotVersionedBySpinnaker(t *testing.T) {
 func TestChart_EmptyNamespacesNeverSilentlyGrantTheCluster(t *testing.T) {
 	const (
 		limited = "accounts: [{name: a, serviceAccount: true, onlyNamespacedResources: true, namespaces: []}]\n"
+		listed  = "accounts: [{name: a, serviceAccount: true, onlyNamespacedResources: true, namespaces: [shop]}]\n"
+		scoped  = "accounts: [{name: a, serviceAccount: true, onlyNamespacedResources: true}]\n"
 		remote  = "accounts: [{name: a}]\nkubeconfigSecret: k\n"
 		rules   = `extraRules: [{apiGroups: [""], resources: [secrets], verbs: [get]}]`
 		binding = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/fairlead-fairlead-agent-deploy"
+		config  = "/api/v1/namespaces/fairlead/configmaps/fairlead-agent"
 	)
 	for name, test := range map[string]struct {
 		values   string
@@ -216,12 +219,15 @@ func TestChart_EmptyNamespacesNeverSilentlyGrantTheCluster(t *testing.T) {
 	}{
 		"omitted":                   {values: limited, want: "accepted"},
 		"null":                      {values: "rbac: {namespaces: null}", want: "rejected"},
-		"limited account":           {values: limited + "rbac: {namespaces: []}", want: "rejected"},
-		"only extra rules":          {values: remote + "rbac: {namespaces: [], " + rules + "}", want: "rejected"},
+		"both lists empty":          {values: limited + "rbac: {namespaces: []}", want: "rejected"},
+		"account with namespaces":   {values: listed + "rbac: {namespaces: []}", want: "warned"},
+		"only namespaced resources": {values: scoped + "rbac: {namespaces: []}", want: "warned"},
+		"only extra rules":          {values: remote + "rbac: {namespaces: [], " + rules + "}", want: "warned"},
+		"installed with Roles":      {listed + "rbac: {namespaces: []}", []string{config}, "rejected"},
 		"no permissions":            {values: remote + "rbac: {namespaces: []}", want: "accepted"},
 		"own roles":                 {values: limited + "rbac: {namespaces: [], create: false}", want: "accepted"},
 		"copied default of 0.5.0":   {values: "rbac: {namespaces: []}", want: "warned"},
-		"already for whole cluster": {limited + "rbac: {namespaces: []}", []string{binding}, "warned"},
+		"already for whole cluster": {limited + "rbac: {namespaces: []}", []string{config, binding}, "warned"},
 	} {
 		rendered, err := renderForCluster(t, fakeAPIServer(t, test.existing...), loadChart(t), test.values)
 		got := "accepted"

@@ -159,12 +159,33 @@ func TestAgentJoin_RejectsInvalidFlagsWithoutCreatingToken(t *testing.T) {
 	} {
 		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 "+flags, cmdutil.ExitUsage, want)
 	}
-	for _, text := range []string{"rbac: {namespaces: []}", "rbac:\n  namespaces:\n", "rbac: {<<: {namespaces: ~}}"} {
+	for _, text := range []string{"rbac:\n  namespaces:\n", "rbac: {<<: {namespaces: ~}}"} {
 		must.NoError(t, os.WriteFile(values, []byte(text), 0o600))
 		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 --values "+values, cmdutil.ExitUsage,
 			"rbac.namespaces is empty")
 	}
 	expectOutput(t, "token list", 0, "No tokens found")
+}
+
+// An empty list was the chart's default up to 0.5.0.
+func TestAgentJoin_RejectsEmptyNamespacesOnlyForLimitedAccount(t *testing.T) {
+	t.Parallel()
+	b, _ := useBridge(t, "test")
+	hello := bridgetest.NewHello("agent-1", "limited", "unlimited")
+	hello.GetAccounts()[0].Namespaces = []string{"shop"}
+	b.ConnectAgent(hello)
+	b.WaitFor("the accounts are listed", func() bool {
+		out, _ := runCLI(t, "account list")
+		return strings.Count(out, "limited") == 2
+	})
+	values := filepath.Join(t.TempDir(), "values.yaml")
+	must.NoError(t, os.WriteFile(values, []byte("rbac: {namespaces: []}"), 0o600))
+
+	join := "agent join --export --address bridge.invalid:9091 --values " + values + " --account "
+	for _, account := range []string{"new", "unlimited"} {
+		expectOutput(t, join+account, 0, "kind: ClusterRoleBinding", "rbac.namespaces is empty")
+	}
+	expectOutput(t, join+"limited", cmdutil.ExitUsage, "rbac.namespaces is empty", "shop")
 }
 
 func TestAgentJoin_BindsTokenOnlyWithEnrollmentWindow(t *testing.T) {

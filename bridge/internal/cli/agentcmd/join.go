@@ -46,7 +46,7 @@ With --export, the output is a manifest for "kubectl apply". Its resources are n
 fairlead-agent-ACCOUNT, so several accounts can share a namespace. Otherwise, the output is one
 script each for Helm, kustomize and kubectl. The scripts name the resources fairlead-agent, and stop
 if the namespace already has an agent for other accounts. They use the kubeconfig context in
-$AGENT_CONTEXT, or else the context with the account's name.
+$AGENT_CONTEXT, or else the only context, or else the context with the account's name.
 
 With --enroll-within, the token is bound to the first agent that enrolls in that time, so a later
 copy of the output is useless. The agent stores its key in a Secret, and keeps its access until you
@@ -172,14 +172,14 @@ func readValues(files []string) (join.Values, error) {
 	if err != nil {
 		return join.Values{}, err
 	}
-	if len(values.RBAC.Namespaces) > 0 {
+	if values.RBAC.Namespaces != nil {
 		return values, nil
 	}
 	return values, rejectNamespacesKey(files[0], content)
 }
 
-// rejectNamespacesKey returns an error if a values file that lists no namespaces has the key rbac.namespaces. The empty
-// value can come from a failed template, and would grant access to the whole cluster.
+// rejectNamespacesKey returns an error if a values file has the key rbac.namespaces without a list. Such a key can come
+// from a failed template, and would grant access to the whole cluster.
 func rejectNamespacesKey(file string, content []byte) error {
 	var keys struct {
 		RBAC map[string]any `yaml:"rbac"`

@@ -15,13 +15,15 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// fakeTools defines kubectl and helm as shell functions that record their arguments and input.
+// fakeTools defines kubectl and helm as shell functions that record their arguments and input. Every context exists,
+// unless CONTEXTS lists them.
 const fakeTools = `
 record() { echo "$*" >>"$DIR/arguments"; case "$*" in *"-f -") cat >"$DIR/$1.input";; esac; }
 helm() { record helm "$@"; }
 kubectl() {
   case "$*" in
-    "config get-contexts"*) [ "$3" != missing ];;
+    "config get-contexts -o name") printf '%s\n' ${CONTEXTS-a b};;
+    "config get-contexts"*) [ -z "${CONTEXTS+set}" ] || printf '%s\n' $CONTEXTS | grep -qx "$3";;
     --context*"get configmap"*) printf %s "$CONFIG";;
     *) record kubectl "$@";;
   esac
@@ -65,19 +67,30 @@ func TestScripts_AreSelfContainedAndKeepTokenOutOfArguments(t *testing.T) {
 
 func TestScripts_NameTheContextInEveryCommand(t *testing.T) {
 	for _, script := range newFakeBridge().enroll(t, newAgent()).Scripts {
-		for variable, want := range map[string]string{"": "-context prod-eu ", "other": "-context other "} {
-			read, _, err := runScript(t, join.Script{Text: "AGENT_CONTEXT=" + variable + "\n" + script.Text}, "")
+		for variables, want := range map[string]string{
+			"CONTEXTS='other prod-eu'":                     "-context prod-eu ",
+			"CONTEXTS='other prod-eu' AGENT_CONTEXT=other": "-context other ",
+			"CONTEXTS=only":                                "-context only ",
+			"CONTEXTS=":                                    "-context  ",
+		} {
+			read, _, err := runScript(t, join.Script{Text: variables + "\n" + script.Text}, "")
 			must.NoError(t, err)
 			for command := range strings.Lines(read("arguments")) {
 				if !strings.Contains(command, want) {
-					t.Errorf("%s: %q lacks %q", script.Name, command, want)
+					t.Errorf("%s with %s: %q lacks %q", script.Name, variables, command, want)
 				}
 			}
 		}
+	}
+}
 
-		read, output, err := runScript(t, join.Script{Text: "AGENT_CONTEXT=missing\n" + script.Text}, "")
-		if err == nil || read("arguments") != "" || !strings.Contains(output, "set AGENT_CONTEXT") {
-			t.Errorf("%s with a missing context: %v: %s", script.Name, err, output)
+func TestScripts_StopIfTheContextIsMissingOrAmbiguous(t *testing.T) {
+	for _, script := range newFakeBridge().enroll(t, newAgent()).Scripts {
+		for _, variables := range []string{"CONTEXTS='a b'", "CONTEXTS=only AGENT_CONTEXT=missing"} {
+			read, output, err := runScript(t, join.Script{Text: variables + "\n" + script.Text}, "")
+			if err == nil || read("arguments") != "" || !strings.Contains(output, "set AGENT_CONTEXT") {
+				t.Errorf("%s with %s: %v: %s", script.Name, variables, err, output)
+			}
 		}
 	}
 }

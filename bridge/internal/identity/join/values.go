@@ -47,7 +47,7 @@ type scheduling struct {
 type RBACValues struct {
 	// Level is empty or equal to Agent.RBACLevel.
 	Level string `json:"level,omitempty"`
-	// Namespaces limits both the agent's permissions and the account.
+	// Namespaces limits both the agent's permissions and the account. It is nil unless the values have a list.
 	Namespaces []string            `json:"namespaces,omitempty"`
 	ExtraRules []rbacv1.PolicyRule `json:"extraRules,omitempty"`
 }

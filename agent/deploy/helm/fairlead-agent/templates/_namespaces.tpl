@@ -9,16 +9,19 @@ WARNING: rbac.namespaces is empty, so the agent has access to the whole cluster.
 {{- end -}}
 {{- end }}
 
-{{/* Rejects an empty rbac.namespaces. Up to 0.5, [] was the default, so copies of values.yaml and --reuse-values have it.
-Such values get only the warning, if they provably widen no access. */}}
+{{/* Rejects an empty rbac.namespaces if the agent is meant to be limited: its installed release is, or an account's own
+list is empty too. Other values get only the warning, because [] was the default up to 0.5. */}}
 {{- define "fairlead-agent.checkNamespaces" -}}
 {{- if include "fairlead-agent.namespacesWarning" . -}}
-{{- /* The chart would reject such an account with any list of namespaces. */ -}}
+{{- $expectsLimit := lookup "v1" "ConfigMap" .Release.Namespace (include "fairlead-agent.fullname" .) -}}
 {{- $hasUnlimitedAccount := false -}}
 {{- range .Values.accounts -}}
+{{- $hasEmptyList := and (hasKey . "namespaces") (not .namespaces) -}}
+{{- if and .serviceAccount $hasEmptyList }}{{ $expectsLimit = true }}{{ end -}}
+{{- /* The chart would reject such an account with any list of namespaces. */ -}}
 {{- if and .serviceAccount (not .onlyNamespacedResources) }}{{ $hasUnlimitedAccount = true }}{{ end -}}
 {{- end -}}
-{{- if not $hasUnlimitedAccount -}}
+{{- if and $expectsLimit (not $hasUnlimitedAccount) -}}
 {{- if not (include "fairlead-agent.hasClusterRoleBinding" .) -}}
 {{- fail "rbac.namespaces is empty; list the namespaces, or remove the key to grant access to the whole cluster" -}}
 {{- end -}}
