@@ -12,6 +12,16 @@ import (
 type stepTest struct{ phrase, file, function string }
 
 var stepTests = []stepTest{
+	{"dynamicAccountsOnly", "steps_060_test.go", "removeIgnoredSettings"},
+	{"manager roles created", "steps_060_test.go", "replaceManagersToken"},
+	{"AGENT_CONTEXT", "steps_060_test.go", "selectAgentContext"},
+	{"add `-o json`", "steps_060_test.go", "printSecretAsJSON"},
+	{"room for one more", "../../bridge/internal/maintenance/install/quota_test.go", "TestApply_NeedsRoomForOneMorePod"},
+	{"rbac.namespaces", "../install/chartrender_test.go", "TestChart_EmptyNamespacesNeverSilentlyGrantTheCluster"},
+	{"without pruning", "../install/chartupgrade_test.go", "TestChart_LeavesOnlyRenamedClusterRolesOf050"},
+	{"--approve unchecked", "../../bridge/builtin_names_test.go", "TestBuiltInNames_ReplacementNeedsApproval"},
+	{"cacheFields: full", "../cachefields/fleet_test.go", "TestCacheFields_SwitchesManyAccounts"},
+	{".ci/run", "../../testenv/internal/testrun/tiers_test.go", "TestTier_GateHasRequiredStepsAndTestAllIncludesThem"},
 	{"VAULT_NAMESPACE", "steps_050_test.go", "removeVaultVariables"},
 	{"replace the enrollment tokens", "steps_050_test.go", "replaceTeamToken"},
 	{"grant it `SELECT`", "steps_050_test.go", "grantSelect"},

@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -20,11 +18,9 @@ type object = map[string]any
 
 // installOf040 is an installation of release 0.4.0 to which the required upgrade steps of 0.5.0 apply.
 type installOf040 struct {
-	*testenv.Env
+	*releasedInstall
 
-	// programDir has the links from which the bridge and the agents start.
-	programDir            string
-	operator, team        user
+	team                  user
 	oldToken              token
 	vaultURL              string
 	teamAgent, vaultAgent int
@@ -34,7 +30,7 @@ func TestRequiredSteps_Of050(t *testing.T) {
 	t.Parallel()
 	i := startInstallOf040(t, testenv.DefaultDatabase())
 	i.checkUpgrade(t)
-	i.upgradeBridge(t, testenv.Programs(t))
+	i.replaceBridge(t, testenv.Programs(t))
 	t.Run("replace a team's token", i.replaceTeamToken)
 	t.Run("remove Vault's variables", i.removeVaultVariables)
 	if testenv.DefaultDatabase() != testenv.PostgresDatabase {
@@ -47,22 +43,19 @@ func TestRequiredSteps_RecoverFrom050OnPostgres(t *testing.T) {
 	t.Parallel()
 	i := startInstallOf040(t, testenv.PostgresDatabase)
 	i.checkUpgrade(t)
-	i.upgradeBridge(t, buildRelease(t, "0.5.0"))
+	i.replaceBridge(t, buildRelease(t, "0.5.0"))
 	i.rotateTeamToken(t)
 	i.operator.awaitOutput(t, "account show shop-limited", "was revoked")
 	i.operator.awaitOutput(t, "account dynamic", "no agent is connected for zone shop")
 
-	i.upgradeBridge(t, testenv.Programs(t))
+	i.replaceBridge(t, testenv.Programs(t))
 	i.awaitTeamAccounts(t)
 	i.operator.awaitOutput(t, "account dynamic", "did not supply its kubeconfig")
 	i.operator.awaitOutput(t, "status", "did not supply its kubeconfig")
 }
 
 func startInstallOf040(t *testing.T, database string) *installOf040 {
-	i := &installOf040{programDir: t.TempDir()}
-	i.Env = testenv.UpForTest(t, testenv.Options{Database: database, Clouddriver: testenv.NoClouddriver,
-		WithoutKubectl: true, Cluster: testenv.EmbeddedCluster, Programs: i.linkPrograms(t, buildRelease(t, "0.4.0"))})
-	i.operator = user{filepath.Join(i.programDir, testenv.CLIProgram), i.Bridges[0].Admin, i.Bridges[0].AdminTokenFile}
+	i := &installOf040{releasedInstall: startReleasedInstall(t, "0.4.0", database)}
 	i.team = i.operator
 	i.team.tokenFile = i.operator.createToken(t, "--role team-manager --accounts shop-*").File
 
@@ -80,27 +73,8 @@ func startInstallOf040(t *testing.T, database string) *installOf040 {
 	return i
 }
 
-// linkPrograms selects the programs that start from now on, and returns the links to the bridge and the agent.
-func (i *installOf040) linkPrograms(t *testing.T, programs map[string]string) map[string]string {
-	links := map[string]string{}
-	for name, file := range programs {
-		must.NoError(t, testenv.ReplaceSymlink(file, i.programDir, name))
-		links[name] = filepath.Join(i.programDir, name)
-	}
-	delete(links, testenv.CLIProgram)
-	return links
-}
-
-func (i *installOf040) upgradeBridge(t *testing.T, programs map[string]string) {
-	i.linkPrograms(t, programs)
-	must.NoError(t, i.Restart(must.Context(t, commandTimeout), "bridge", 0, false))
-}
-
 func (i *installOf040) checkUpgrade(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), testenv.Program(t, testenv.CLIProgram), "upgrade", "check",
-		"--config", filepath.Join(filepath.Dir(i.Bridges[0].AdminTokenFile), "fairlead-bridge.yml")).CombinedOutput()
-	t.Logf("fairlead upgrade check:\n%s", out)
-	must.NoError(t, err)
+	out := i.runUpgradeCheck(t)
 	for _, want := range []string{
 		"a team created the enrollment token " + i.oldToken.ID,
 		"new token can serve: shop-dynamic, shop-limited, shop-plain.",
@@ -109,7 +83,7 @@ func (i *installOf040) checkUpgrade(t *testing.T) {
 		"by name is no longer synced automatically in these groups: labeled",
 		"Jobs is no longer synced automatically in these groups: labeled",
 	} {
-		if !strings.Contains(unwrapLines(out), want) {
+		if !strings.Contains(out, want) {
 			t.Errorf("the output lacks %q", want)
 		}
 	}

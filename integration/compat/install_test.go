@@ -1,0 +1,69 @@
+package compat
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/fairlead/fairlead/integration/internal/matrix"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/testenv"
+)
+
+// The test follows docs/install/upgrade.md from the output of an earlier release, on a real API server.
+func TestInstall_UpgradesAndRollsBackFromEarlierOutput(t *testing.T) {
+	t.Parallel()
+	all := readReleases(t)
+	versions := []string{all[len(all)-1].version}
+	if matrix.Full() {
+		versions = append(versions, "0.5.0") // Its output has no record.
+	}
+	for _, version := range versions {
+		t.Run(version, func(t *testing.T) {
+			upgradeAndRollBackInstall(t, buildRelease(t, version)[testenv.CLIProgram])
+		})
+	}
+}
+
+func upgradeAndRollBackInstall(t *testing.T, releasedCLI string) {
+	currentCLI, dir := testenv.Program(t, testenv.CLIProgram), t.TempDir()
+	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, WithoutFairlead: true})
+	must.NoError(t, os.CopyFS(dir+"/base", os.DirFS("../install/testdata/spinnaker-kustomize")))
+	variables := []string{pathWithKubectl(t, env.Kubectl), "KUBECONFIG=" + env.Clusters[0].Kubeconfig, "HOME=" + dir}
+	run := func(program string, arguments ...string) string {
+		t.Helper()
+		command := exec.CommandContext(must.Context(t, 2*commandTimeout), program, arguments...)
+		command.Dir = dir
+		command.Env = variables
+		out, err := command.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v: %v\n%s", command.Args, err, out)
+		}
+		return string(out)
+	}
+	install := func(cli string, flags ...string) {
+		t.Helper()
+		run(cli, append([]string{"install", "--registry", "registry.example.com/fairlead", "--base", "base"}, flags...)...)
+	}
+	readInstalled := func() string {
+		return run(env.Kubectl, "-n", "spinnaker", "get", "deployment/clouddriver", "secret/fairlead-keys",
+			"configmap/fairlead-bridge-config", "-o", `jsonpath={range .items[*]}{.spec}{.data}{"\n"}{end}`)
+	}
+
+	run(env.Kubectl, "create", "namespace", "spinnaker")
+	install(releasedCLI, "--output-dir", "earlier", "--agent-address", "bridges.example.com:9091", "--apply")
+	before := readInstalled()
+
+	install(currentCLI, "--output-dir", "upgraded", "--apply")
+	if readInstalled() == before {
+		t.Fatal("the upgrade changed nothing")
+	}
+
+	run(env.Kubectl, "apply", "-k", "earlier")
+	if diff := cmp.Diff(before, readInstalled()); diff != "" {
+		t.Errorf("the rollback differs from the earlier installation (-want +got):\n%s", diff)
+	}
+	install(currentCLI, "--output-dir", "upgraded-again", "--apply")
+}
