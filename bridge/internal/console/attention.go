@@ -134,8 +134,12 @@ func problemAttention(user identity.Identity, findings []*adminv1.Finding, loadE
 }
 
 func hasOwnSection(f *adminv1.Finding) bool {
-	return f.GetCheck() == "groups-available" || f.GetCheck() == "groups-rollouts" ||
-		f.GetCheck() == "accounts-work" && !reasoncode.Code(f.GetReasonCode()).IsPollFailure()
+	if f.GetCheck() != "accounts-work" {
+		return f.GetCheck() == "groups-available" || f.GetCheck() == "groups-rollouts"
+	}
+	code := reasoncode.Code(f.GetReasonCode())
+	canAffectHealthyAccount := code.IsPollFailure() || code == reasoncode.NamespaceMissing
+	return !canAffectHealthyAccount // No section lists healthy accounts.
 }
 
 func groupAttention(problems *adminv1.ListGroupProblemsResponse, findings []*adminv1.Finding) attentionSection {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -17,5 +18,16 @@ func TestAccountAttention_ShowsWaitingAccountInAmber(t *testing.T) {
 	}
 	if got := accountAttention([]*adminv1.Account{a}, "").CSSClass(); got != "fair" {
 		t.Errorf("the Fleet page is %q, want fair", got)
+	}
+}
+
+func TestProblemAttention_ShowsWarningOfHealthyAccount(t *testing.T) {
+	findings := []*adminv1.Finding{
+		{Check: "accounts-work", Level: "warning", ReasonCode: string(reasoncode.NamespaceMissing)},
+		{Check: "accounts-work", Level: "fault", ReasonCode: string(reasoncode.AccessLost)},
+	}
+	items := problemAttention(identity.Identity{}, findings, "").Items
+	if len(items) != 1 || items[0].State != "Warning" {
+		t.Errorf("got %v, want only the warning", items)
 	}
 }
