@@ -227,7 +227,7 @@ func addWrongInput(p *pipeline) {
 	case "negative replicas":
 		p.expectFailure(mistake, p.deploy(p.workload("Deployment", healthyRelease(), object{"replicas": -1})))
 	case "unknown resource":
-		p.expectFailure(mistake, p.scale("deployment absent", 1))
+		p.expectFailure(mistake, withTimeout(p.scale("deployment absent", 1), shortWait)) // Orca retries its read.
 	default:
 		p.expectFailure(mistake, p.undo(webDeployment, 5))
 	}
