@@ -80,7 +80,7 @@ const (
 	Behind Code = "Behind"
 	// NotDeleted means that the member still has a resource that the group deleted.
 	NotDeleted Code = "NotDeleted"
-	// RolledBack means that a sync of the member was rolled back.
+	// RolledBack means that a sync of the member was rolled back, or an undo found a release already withdrawn.
 	RolledBack Code = "RolledBack"
 	// MembersDisagree means that another member no longer runs the release that the member missed.
 	MembersDisagree Code = "MembersDisagree"

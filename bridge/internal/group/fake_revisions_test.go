@@ -5,6 +5,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
@@ -13,6 +14,8 @@ import (
 type fakeRevision struct {
 	number   int64
 	template any
+	// firstNumber is the number at the revision's creation. It also serves as the creation time, in seconds.
+	firstNumber int64
 }
 
 // addRevision makes a template the latest revision of a workload. Like Kubernetes, it renumbers a known template.
@@ -26,8 +29,12 @@ func (c *fakeCluster) addRevision(key string, template any) {
 	if hasTemplate(latest) {
 		return
 	}
+	added := fakeRevision{number: latest.number + 1, template: template, firstNumber: latest.number + 1}
+	if i := slices.IndexFunc(revisions, hasTemplate); i >= 0 {
+		added.firstNumber = revisions[i].firstNumber
+	}
 	revisions = slices.DeleteFunc(slices.Clone(revisions), hasTemplate) // A dry run shares the list with the cluster.
-	c.revisions[key] = append(revisions, fakeRevision{number: latest.number + 1, template: template})
+	c.revisions[key] = append(revisions, added)
 }
 
 // findRevision returns the revision with a number, or the previous revision for 0.
@@ -55,12 +62,13 @@ func (c *fakeCluster) listRevisions(kind, namespace string) (items []kube.Object
 		if !isListed || len(c.revisions[key]) < 2 {
 			continue
 		}
+		created, _ := time.Parse(time.RFC3339, owner.NestedObject("metadata").StringField("creationTimestamp"))
 		for _, r := range c.revisions[key] {
 			items = append(items, kube.Object{"apiVersion": "apps/v1", "kind": "ReplicaSet",
 				"metadata": map[string]any{
 					"name": fmt.Sprint(owner.Ref().Name, "-", kube.HashJSON(r.template)), "namespace": namespace,
 					"uid":               fmt.Sprint(owner.UID(), "-", kube.HashJSON(r.template)),
-					"creationTimestamp": owner.NestedObject("metadata")["creationTimestamp"],
+					"creationTimestamp": created.Add(time.Duration(r.firstNumber) * time.Second).Format(time.RFC3339),
 					"annotations":       map[string]any{"deployment.kubernetes.io/revision": fmt.Sprint(r.number)},
 					"ownerReferences":   []any{map[string]any{"uid": owner.UID(), "controller": true}},
 				},

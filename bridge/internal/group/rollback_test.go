@@ -107,7 +107,7 @@ func TestAutoRollback_RestoresChangedMembers(t *testing.T) {
 			list[0].Rollback.User != "ada" || list[1].Rollback != nil {
 			t.Errorf("got %+v", list)
 		}
-		expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), "")
+		expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), nothingToUndo)
 		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 2 of 2")
 		w.expectDump(t, before)
 	})
@@ -320,7 +320,7 @@ func TestRollBack_PreventsUndoToRolledBackVersion(t *testing.T) {
 		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.mustRollOut(t, deployStage(applyWeb("2")))
 		expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
-		w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
+		expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), nothingToUndo)
 		w.expect(t, webKey, "1 1 1", imageField)
 	})
 }

@@ -75,11 +75,10 @@ func TestUndo_ReturnsToPreviousRelease(t *testing.T) {
 			w.mustRollOut(t, w.undoStage(1))
 			w.release(t, "3")
 		}, 2, "1 1 1"},
-		"a repeated undo": {func(t *testing.T, w *fixture) { w.mustRollOut(t, w.undoStage(1)) }, 1, "1 1 1"},
-		"a repeated undo of two releases": {func(t *testing.T, w *fixture) {
-			w.release(t, "3", "4")
-			w.mustRollOut(t, w.undoStage(2))
-		}, 2, "2 2 2"},
+		"two releases, of which an undo has withdrawn one": {func(t *testing.T, w *fixture) {
+			w.release(t, "3")
+			w.mustRollOut(t, w.undoStage(1))
+		}, 2, "1 1 1"},
 		"an undo that skipped a member": {func(t *testing.T, w *fixture) {
 			w.release(t, "3")
 			w.without("shop-02", func() { w.mustRollOut(t, newStage("UndoRollout", undoWeb())) })
@@ -119,17 +118,30 @@ func TestUndo_RefusesAmbiguousTarget(t *testing.T) {
 		revision int64
 		want     string
 	}{
-		"a member missed the previous release": {func(t *testing.T, w *fixture) {
+		"a member missed the previous release, which has expired": {func(t *testing.T, w *fixture) {
 			w.without("shop-02", func() { w.release(t, "3") })
 			w.release(t, "4")
-		}, 0, "shop-02: no revision has the pod template of rollout"},
+			w.expireHistory()
+		}, 0, "shop-02: the previous revision is not the same release in all members"},
+		"a failed release in the canary has expired": {func(t *testing.T, w *fixture) {
+			w.failStageIn(t, "shop-00", deployStage(applyWeb("bad")))
+			w.release(t, "3")
+			w.expireHistory()
+		}, 0, "shop-00: the previous revision is not the same release in all members"},
+		"a failed release with each member's values has expired": {func(t *testing.T, w *fixture) {
+			w.specs[0].Substitute = true
+			w.release(t, "a-((fairlead.account))")
+			w.failStageIn(t, "shop-00", deployStage(applyWeb("bad-((fairlead.account))")))
+			w.release(t, "b-((fairlead.account))")
+			w.expireHistory()
+		}, 0, "shop-00: the previous revision is not the same release in all members"},
 		"a member was edited": {func(_ *testing.T, w *fixture) { w.kubectl("shop-01", applyWeb("hotfix")) },
 			0, "shop-01: the workload was changed outside the group"},
-		"the history has expired": {func(t *testing.T, w *fixture) {
+		"a rollback has expired": {func(t *testing.T, w *fixture) {
 			w.release(t, "bad")
 			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 			w.expireHistory()
-		}, 0, "no release to return to"},
+		}, 0, "may have been withdrawn"},
 		"a failed release has expired": {func(t *testing.T, w *fixture) {
 			w.failStageIn(t, "shop-00", deployStage(applyWeb("bad")))
 			w.expireHistory()
@@ -138,7 +150,7 @@ func TestUndo_RefusesAmbiguousTarget(t *testing.T) {
 		"release 0.2.0 recorded no templates": {func(_ *testing.T, w *fixture) {
 			w.kubectl("shop-00", applyWeb("3"))
 			w.addLegacyRollout("apply", "n/Deployment web", store.LegacyMemberResult{Account: "shop-00"})
-		}, 0, "no release to return to"},
+		}, 0, "shop-00: the previous revision is not the same release in all members"},
 		"a number names different releases": {func(t *testing.T, w *fixture) {
 			w.failStageIn(t, "shop-00", deployStage(applyWeb("bad")))
 			w.release(t, "3", "4")
@@ -147,7 +159,8 @@ func TestUndo_RefusesAmbiguousTarget(t *testing.T) {
 			w.release(t, "bad")
 			expectText(t, w.rollBack(t, revert.RollbackOptions{}), "rolled back 3 of 3")
 		}, 3, "has failed or was withdrawn"},
-		"no member has the number": {func(*testing.T, *fixture) {}, 9, "revision 9 does not exist"},
+		"a number names the current release": {func(*testing.T, *fixture) {}, 2, nothingToUndo},
+		"no member has the number":           {func(*testing.T, *fixture) {}, 9, "revision 9 does not exist"},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.release(t, "1", "2")
@@ -199,7 +212,7 @@ func TestUndo_KeepsTargetWhenResumed(t *testing.T) {
 			w.release(t, "1")
 			w.failStageIn(t, "shop-00", deployStage(applyWeb("bad")))
 			w.release(t, "2")
-			s := w.undoStage(1)
+			s := w.undoStage(1).inPipeline("rollback:undo:1")
 			b, ctx := w.newCrashableBridge(t)
 			b.crashAfter = calls
 			_, _ = s.call(ctx, b.groups()) // The stage is repeated below.
@@ -207,7 +220,7 @@ func TestUndo_KeepsTargetWhenResumed(t *testing.T) {
 			if problem := w.rollOut(t, s); problem != "" && !strings.Contains(problem, "outcome unknown") {
 				t.Errorf("after a crash at call %d: %s", calls, problem)
 			}
-			w.mustRollOut(t, w.undoStage(1))
+			w.mustRollOut(t, w.undoStage(1).inPipeline(s.execution))
 			w.expect(t, webKey, "1 1 1", imageField)
 		})
 	}
@@ -216,9 +229,7 @@ func TestUndo_KeepsTargetWhenResumed(t *testing.T) {
 func TestUndo_RollsBackOnlyWhatStoppedRolloutsChanged(t *testing.T) {
 	stopIn := func(t *testing.T, w *fixture, member, image string) {
 		t.Helper()
-		w.setBehavior(member, crashingImage)
-		expectText(t, w.rollOut(t, deployStage(applyWeb(image))), member+": not healthy")
-		w.setBehavior(member, "")
+		w.failStageIn(t, member, deployStage(applyWeb(image)).inPipeline("release:deploy:1"))
 	}
 	reject := func(execution string) func(*testing.T, *fixture) {
 		return func(t *testing.T, w *fixture) {
@@ -246,7 +257,7 @@ func TestUndo_RollsBackOnlyWhatStoppedRolloutsChanged(t *testing.T) {
 			w.kubectl("shop-00", restartWeb())
 		}, "2 2 2"},
 		"stopped restart": {func(t *testing.T, w *fixture) {
-			w.failStageIn(t, "shop-00", newStage("RollingRestart", restartWeb()))
+			w.failStageIn(t, "shop-00", newStage("RollingRestart", restartWeb()).inPipeline("release:restart:1"))
 		}, "2 2 2"},
 		"scale after a stopped rollout": {func(t *testing.T, w *fixture) {
 			stopIn(t, w, "shop-00", "3")
@@ -314,10 +325,10 @@ func TestUndo_RerunCatchesUpSkippedMember(t *testing.T) {
 	})
 }
 
-func TestUndo_ChangesNothingForZeroRevisions(t *testing.T) {
+func TestUndo_RefusesZeroRevisions(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.release(t, "1", "2")
-		w.mustRollOut(t, w.undoStage(0))
+		expectText(t, w.rollOut(t, w.undoStage(0)), nothingToUndo)
 		w.expect(t, webKey, "2 2 2", imageField)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 )
 
 // Revision is a pod template that a workload's controller keeps for an undo.
@@ -13,6 +14,8 @@ type Revision struct {
 	PodTemplateHash string
 	// VersionHash is the hash of the template without its restart triggers.
 	VersionHash string
+	// CreatedAt is when the workload first had the template. A return to the template changes only Number.
+	CreatedAt time.Time
 }
 
 // RevisionKind returns the kind of the objects that hold the revisions of a workload, or "" if it has none.
@@ -38,7 +41,9 @@ func (o Object) RevisionOf(workload Object) (Revision, bool) {
 	if number <= 0 || template == nil {
 		return Revision{}, false
 	}
+	createdAt, _ := time.Parse(time.RFC3339, o.NestedObject("metadata").StringField("creationTimestamp"))
 	return Revision{
+		CreatedAt:       createdAt,
 		Number:          number,
 		PodTemplateHash: HashJSON(map[string]any(template)),
 		VersionHash:     HashJSON(withoutRestartTriggers(map[string]any(template))),

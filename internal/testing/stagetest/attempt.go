@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -25,8 +26,9 @@ func (s *sequence) rareFault() fault { return pick(s, noFault, noFault, noFault,
 
 // attempt is one run of a stage, with the states that the oracle read around it.
 type attempt struct {
-	id  string
-	err error
+	id, execution string
+	err           error
+	warnings      string
 	// shownTarget is the dynamic target that the stage shows.
 	shownTarget string
 	// connected lists the members that the stage could reach.
@@ -50,7 +52,8 @@ func (s *sequence) run(st stage, f fault) *attempt { return s.runDuring(st, f, f
 func (s *sequence) runDuring(st stage, f fault, wait func()) *attempt {
 	s.logStep("%s", st.description)
 	t := newTask(s.env, st)
-	a := &attempt{id: t.request.GetId(), connected: s.group.Members, before: s.live}
+	a := &attempt{id: t.request.GetId(), execution: t.request.GetExecution(), connected: s.group.Members,
+		before: s.live}
 	if f == abortFault {
 		s.prepareAbort(t, a)
 	}
@@ -67,6 +70,7 @@ func (s *sequence) runDuring(st stage, f fault, wait func()) *attempt {
 	s.logResult(a.err)
 	a.after = s.live
 	a.shownTarget = t.shownTarget()
+	a.warnings = strings.Join(t.warnings, "\n")
 	if !a.wasAborted {
 		a.peak = a.after
 	}

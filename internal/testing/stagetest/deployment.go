@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 // featuredDeploymentEpisodes returns the combinations that independent choices would rarely produce.
@@ -14,6 +16,9 @@ func featuredDeploymentEpisodes() [][]step {
 		{deployStep, autoscaledDeployStep, rollbackStep, redeployStep, undoStep},
 		{keepOneOutStep, patchStep, deployStep, addAllMembersStep, syncStep},
 		{partialDeployStep, deployStep, undoStep, undoStep},
+		{deployStep, crashingDeployStep, undoInSamePipelineStep, undoStep},
+		{keepOneOutStep, deployStep, deployStep, addAllMembersStep, syncStep, undoStep},
+		{deployStep, hotfixStep, undoStep, undoInSamePipelineStep},
 	}
 }
 
@@ -24,6 +29,7 @@ func ordinaryDeploymentEpisodes() [][]step {
 		{removeMemberStep}, {addAllMembersStep}, {addAllMembersStep, syncStep},
 		{deployStep, rollbackStep}, {patchStep, rollbackStep}, {partialDeployStep, redeployStep},
 		{crashingDeployStep, undoStep}, {deployStep, routineStep, undoStep}, {patchStep, deployStep, syncStep},
+		{hotfixStep}, {hotfixStep, deployStep, undoStep}, {partialDeployStep, undoInSamePipelineStep},
 	}
 }
 
@@ -116,4 +122,28 @@ func editStep(s *sequence) {
 	body := containerPatch(fmt.Sprintf(`"image":%q`, s.uniqueValue("edit")+healthyTag))
 	s.patchDirectly(n, Patch{Kind: deploymentKind, Name: deploymentName, Manager: "kubectl-edit", Body: body})
 	s.noteOutsideChange()
+}
+
+// hotfixStep gives all members the same new image directly, if they run the same template.
+func hotfixStep(s *sequence) {
+	current := s.live[s.group.Members[0]].template()
+	differs := func(n int) bool { return s.live[n].template() != current }
+	if !s.allMembersHaveDeployment() || slices.ContainsFunc(s.group.Members, differs) {
+		return
+	}
+	body := containerPatch(fmt.Sprintf(`"image":%q`, s.uniqueValue("hotfix")+healthyTag))
+	for _, n := range s.group.Members {
+		s.patchDirectly(n, Patch{Kind: deploymentKind, Name: deploymentName, Manager: "kubectl-set", Body: body})
+	}
+	s.awaitRevisions()
+	s.last = nil
+	s.deployment.recordHotfix(s.live, s.group.Members)
+}
+
+// awaitRevisions waits until the controller of each member has created the revision of its current template.
+func (s *sequence) awaitRevisions() {
+	for _, n := range s.group.Members {
+		hasCurrent := func() bool { return s.hasRevision(n, s.live[n].template()) }
+		must.Eventually(s.t, time.Minute, "the current revision", hasCurrent)
+	}
 }

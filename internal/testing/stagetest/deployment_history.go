@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// release is a deploy or a patch that gave a member a new pod template.
+// release is a deploy, a patch or a hotfix that gave a member a new pod template.
 type release struct {
 	// templates has the result in each member that got the release, as far as the oracle saw it.
 	templates map[int]template
@@ -15,6 +15,8 @@ type release struct {
 	hasSucceeded, isComplete, isWithdrawn bool
 	// isDoubtful is true if an undo may or may not withdraw the release, such as after an undo to a revision number.
 	isDoubtful bool
+	// isHotfix is true if no stage has made the release.
+	isHotfix bool
 	// undone has the template that an undo of the release has left in each member that it changed.
 	undone map[int]template
 }
@@ -48,6 +50,11 @@ type deploymentHistory struct {
 	// period increases with every change that is not a stage on the group.
 	period int
 
+	// mayUndoNothing has the executions whose stage has failed or was an undo, since the last successful release.
+	mayUndoNothing []string
+	// hasIncompleteUndo is true if an undo has failed after a change, and no later undo or release has succeeded.
+	hasIncompleteUndo bool
+
 	// lastDeploy is the latest deploy if it has succeeded, and if no patch, undo or rollback has followed.
 	lastDeploy *attempt
 	// goodSetting is the value of the latest patch if it has succeeded, and was not rolled back.
@@ -58,6 +65,43 @@ type deploymentHistory struct {
 }
 
 func (h *deploymentHistory) latest() *release { return h.releases[len(h.releases)-1] }
+
+// startPeriod records a change that is not a stage on the group. A hotfix may then no longer be in every member.
+func (h *deploymentHistory) startPeriod() {
+	h.period++
+	if len(h.releases) > 0 && h.latest().isHotfix {
+		h.latest().isDoubtful = true
+	}
+}
+
+// recordHotfix records what some members run as a good release.
+func (h *deploymentHistory) recordHotfix(state snapshot, members []int) {
+	r := &release{templates: map[int]template{}, undone: map[int]template{}, period: h.period, hasSucceeded: true,
+		isComplete: true, isHotfix: true}
+	for _, n := range members {
+		r.templates[n] = state[n].template()
+	}
+	h.releases = append(h.releases, r)
+	h.lastDeploy = nil
+}
+
+// recordEdits runs before the record of a stage. If the stage has found only edited members, it may take the edits for
+// a hotfix. If it has reached only one member, it may take a hotfix for an edit.
+func (h *deploymentHistory) recordEdits(a *attempt) {
+	deployed := slices.DeleteFunc(slices.Clone(a.connected), func(n int) bool { return len(a.before[n]) == 0 })
+	if len(deployed) == 0 {
+		return
+	}
+	isReleased := func(n int) bool {
+		return slices.ContainsFunc(h.releases, func(r *release) bool { return r.has(a.before[n].template()) })
+	}
+	if !slices.ContainsFunc(deployed, isReleased) {
+		h.recordHotfix(a.before, deployed)
+		h.startPeriod()
+	} else if h.latest().isHotfix && len(a.connected) == 1 {
+		h.startPeriod()
+	}
+}
 
 func (h *deploymentHistory) recordDeploy(a *attempt, image string) {
 	crashes := isCrashing(image)
@@ -84,7 +128,15 @@ func (h *deploymentHistory) recordPatch(a *attempt, setting string) {
 // record adds the release of a stage, if there is one. isNew is true if no member had the stage's template, so that
 // it is a release even if an automatic rollback has hidden it from the oracle.
 func (h *deploymentHistory) record(a *attempt, isNew bool) {
+	h.recordEdits(a)
 	h.lastDeploy = nil
+	if a.err == nil {
+		h.mayUndoNothing = nil
+		h.hasIncompleteUndo = false
+	} else {
+		h.mayUndoNothing = append(h.mayUndoNothing, a.execution)
+	}
+
 	r := &release{templates: map[int]template{}, undone: map[int]template{}, period: h.period,
 		hasSucceeded: a.err == nil, isComplete: a.isComplete()}
 	isRelease := isNew
@@ -120,8 +172,8 @@ func (h *deploymentHistory) recordRepetition(r *release) {
 		return
 	}
 	r.isDoubtful = true
+	h.startPeriod()
 	h.releases = append(h.releases, r)
-	h.period++
 }
 
 func (a *attempt) settings(state snapshot) map[int]string {

@@ -1,6 +1,7 @@
 package stagetest
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"maps"
@@ -28,6 +29,8 @@ type stage struct {
 	hasSharedPlan bool
 	// selection is nil unless the stage has a dynamic target.
 	selection *selection
+	// execution is the ID of an earlier stage's pipeline execution. If it is empty, the stage starts a new one.
+	execution string
 }
 
 // newFixedStage returns a stage that runs the same command in every member.
@@ -81,13 +84,15 @@ type task struct {
 
 	plans   map[string]memberPlan
 	targets map[string]memberTarget
+	// warnings has the warnings in the task log.
+	warnings []string
 }
 
 func newTask(env Environment, st stage) *task {
 	id := rand.Text()
 	return &task{stage: st, env: env, plans: map[string]memberPlan{}, request: &clouddriverv1.RolloutRequest{
-		Id: id, Task: id, Execution: id, Account: env.Name(), User: "pipeline", Application: application,
-		Operation: "Kubernetes" + st.verb + "ManifestOperation",
+		Id: id, Task: id, Execution: cmp.Or(st.execution, id), Account: env.Name(), User: "pipeline",
+		Application: application, Operation: "Kubernetes" + st.verb + "ManifestOperation",
 	}}
 }
 
@@ -133,6 +138,9 @@ func (t *task) call() (end *clouddriverv1.RolloutResponse) {
 	for _, frame := range t.env.Rollout(t.request) {
 		if frame.GetRecorded() {
 			t.request.Recorded = true
+		}
+		if strings.HasPrefix(frame.GetLog(), "Warning: ") {
+			t.warnings = append(t.warnings, frame.GetLog())
 		}
 		if frame.GetEnd() != nil { // A keep-alive frame can follow.
 			end = frame

@@ -21,7 +21,10 @@ const (
 	withdrawnReleaseStaysOut property = "WithdrawnReleaseStaysOut"
 	// The members that an undo changes run the same release.
 	undoKeepsGroupTogether property = "UndoKeepsGroupTogether"
-	// After a successful undo, the latest release is gone.
+	// An undo succeeds without a change only in the pipeline whose stage has failed or has already undone the release,
+	// or if it finishes an incomplete undo.
+	idleUndoFails property = "IdleUndoFails"
+	// After a successful undo, only a member without the earlier revision has the latest release. A warning names it.
 	undoRemovesLatestRelease property = "UndoRemovesLatestRelease"
 
 	// A sync gives a new member, and any member that it changes, what its peers run, including their patches.

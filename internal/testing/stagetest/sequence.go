@@ -136,7 +136,7 @@ func (s *sequence) setMembers(members []int) {
 // noteOutsideChange records an event after which earlier stages no longer explain the state of all members.
 func (s *sequence) noteOutsideChange() {
 	s.last = nil
-	s.deployment.period++
+	s.deployment.startPeriod()
 	s.versions.doubtPartialStages()
 }
 

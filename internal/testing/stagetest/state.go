@@ -163,6 +163,13 @@ func (s *sequence) refresh() (previous snapshot) {
 	return previous
 }
 
+// hasRevision reports whether a cluster keeps a revision of the Deployment with a template.
+func (s *sequence) hasRevision(n int, t template) bool {
+	objects, err := s.list(n, replicaSetKind)
+	must.NoError(s.t, err)
+	return slices.ContainsFunc(objects, func(o object) bool { return o.workload().template == t })
+}
+
 // readRevisions returns the revision numbers of the Deployment in a cluster, in ascending order.
 func (s *sequence) readRevisions(n int) (revisions []int) {
 	objects, err := s.list(n, replicaSetKind)

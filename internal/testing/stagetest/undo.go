@@ -10,9 +10,16 @@ import (
 
 const undoVerb = "UndoRollout"
 
-func undoStep(s *sequence) { undo(s, noFault) }
+func undoStep(s *sequence) { undo(s, noFault, "") }
 
-func partialUndoStep(s *sequence) { undo(s, s.anyFault()) }
+func partialUndoStep(s *sequence) { undo(s, s.anyFault(), "") }
+
+// undoInSamePipelineStep is a conditional stage after a deploy, or the restart of an undo.
+func undoInSamePipelineStep(s *sequence) {
+	if s.last != nil {
+		undo(s, noFault, s.last.execution)
+	}
+}
 
 func undoArguments(revision int) string {
 	return fmt.Sprintf("rollout undo deployment/%s --to-revision=%d", deploymentName, revision)
@@ -37,29 +44,54 @@ func planUndo(p planner) ([]*command, error) {
 	return []*command{p.command(undoArguments(revisions[len(revisions)-2]))}, nil
 }
 
-func undo(s *sequence, f fault) {
+func undo(s *sequence, f fault, execution string) {
 	h := &s.deployment
+	description := "undo one revision"
+	if execution != "" {
+		description += " in the same pipeline"
+	}
+	a := s.run(stage{verb: undoVerb, description: description, plan: planUndo, execution: execution}, f)
+	h.recordEdits(a)
 	target, isObvious := h.obviousUndoTarget()
-	a := s.run(stage{verb: undoVerb, description: "undo one revision", plan: planUndo}, f)
 	latest := h.latest()
+	mayUndoNothing := slices.Contains(h.mayUndoNothing, a.execution)
+
+	checkIdleUndo(s, a)
 	checkRepeatedUndo(s, a, latest)
-	if a.err == nil || a.wasAborted {
+	if a.err == nil || len(a.changed()) > 0 {
 		h.lastDeploy = nil
 		if !latest.isDoubtful {
 			h.withdrawLatest()
 		}
 	}
 	checkUndoneMembers(s, a)
-
 	if a.err == nil && !latest.isDoubtful {
 		requireReleaseGone(s, a, latest)
 	}
-	// An undo may fail if only a disconnected member has to change.
+
 	needsChange := slices.ContainsFunc(a.connected, func(n int) bool { return a.before[n].template() != target })
-	mayFail := a.hasSkipped && !needsChange
-	if isObvious && !mayFail {
+	if isObvious && (needsChange || mayUndoNothing) {
 		s.requireSuccess(unambiguousStageSucceeds, a)
 		requireTemplate(s, a, target)
+	}
+}
+
+// checkIdleUndo checks that an undo without a change fails, and records the undo for the next such check.
+func checkIdleUndo(s *sequence, a *attempt) {
+	h := &s.deployment
+	hasChanged := len(a.changed()) > 0
+	maySucceed := hasChanged || h.hasIncompleteUndo || slices.Contains(h.mayUndoNothing, a.execution)
+	if a.err == nil && !maySucceed {
+		s.fail(idleUndoFails, "the undo succeeded, and changed nothing")
+	}
+
+	if a.err == nil || hasChanged {
+		h.mayUndoNothing = append(h.mayUndoNothing, a.execution)
+	}
+	if a.isComplete() {
+		h.hasIncompleteUndo = false
+	} else if a.err != nil && hasChanged {
+		h.hasIncompleteUndo = true
 	}
 }
 
@@ -100,10 +132,17 @@ func requireReleaseGone(s *sequence, a *attempt, r *release) {
 	for _, n := range a.connected {
 		t, gotRelease := r.templates[n]
 		repeatsGoodRelease := !r.hasSucceeded && s.deployment.isGood(t)
-		if gotRelease && !repeatsGoodRelease && a.after[n].template() == t {
+		if gotRelease && !repeatsGoodRelease && a.after[n].template() == t && !isSkipped(s, a, n) {
 			s.fail(undoRemovesLatestRelease, "cluster %d still runs %s", n, t)
 		}
 	}
+}
+
+// isSkipped reports whether an undo has returned other members to a template that a member lacks, and has named that
+// member in a warning.
+func isSkipped(s *sequence, a *attempt, n int) bool {
+	lacksResultOf := func(other int) bool { return !s.hasRevision(n, a.after[other].template()) }
+	return slices.ContainsFunc(a.changed(), lacksResultOf) && strings.Contains(a.warnings, s.accounts[n])
 }
 
 // requireTemplate fails if a stage has succeeded, and a connected member has another template.
@@ -124,13 +163,16 @@ func revisionUndoStep(s *sequence) {
 	}
 	arguments := undoArguments(pick(s, revisions[:len(revisions)-1]...))
 	a := s.run(newFixedStage(undoVerb, arguments, namespacedCommand(s.name, arguments)), noFault)
+	s.deployment.recordEdits(a)
+	checkIdleUndo(s, a)
 	checkUndoneMembers(s, a)
 	if a.err != nil {
 		return
 	}
 
 	for _, n := range a.connected {
-		if got, want := a.after[n].template().image, a.after[first].template().image; got != want {
+		got, want := a.after[n].template().image, a.after[first].template().image
+		if got != want && !isSkipped(s, a, n) {
 			s.fail(undoKeepsGroupTogether, "cluster %d runs %s, and cluster %d runs %s", n, got, first, want)
 		}
 	}

@@ -100,6 +100,9 @@ func (c *coordinator) start(ctx context.Context) (executionResult, error) {
 		// Discard the preflight, because the older rollouts may have changed more members since.
 		c.resetPhases(call.CallerOf(ctx))
 		return c.start(ctx)
+	case m == nil && c.undo.idleProblem().ReasonCode != "":
+		m = c.newMachine(ctx, nil)
+		m.Reject(c.undo.idleProblem())
 	case m == nil:
 		return executionResult{state: rollout.State{Outcome: rollout.Complete}, warnings: notes}, nil
 	}
@@ -170,6 +173,8 @@ func (c *coordinator) selectMembers(ctx context.Context, candidates []string) (m
 			account.Phase, account.Problem = rollout.Skipped, r.Problem
 		case r.Code != rollout.Success:
 			account.Phase, account.Problem = rollout.Failed, r.Problem
+		case c.undo.skipReason(name).ReasonCode != "":
+			account.Phase, account.Problem = rollout.Skipped, c.undo.skipReason(name)
 		}
 		members = append(members, account)
 	}

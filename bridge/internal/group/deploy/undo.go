@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/history"
@@ -13,6 +14,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/kube"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -29,6 +32,8 @@ type undoRequest struct {
 	revision int64
 	// isPlannedByMember is true if Clouddriver has turned a number of revisions into a revision of each member.
 	isPlannedByMember bool
+	// resolved is the plan for the group. It is empty if the rollout was resumed.
+	resolved history.UndoPlan
 }
 
 // parseUndo returns the undo in a set of plans, or nil if there is none of a workload with revisions.
@@ -50,6 +55,22 @@ func parseUndo(set *planset.Set) *undoRequest {
 		return u
 	}
 	return nil
+}
+
+// skipReason returns why the undo skips a member, or the zero Problem. u may be nil.
+func (u *undoRequest) skipReason(member string) rollout.Problem {
+	if u == nil || !u.resolved.Steps[member].IsSkipped {
+		return rollout.Problem{}
+	}
+	return u.resolved.Steps[member].Problem
+}
+
+// idleProblem returns why an undo without members fails, or the zero Problem. u may be nil.
+func (u *undoRequest) idleProblem() rollout.Problem {
+	if u == nil {
+		return rollout.Problem{}
+	}
+	return u.resolved.Problem
 }
 
 // countReleasesBack returns the stage's number of revisions. A member that has got a new revision since Clouddriver
@@ -86,13 +107,15 @@ func (c *coordinator) resolveUndo(ctx context.Context) (members, notes []string,
 		return nil, nil, err
 	}
 
-	releases := timeline.TemplateHistory(c.Spec.Name, c.Members)
-	var resolved history.UndoPlan
-	if c.undo.revision > 0 {
-		resolved = releases.PlanUndoToRevision(c.undo.revision, live, c.Spec.Substitute)
-	} else {
-		resolved = releases.PlanUndo(c.undo.countReleasesBack(live), live)
+	execution := call.CallerOf(ctx).Execution
+	request := history.UndoRequest{Revision: c.undo.revision, Members: live, IsSubstituted: c.Spec.Substitute,
+		Pipeline: journal.PipelineID(execution)}
+	request.Stage, _ = journal.SplitExecutionHeader(store.TruncateExecutionHeader(execution))
+	if request.Revision == 0 {
+		request.ReleasesBack = c.undo.countReleasesBack(live)
 	}
+	resolved := timeline.TemplateHistory(c.Spec.Name, c.Members).PlanUndo(request)
+	c.undo.resolved = resolved
 
 	revisions := map[string]int64{}
 	for _, name := range c.Members {
@@ -108,8 +131,9 @@ func (c *coordinator) resolveUndo(ctx context.Context) (members, notes []string,
 		}
 	}
 	c.tracker.detail.UndoRevisions = revisions
+	c.tracker.detail.UndoReleasesBack = request.ReleasesBack
 	c.tracker.detail.IsPartialUndo = len(members) < len(c.Members)
-	return members, c.describeUndo(resolved), c.setUndoPlans(ctx, revisions)
+	return members, c.describeUndo(resolved, len(revisions)), c.setUndoPlans(ctx, revisions)
 }
 
 // setUndoPlans returns each member to the given revision. No later wave needs new plans.
@@ -170,16 +194,15 @@ func (c *coordinator) readWorkload(ctx context.Context, account string) (live hi
 }
 
 // describeUndo explains an undo that leaves out members.
-func (c *coordinator) describeUndo(p history.UndoPlan) (notes []string) {
+func (c *coordinator) describeUndo(p history.UndoPlan, returnedCount int) (notes []string) {
 	prefix := "group " + c.Spec.Name + ": "
 	switch {
-	case p.Target == "":
-	case len(p.Steps) == 0:
+	case returnedCount > 0:
+		notes = append(notes, fmt.Sprintf("%sreturning %d of %d clusters to the pod template of %s", prefix,
+			returnedCount, len(c.Members), p.Target))
+	case len(p.Steps) == 0 && p.Problem.ReasonCode == "":
 		notes = append(notes, fmt.Sprintf("%snothing was rolled back, because no cluster runs a release of %s that is "+
 			"newer than %s. To go further back, increase the number of revisions", prefix, c.undo.workload, p.Target))
-	default:
-		notes = append(notes, fmt.Sprintf("%sreturning %d of %d clusters to the pod template of %s", prefix, len(p.Steps),
-			len(c.Members), p.Target))
 	}
 	if len(p.Others) > 0 {
 		notes = append(notes, fmt.Sprintf(`%s%s: neither the latest nor the previous release runs there, so the undo `+

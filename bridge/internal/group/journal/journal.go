@@ -19,7 +19,7 @@ import (
 // QueryTimeout limits one query of the journal, or a short sequence of queries.
 const QueryTimeout = 10 * time.Second
 
-// TTL is how long rollouts stay in the journal. An undo ignores rollouts that are older.
+// TTL is how long rollouts stay in the journal. For older releases, an undo depends on the members' revisions.
 const TTL = 7 * 24 * time.Hour
 
 // StateInterrupted is the journal's state for a rollout whose owner has stopped writing heartbeats. Such a rollout can

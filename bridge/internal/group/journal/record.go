@@ -62,6 +62,9 @@ type Detail struct {
 	Selection *history.Selection `json:"selection,omitempty"`
 	// UndoRevisions has the revision to which an undo returns each member. Release 0.5.0 did not store it.
 	UndoRevisions map[string]int64 `json:"undoRevisions,omitempty"`
+	// UndoReleasesBack is the number of releases that an undo goes back. It is 0 for an undo to a revision number.
+	// Release 0.6.0 did not store it.
+	UndoReleasesBack int `json:"undoReleasesBack,omitempty"`
 	// IsPartialUndo is true for an undo that leaves out some members. Only bridges of 0.5.0 and earlier read it.
 	IsPartialUndo bool `json:"restricted,omitempty"`
 	// ConflictingMembers is the set of members that a conflicting rollout may have changed since the dry run.

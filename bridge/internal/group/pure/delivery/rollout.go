@@ -139,6 +139,9 @@ func (r *Record) RecordUndo(c Rollout, key string) {
 	r.forEachMember(c, func(slot int, m rollout.Member) {
 		switch {
 		case !e.has(slot, received):
+		case m.ReasonCode == reasoncode.PreviousStateMissing: // Another run cannot return this member either.
+			e.set(slot, stranded, true)
+			delete(e.MissedUndo, slot)
 		case m.HasSucceeded() && e.MissedUndo[slot]:
 			e.set(slot, stranded, false)
 			delete(e.MissedUndo, slot)

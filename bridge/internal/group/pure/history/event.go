@@ -61,6 +61,8 @@ type Event struct {
 	Details map[string]*MemberDetail
 	// Selection is nil unless the event had a dynamic target.
 	Selection *Selection
+	// UndoReleasesBack is the number of releases that an undo goes back, or 0 if that is unknown.
+	UndoReleasesBack int
 	// ChangesManifests is true if the event has marked its objects as outdated in the desired state.
 	ChangesManifests bool
 	// ChangedAnything is false for a repeated deploy.

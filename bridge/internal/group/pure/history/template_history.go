@@ -4,42 +4,43 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/pure/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/kube"
 )
 
 // TemplateHistory has the releases of one workload's pod template in a group. It defines "previous" for an undo.
 //
 //   - A release is a deploy, or a patch of the pod template. A restart, a scale and a sync are not releases.
+//   - What all members run without a recorded rollout, such as a hotfix or an expired deploy, is an outside release.
 //   - A release stands if it has succeeded. It is withdrawn if it has failed, was rolled back, or was undone.
 //   - An undo goes one step back from the latest release. An earlier undo has already taken that step, so repeating an
 //     undo has the same target.
 //   - A failed rollout has taken that step too, even a restart. An undo after a failed stage thus keeps a good release.
 type TemplateHistory struct {
-	// standing is oldest first. It starts with what the members ran before the oldest known rollout.
+	// standing is oldest first. It starts with a release without templates, which is the workload's absence.
 	standing, withdrawn []*templateRelease
 	// stepsTaken counts the releases that were withdrawn since the last successful one. All failures count as one.
 	stepsTaken int
+	// stepsTakenBy has the pipelines of those failures, and the stages of those undos.
+	stepsTakenBy map[string]bool
 
-	// hasOrigin is true once the first standing release is known. isDisputed has the members that ran something else
-	// than comparable members at that time, so that their template may be a failed or an outdated release.
-	hasOrigin  bool
-	isDisputed map[string]bool
-	origin     *templateRelease
-
+	// hadWorkload has an entry for each current member. It is true once a rollout other than a sync has found or
+	// created the workload there.
+	hadWorkload map[string]bool
 	// lastReceived is the release that each member has, unless someone has changed the member outside the group.
 	lastReceived map[string]*templateRelease
-	// isUnverified has the members that an undo has changed, but in which that undo has not succeeded.
+	// isUnverified has the members that the latest undo has changed, but in which that undo has not succeeded.
 	isUnverified map[string]bool
 }
 
 // TemplateHistory returns the releases that concern a group with the given members.
 func (t Timeline) TemplateHistory(group string, members []string) *TemplateHistory {
-	h := newTemplateHistory()
+	h := newTemplateHistory(members)
 	for _, e := range slices.Backward(t.Events) {
 		switch {
 		case e.Action.createsNoRevision(), e.isSuccessOfSmallerGroup(group, members):
 		case e.Details == nil:
-			h = newTemplateHistory() // The event's templates are unknown, so nothing before it is reliable.
+			h = newTemplateHistory(members) // The event's templates are unknown, so nothing before it is reliable.
 		default:
 			h.add(e, e.Changes(t.Object))
 		}
@@ -47,10 +48,18 @@ func (t Timeline) TemplateHistory(group string, members []string) *TemplateHisto
 	return h
 }
 
-func newTemplateHistory() *TemplateHistory {
-	origin := newTemplateRelease("the release before the group's recorded rollouts")
-	return &TemplateHistory{standing: []*templateRelease{origin}, origin: origin, isDisputed: map[string]bool{},
-		lastReceived: map[string]*templateRelease{}, isUnverified: map[string]bool{}}
+func newTemplateHistory(members []string) *TemplateHistory {
+	h := &TemplateHistory{
+		standing:     []*templateRelease{newTemplateRelease("an earlier release")},
+		stepsTakenBy: map[string]bool{},
+		hadWorkload:  map[string]bool{},
+		lastReceived: map[string]*templateRelease{},
+		isUnverified: map[string]bool{},
+	}
+	for _, member := range members {
+		h.hadWorkload[member] = false
+	}
+	return h
 }
 
 // isSuccessOfSmallerGroup reports whether the event is another group's release to only some of the members, such as to
@@ -77,9 +86,7 @@ func (h *TemplateHistory) add(e *Event, changes []Change) {
 		h.addSync(changes)
 		return
 	}
-	if !h.hasOrigin {
-		h.setOrigin(changes)
-	}
+	h.addPreviousState(changes)
 
 	written := slices.DeleteFunc(changes, func(c Change) bool { return !c.IsWritten })
 	h.addRestarts(written)
@@ -101,18 +108,63 @@ func (c Change) changesVersion() bool {
 // result returns the fingerprint after the change, or the prediction of its dry run, or nil.
 func (c Change) result() *kube.Fingerprint { return cmp.Or(c.FingerprintAfter, c.ExpectedFingerprint) }
 
-// setOrigin records what the members ran before the oldest known rollout. Members are comparable if that rollout has
-// the same result in them, so their own values make no difference.
-func (h *TemplateHistory) setOrigin(changes []Change) {
+// addPreviousState adds what a rollout has found in the members, if that is an outside release.
+func (h *TemplateHistory) addPreviousState(changes []Change) {
+	found := map[string]*kube.Fingerprint{}
+	for _, c := range changes {
+		found[c.Member.Name] = c.FingerprintBefore
+	}
+	if r := h.findOutsideRelease(found); r != nil {
+		r.markDisputed(changes)
+		// Different edits are no release. The oldest known state has to serve, because nothing precedes it.
+		if len(r.isDisputed) == 0 || !h.hasRelease() {
+			h.addOutsideRelease(r)
+		}
+	}
+
+	for _, c := range changes {
+		_, isMember := h.hadWorkload[c.Member.Name]
+		existed := c.FingerprintBefore != nil && c.FingerprintBefore.Exists
+		if isMember && (existed || c.IsInEffect()) {
+			h.hadWorkload[c.Member.Name] = true
+		}
+	}
+}
+
+// findOutsideRelease returns the templates that no rollout explains as a release, or nil. Every member that had the
+// workload must run such a template, apart from a minority whose fingerprints are nil or missing.
+func (h *TemplateHistory) findOutsideRelease(running map[string]*kube.Fingerprint) *templateRelease {
+	r := newOutsideRelease("the release that no recorded rollout deployed")
+	for member, f := range running {
+		if h.findRelease(member, f) == nil {
+			r.add(member, f)
+		} else if h.hadWorkload[member] {
+			return nil
+		}
+	}
+
+	expected, changed := 0, 0
+	for member, hadWorkload := range h.hadWorkload {
+		if hadWorkload {
+			expected++
+		}
+		if hadWorkload && r.byMember[member] != nil {
+			changed++
+		}
+	}
+	hasMajority := expected == 0 || 2*changed > expected
+	if len(r.byMember) == 0 || !hasMajority {
+		return nil
+	}
+	return r
+}
+
+// markDisputed finds the members that ran another template than comparable members before a rollout. Members are
+// comparable if that rollout has the same result in them, so their own values make no difference.
+func (r *templateRelease) markDisputed(changes []Change) {
 	versionsByResult := map[string]map[string]string{}
 	for _, c := range changes {
-		if c.FingerprintBefore == nil || !c.FingerprintBefore.Exists {
-			continue
-		}
-		h.hasOrigin = true
-		h.origin.add(c.Member.Name, c.FingerprintBefore)
-		h.lastReceived[c.Member.Name] = h.origin
-		if c.result() == nil {
+		if c.result() == nil || r.byMember[c.Member.Name] == nil {
 			continue
 		}
 		result := versionOf(c.result())
@@ -124,15 +176,28 @@ func (h *TemplateHistory) setOrigin(changes []Change) {
 
 	for _, versions := range versionsByResult {
 		for _, member := range findOutliers(versions) {
-			h.isDisputed[member] = true
-			delete(h.origin.byMember, member)
+			r.isDisputed[member] = true
 		}
 	}
-	h.origin.updateCommon()
-	// A rollout that has created the workload has no predecessor, so no later rollout may provide one.
-	if slices.ContainsFunc(changes, Change.IsInEffect) {
-		h.hasOrigin = true
+}
+
+func (h *TemplateHistory) addOutsideRelease(r *templateRelease) {
+	for member := range r.byMember {
+		h.lastReceived[member] = r
+		if r.isDisputed[member] {
+			delete(r.byMember, member)
+		}
 	}
+	r.updateCommon()
+	h.standing = append(h.standing, r)
+	h.resetSteps()
+}
+
+// resetSteps makes the latest standing release the one that the next undo withdraws.
+func (h *TemplateHistory) resetSteps() {
+	h.stepsTaken = 0
+	clear(h.stepsTakenBy)
+	clear(h.isUnverified)
 }
 
 // addRestarts attributes the templates that keep a member's version to the release that the member ran.
@@ -147,7 +212,7 @@ func (h *TemplateHistory) addRestarts(written []Change) {
 // addSync attributes the templates of a sync to the release that it has copied. A template that no release has was
 // rendered from the latest one with the member's own values.
 func (h *TemplateHistory) addSync(changes []Change) {
-	if !h.hasOrigin {
+	if !h.hasRelease() {
 		return
 	}
 	for _, c := range changes {
@@ -184,12 +249,13 @@ func (h *TemplateHistory) findBases(e *Event, written []Change) map[string]templ
 func (h *TemplateHistory) addSuccess(e *Event, written []Change) {
 	bases := h.findBases(e, written)
 	if !h.latest().isRepeatedBy(written) {
-		h.standing = append(h.standing, newTemplateRelease(e.Description))
+		r := newTemplateRelease(e.Description)
+		r.rollbackCommand = rollback.Command(e.Group, e.ID)
+		h.standing = append(h.standing, r)
 	}
 	h.latest().addBases(bases)
 	h.deliver(h.latest(), written)
-	h.stepsTaken = 0
-	clear(h.isUnverified)
+	h.resetSteps()
 }
 
 // deliver records that members have received a standing release.
@@ -217,6 +283,8 @@ func (h *TemplateHistory) addFailure(e *Event, written []Change) {
 	}
 	h.withdrawn = append(h.withdrawn, r)
 	h.stepsTaken = max(h.stepsTaken, 1)
+	h.stepsTakenBy[e.Pipeline] = true
+	clear(h.isUnverified)
 }
 
 // repeatsRolledBackRelease reports whether a deploy found a release in a member in which that release is now rolled
@@ -240,24 +308,40 @@ func (h *TemplateHistory) addUndo(e *Event, written []Change) {
 		return
 	}
 
-	for len(h.standing) > 0 && !h.latest().isRepeatedBy(applied) {
-		h.withdrawn = append(h.withdrawn, h.latest())
-		h.standing = h.standing[:len(h.standing)-1]
-		h.stepsTaken++
+	if target := h.lastIndex(func(r *templateRelease) bool { return r.isRepeatedBy(applied) }); target >= 0 {
+		h.withdrawFrom(target + 1)
+	} else { // An unknown target precedes the newest outside release.
+		h.withdrawFrom(max(1, h.lastIndex(func(r *templateRelease) bool { return r.isOutside })))
+		h.standing = append(h.standing, newOutsideRelease(e.Description))
 	}
-	if len(h.standing) == 0 { // The target is older than all known releases.
-		h.standing = append(h.standing, newTemplateRelease(e.Description))
-	}
+	h.stepsTaken = max(h.stepsTaken, e.UndoReleasesBack) // The undo may have passed unknown releases.
+	h.stepsTakenBy[e.Stage] = true
+	h.latest().rollbackCommand = "" // A rollback keeps what a later rollout has written.
+
 	h.deliver(h.latest(), applied)
 	for _, c := range applied {
 		h.isUnverified[c.Member.Name] = !c.HasSucceeded()
 	}
 }
 
-// startsWithCreation reports whether no member had the workload before the oldest standing release.
-func (h *TemplateHistory) startsWithCreation() bool {
-	return len(h.standing[0].byMember) == 0 && len(h.isDisputed) == 0
+// withdrawFrom withdraws the standing release with an index, and all newer ones.
+func (h *TemplateHistory) withdrawFrom(index int) {
+	h.stepsTaken += len(h.standing) - index
+	h.withdrawn = append(h.withdrawn, h.standing[index:]...)
+	h.standing = h.standing[:index]
 }
+
+// lastIndex returns the index of the newest standing release that matches, or -1.
+func (h *TemplateHistory) lastIndex(matches func(*templateRelease) bool) int {
+	for i, r := range slices.Backward(h.standing) {
+		if matches(r) {
+			return i
+		}
+	}
+	return -1
+}
+
+func (h *TemplateHistory) hasRelease() bool { return len(h.standing) > 1 }
 
 // HasWithdrawn reports whether the last release that a member has received is withdrawn.
 func (h *TemplateHistory) HasWithdrawn(member string) bool {

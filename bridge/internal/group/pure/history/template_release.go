@@ -12,6 +12,13 @@ import (
 type templateRelease struct {
 	// name describes the release in a message.
 	name string
+	// rollbackCommand rolls back the rollout that started the release. It is empty if no rollback can do that.
+	rollbackCommand string
+	// isOutside is true if no recorded rollout started the release, so that unknown releases can precede it.
+	isOutside bool
+	// isDisputed has the members that ran something else than comparable members during an outside release, so that
+	// their template may be a failed or an outdated release.
+	isDisputed map[string]bool
 	// byMember has the fingerprint after the release, and after each later restart.
 	byMember map[string][]kube.Fingerprint
 	// common is the fingerprint of a member that the release did not reach. It is empty unless the release has
@@ -35,6 +42,13 @@ func newTemplateRelease(name string) *templateRelease {
 	r := &templateRelease{name: name, byMember: map[string][]kube.Fingerprint{}, isRestored: map[string]bool{},
 		bases: map[string]templateBase{}}
 	r.commonBase = templateBase{release: r}
+	return r
+}
+
+func newOutsideRelease(name string) *templateRelease {
+	r := newTemplateRelease(name)
+	r.isOutside = true
+	r.isDisputed = map[string]bool{}
 	return r
 }
 

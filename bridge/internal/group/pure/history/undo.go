@@ -21,10 +21,26 @@ type LiveWorkload struct {
 	ReadProblem rollout.Problem
 }
 
+// UndoRequest is an undo on a group.
+type UndoRequest struct {
+	// Revision is the number of the revision to return to. If it is 0, the undo goes back by ReleasesBack.
+	Revision     int64
+	ReleasesBack int
+	// Pipeline and Stage identify the caller as in Source. They are empty outside a pipeline.
+	Pipeline, Stage string
+	Members         map[string]LiveWorkload
+	// IsSubstituted is true if one release can have a different template in each member.
+	IsSubstituted bool
+}
+
 // UndoStep is the revision to which an undo returns one member, or the reason why it cannot.
 type UndoStep struct {
 	Revision int64
 	Problem  rollout.Problem
+	// IsSkipped is true if the problem does not keep the other members from returning.
+	IsSkipped bool
+	// onlyVerifies is true if the member already runs the revision.
+	onlyVerifies bool
 }
 
 // UndoPlan is what an undo does in a group.
@@ -35,22 +51,90 @@ type UndoPlan struct {
 	Steps map[string]UndoStep
 	// Others lists the members that run neither the target nor a release that the undo withdraws.
 	Others []string
+	// Problem is set if no member takes part, and the undo must fail for that reason.
+	Problem rollout.Problem
+
+	// rollbackCommand withdraws the target. It can be empty.
+	rollbackCommand string
 }
 
-// PlanUndo returns the plan for going back a number of releases. Only members with a withdrawn release change.
-func (h *TemplateHistory) PlanUndo(releasesBack int, members map[string]LiveWorkload) UndoPlan {
-	stepsLeft := max(0, releasesBack-h.stepsTaken)
-	index := len(h.standing) - 1 - stepsLeft
-	wasCreatedByRelease := index == 0 && stepsLeft > 0 && h.startsWithCreation()
-	if index < 0 || wasCreatedByRelease {
-		return refuseAll(members, rollout.Problemf(reasoncode.PreviousStateMissing,
-			"the group's rollouts of the last seven days show no release to return to (set a revision number, or %s)",
-			deployInstead))
+// PlanUndo returns the plan for an undo. It can add an outside release to the history.
+//
+// An undo without a change fails, because its caller may mean the release that still runs. Going further back instead
+// would withdraw a good release whenever one pipeline reacts to the failure of another. Only the pipeline that has
+// failed, and the restart of an undo's stage, certainly mean the release that is already withdrawn.
+func (h *TemplateHistory) PlanUndo(u UndoRequest) (plan UndoPlan) {
+	hasTakenStep := u.Pipeline != "" && (h.stepsTakenBy[u.Pipeline] || h.stepsTakenBy[u.Stage])
+	if u.Revision > 0 {
+		plan = h.planRevisionNumber(u)
+	} else {
+		if !hasTakenStep {
+			h.addLiveState(u.Members)
+		}
+		plan = h.planPreviousRelease(u)
 	}
 
+	slices.Sort(plan.Others)
+	plan.skipMembersWithoutRevision()
+	if len(plan.Steps) == 0 && !hasTakenStep {
+		plan.Problem = plan.describeNothingToUndo()
+	}
+	return plan
+}
+
+// addLiveState adds what the members run now, if that is an outside release.
+func (h *TemplateHistory) addLiveState(members map[string]LiveWorkload) {
+	running := map[string]*kube.Fingerprint{}
+	for name, live := range members {
+		running[name] = &live.Fingerprint
+	}
+	if r := h.findOutsideRelease(running); r != nil {
+		h.addOutsideRelease(r)
+	}
+}
+
+func (p UndoPlan) describeNothingToUndo() rollout.Problem {
+	alternative := "set the number of an earlier revision"
+	if p.rollbackCommand != "" {
+		alternative = `run "` + p.rollbackCommand + `"`
+	}
+	return rollout.Problemf(reasoncode.RolledBack, "there is nothing to undo: no cluster runs a newer release than %s. "+
+		"To withdraw that release too, increase the number of revisions, or %s", p.Target, alternative)
+}
+
+// skipMembersWithoutRevision lets an undo continue without the members that lack its target, such as a new member, if
+// it changes any other member.
+func (p UndoPlan) skipMembersWithoutRevision() {
+	changesMember := false
+	for _, step := range p.Steps {
+		if step.Revision > 0 && !step.onlyVerifies {
+			changesMember = true
+		}
+	}
+	for name, step := range p.Steps {
+		step.IsSkipped = changesMember && step.Problem.ReasonCode == reasoncode.PreviousStateMissing
+		p.Steps[name] = step
+	}
+}
+
+// planPreviousRelease returns the plan for going back a number of releases.
+func (h *TemplateHistory) planPreviousRelease(u UndoRequest) UndoPlan {
+	stepsLeft := max(0, u.ReleasesBack-h.stepsTaken)
+	index := max(0, len(h.standing)-1-stepsLeft)
+	if index < h.lastIndex(func(r *templateRelease) bool { return r.isOutside }) {
+		return h.planPreviousRevision(u, stepsLeft) // Only the members know what precedes an outside release.
+	}
+	if index == 0 && stepsLeft > 0 {
+		return refuseAll(u.Members, noEarlierRelease())
+	}
+	return h.planRelease(index, u.Members)
+}
+
+// planRelease returns the plan for a standing release. Only members with a newer or a withdrawn release change.
+func (h *TemplateHistory) planRelease(index int, members map[string]LiveWorkload) UndoPlan {
 	target := h.standing[index]
 	withdrawn := slices.Concat(h.withdrawn, h.standing[index+1:])
-	plan := UndoPlan{Target: target.name, Steps: map[string]UndoStep{}}
+	plan := UndoPlan{Target: target.name, Steps: map[string]UndoStep{}, rollbackCommand: target.rollbackCommand}
 	for name, live := range members {
 		received := h.lastReceived[name]
 		hasReceivedWithdrawn := slices.Contains(withdrawn, received)
@@ -63,7 +147,7 @@ func (h *TemplateHistory) PlanUndo(releasesBack int, members map[string]LiveWork
 		case target.includes(name, &live.Fingerprint):
 			h.verifyAgain(plan, name, live)
 		case slices.Contains(withdrawn, running), hasReceivedWithdrawn && received.includes(name, &live.Fingerprint):
-			plan.Steps[name] = h.returnTo(target, name, live)
+			plan.Steps[name] = returnTo(target, name, live)
 		case running == nil && hasReceivedWithdrawn:
 			plan.Steps[name] = refuse(reasoncode.ConcurrentChange,
 				"the workload was changed outside the group after %s, so it may still have that release (%s)",
@@ -72,7 +156,6 @@ func (h *TemplateHistory) PlanUndo(releasesBack int, members map[string]LiveWork
 			plan.Others = append(plan.Others, name)
 		}
 	}
-	slices.Sort(plan.Others)
 	return plan
 }
 
@@ -82,14 +165,13 @@ func (h *TemplateHistory) verifyAgain(plan UndoPlan, member string, live LiveWor
 	if !h.isUnverified[member] {
 		return
 	}
-	isCurrent := func(r kube.Revision) bool { return r.PodTemplateHash == live.Fingerprint.PodTemplateHash }
-	if current, found := live.findRevision(isCurrent); found {
-		plan.Steps[member] = UndoStep{Revision: current.Number}
+	if current, found := live.findRevision(live.runs); found {
+		plan.Steps[member] = UndoStep{Revision: current.Number, onlyVerifies: true}
 	}
 }
 
-func (h *TemplateHistory) returnTo(target *templateRelease, member string, live LiveWorkload) UndoStep {
-	if target == h.origin && h.isDisputed[member] {
+func returnTo(target *templateRelease, member string, live LiveWorkload) UndoStep {
+	if target.isDisputed[member] {
 		return refuse(reasoncode.MembersDisagree,
 			`the members ran different pod templates before the release (use "fairlead group rollback", or %s)`,
 			deployInstead)
@@ -100,69 +182,14 @@ func (h *TemplateHistory) returnTo(target *templateRelease, member string, live 
 	}
 	revision, found := live.findRevision(func(r kube.Revision) bool { return target.hasRevision(member, r) })
 	if !found {
-		return refuse(reasoncode.PreviousStateMissing, "no revision has the pod template of %s (%s)", target.name,
-			deployInstead)
+		return missingRevision(target.name)
 	}
 	return UndoStep{Revision: revision.Number}
 }
 
-// PlanUndoToRevision returns the plan for a revision number. Each cluster numbers its revisions itself, so the number
-// must name the same release in all members that have it. Without substitution, that requires equal templates.
-func (h *TemplateHistory) PlanUndoToRevision(number int64, members map[string]LiveWorkload,
-	isSubstituted bool) UndoPlan {
-	revisions := map[string]kube.Revision{}
-	releases := map[string]*templateRelease{} // A release is nil if it is older than the history.
-	versions := map[string]string{}
-	var target *templateRelease
-	for name, live := range members {
-		if revision, found := live.findRevision(func(r kube.Revision) bool { return r.Number == number }); found {
-			revisions[name] = revision
-			releases[name] = h.find(func(r *templateRelease) bool { return r.hasRevision(name, revision) })
-			versions[name] = revision.VersionHash
-			target = cmp.Or(target, releases[name])
-		}
-	}
-
-	outliers := findOutliers(versions)
-	if isSubstituted {
-		outliers = findOutliers(releases)
-	}
-	if len(outliers) > 0 {
-		plan := UndoPlan{Steps: map[string]UndoStep{}}
-		for _, name := range outliers {
-			plan.Steps[name] = refuse(reasoncode.MembersDisagree,
-				"revision %d is not the same release in all members (go back by a number of revisions, or %s)", number,
-				deployInstead)
-		}
-		return plan
-	}
-	if slices.Contains(h.withdrawn, target) {
-		return refuseAll(members, rollout.Problemf(reasoncode.RolledBack,
-			"revision %d is %s, which has failed or was withdrawn (%s)", number, target.name, deployInstead))
-	}
-	return h.planRevisions(number, revisions, target, members)
-}
-
-// planRevisions returns each member to its revision with the given number, or else to its revision of the target, which
-// may be nil. An undo renumbers a revision, so a member that an earlier attempt has changed lacks the number.
-func (h *TemplateHistory) planRevisions(number int64, revisions map[string]kube.Revision, target *templateRelease,
-	members map[string]LiveWorkload) UndoPlan {
-	plan := UndoPlan{Steps: map[string]UndoStep{}}
-	for name, live := range members {
-		_, hasNumber := revisions[name]
-		switch {
-		case live.ReadProblem.ReasonCode != "":
-			plan.Steps[name] = UndoStep{Problem: live.ReadProblem}
-		case hasNumber:
-			plan.Steps[name] = UndoStep{Revision: number}
-		case target != nil:
-			plan.Steps[name] = h.returnTo(target, name, live)
-		default:
-			plan.Steps[name] = refuse(reasoncode.PreviousStateMissing, "revision %d does not exist (%s)", number,
-				deployInstead)
-		}
-	}
-	return plan
+// runs reports whether a revision has the workload's current template.
+func (w LiveWorkload) runs(r kube.Revision) bool {
+	return r.PodTemplateHash == w.Fingerprint.PodTemplateHash
 }
 
 // findRevision returns the matching revision with the highest number.
@@ -175,14 +202,24 @@ func (w LiveWorkload) findRevision(matches func(kube.Revision) bool) (highest ku
 	return highest, highest.Number > 0
 }
 
+func noEarlierRelease() rollout.Problem {
+	return rollout.Problemf(reasoncode.PreviousStateMissing, "there is no release to return to (%s)", deployInstead)
+}
+
+func missingRevision(target string) UndoStep {
+	return refuse(reasoncode.PreviousStateMissing,
+		"no revision has the pod template of %s, so the member keeps its current release (%s)", target, deployInstead)
+}
+
 func refuse(code reasoncode.Code, format string, args ...any) UndoStep {
 	return UndoStep{Problem: rollout.Problemf(code, format, args...)}
 }
 
+// refuseAll returns a plan in which every member has a problem. A member that cannot be read keeps its own.
 func refuseAll(members map[string]LiveWorkload, problem rollout.Problem) UndoPlan {
 	plan := UndoPlan{Steps: map[string]UndoStep{}}
-	for name := range members {
-		plan.Steps[name] = UndoStep{Problem: problem}
+	for name, live := range members {
+		plan.Steps[name] = UndoStep{Problem: cmp.Or(live.ReadProblem, problem)}
 	}
 	return plan
 }
