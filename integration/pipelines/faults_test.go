@@ -78,7 +78,11 @@ func TestGroupFaults(t *testing.T) {
 		{"undo_with_different_revisions", defaultGroup, undoWithDifferentRevisions},
 		{"undo_skips_failed_release", defaultGroup, undoSkipsFailedRelease},
 		{"undo_skips_withdrawn_release", defaultGroup, undoSkipsWithdrawnRelease},
-		{"undo_after_missed_release", defaultGroup, undoAfterMissedRelease},
+		{"undo_after_failed_fix", defaultGroup, undoAfterFailedFix},
+		{"undo_in_child_pipeline", defaultGroup, undoInChildPipeline},
+		{"undo_without_recorded_rollouts", defaultGroup, undoWithoutRecordedRollouts},
+		{"undo_of_hotfix", defaultGroup, undoOfHotfix},
+		{"undo_skips_new_member", defaultGroup, undoSkipsNewMember},
 		{"undo_of_stateful_set", defaultGroup, undoOfStatefulSet},
 
 		{"failed_job_keeps_log", defaultGroup, failedJobKeepsLog},
