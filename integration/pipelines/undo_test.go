@@ -100,7 +100,8 @@ func undoInChildPipeline(c *testCase) {
 		"stages": []object{c.undo().with(object{"refId": "0", "name": "undo"})},
 	}, nil))
 
-	runChild := object{"type": "pipeline", "application": application, "pipeline": c.namespace, "waitForCompletion": true}
+	runChild := object{"type": "pipeline", "application": application, "pipeline": c.namespace,
+		"waitForCompletion": true}
 	c.expectError(c.awaitStatus(c.start(c.failingDeploy(), runChild), orca.Terminal), nothingToUndo)
 	c.expect(healthyWeb("web:2")...)
 }
